@@ -30,36 +30,22 @@ MAY_IMPORT = {
     "alembic": {"driver"},
     "start": {"cli"},
     "cli": {"repl", "commands", "sql", "output", "render", "sandbox", "applications", "driver", "config", "system"},
-    "repl": {"commands", "kube", "sql", "output", "render", "cluster", "applications", "driver", "config", "system"},
+    "repl": {"commands", "sql", "output", "render", "cluster", "applications", "driver", "config", "system"},
     "commands": {
-        *("monitoring", "kube", "import_export", "sql", "output", "render", "archive", "compare", "history", "sandbox"),
-        *("backups", "recovery", "cluster", "applications", "driver", "config", "system"),
-    },
-    "monitoring": {
-        *("kube", "history", "output", "render", "sandbox", "backups", "recovery", "cluster", "applications", "driver"),
-        *("data_directory", "config", "system"),
-    },
-    "kube": {"history", "render", "backups", "recovery", "cluster", "applications", "driver", "system"},
-    "import_export": {"sql", "output", "render", "backups", "cluster", "applications", "driver", "config", "system"},
-    "sql": {"output", "render", "driver", "config", "system"},
-    "archive": {"history", "recovery", "cluster", "applications", "data_directory", "system"},
-    "compare": {"history", "backups", "recovery", "cluster", "driver", "data_directory", "system"},
-    "history": {
-        "render",
-        "backups",
-        "recovery",
-        "cluster",
-        "applications",
-        "driver",
-        "wire",
-        "data_directory",
+        *("monitoring", "tools", "sql", "output", "render", "sandbox", "cluster", "applications", "driver", "config"),
         "system",
     },
+    "monitoring": {
+        *("tools", "output", "render", "sandbox", "cluster", "applications", "driver", "data_directory", "config"),
+        "system",
+    },
+    "tools": {
+        *("sql", "output", "render", "cluster", "applications", "driver", "wire", "data_directory", "config", "system"),
+    },
+    "sql": {"output", "render", "driver", "config", "system"},
     "output": {"render", "cluster", "driver", "config", "system"},
     "sandbox": {"cluster", "driver", "config", "system"},
-    "backups": {"render", "recovery", "cluster", "applications", "driver", "wire", "data_directory", "system"},
     "render": {"system"},
-    "recovery": {"cluster", "applications", "driver", "wire", "data_directory", "system"},
     "cluster": {"applications", "driver", "wire", "data_directory", "system"},
     "driver": {"applications", "wire", "config", "system"},
     "applications": {"data_directory", "config", "system"},
@@ -79,6 +65,7 @@ OPEN_TO_ALL = ("sqltext", "errors", "wording", "version", "__init__")
 
 # The folders of these rooms, from the top down. Each may import those after it.
 FOLDERS = {
+    "tools": ("kube", "import_export", "archive", "compare", "history", "backups", "recovery"),
     "driver": ("pep249", "bulk", "sessions", "bound", "routing", "quirks", "node", "transport", "old_paths"),
     "cluster": ("maintenance", "membership", "leadership", "readiness", "planning", "status"),
 }
@@ -199,9 +186,14 @@ def private_imports(root: Path) -> list[Import]:
         found
         for found in imports(root)
         if is_ours(found.module)
-        and room_of(found.importer) != room_of(found.module)
+        and owner_of(found.importer) != owner_of(found.module)
         and any(is_private(part) for part in [*found.module.split("."), found.name or ""])
     ]
+
+
+def owner_of(module: str) -> str:
+    """The room, or the tool, that may use the private names of this module."""
+    return ".".join(module.split(".")[1:3]) if room_of(module) == "tools" else room_of(module)
 
 
 def is_private(name: str) -> bool:
@@ -248,6 +240,23 @@ def test_arrows_between_rooms_only_point_down() -> None:
 def test_arrows_between_the_folders_of_a_room_only_point_down(room: str) -> None:
     levels = [(found, level_in(room, found.importer), level_in(room, found.module)) for found in imports(ROOT)]
     demand_none(found for found, here, there in levels if here is not None and there is not None and there < here)
+
+
+def test_only_commands_and_monitoring_import_the_tools() -> None:
+    importers = {room_of(found.importer) for found in imports(ROOT) if found.module.startswith(f"{PACKAGE}.tools")}
+    assert importers == {"commands", "monitoring", "tools"}
+
+
+def test_only_import_and_export_need_the_shell_among_the_tools() -> None:
+    """The other tools neither print nor run a user's SQL. They return what they have found."""
+    demand_none(
+        found
+        for found in imports(ROOT)
+        if room_of(found.importer) == "tools"
+        and not found.importer.startswith(f"{PACKAGE}.tools.import_export")
+        and is_ours(found.module)
+        and room_of(found.module) in ("sql", "output")
+    )
 
 
 def test_the_table_of_rooms_has_no_arrow_up() -> None:
@@ -332,14 +341,14 @@ NOT_DIALLED = {
     "cli/test_secrets.py": "rsa:2048",
     "config/test_servers.py": "[::1]:3 [fd00::2]:9001",
     "config/test_settings.py": "[::1]:4",
-    "recovery/test_recovery.py": "[2001:db8::1]:9",
+    "tools/recovery/test_recovery.py": "[2001:db8::1]:9",
     "driver/test_declared.py": "ts:1",
     "driver/transport/test_certificate.py": "10.0.0.1",
     "driver/transport/test_dial.py": "10.0.0.1 10.0.0.1:9001 [::1]:65535 [fe80::1%eth0]:9001",
     "driver/transport/test_tls.py": "10.0.0.1",
-    "kube/test_export.py": "192.0.2.1 192.0.2.10 192.0.2.11 192.0.2.12 192.0.2.13 192.0.2.130",
-    "kube/test_write.py": "192.0.2.1",
-    "kube/test_values.py": "web:1",
+    "tools/kube/test_export.py": "192.0.2.1 192.0.2.10 192.0.2.11 192.0.2.12 192.0.2.13 192.0.2.130",
+    "tools/kube/test_write.py": "192.0.2.1",
+    "tools/kube/test_values.py": "web:1",
     "peers/kube_node.py": "198.51.100.{}",
     "peers/kube_workload.py": "192.0.2.{}",
     "peers/kubernetes.py": "192.0.2.128",

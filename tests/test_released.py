@@ -16,7 +16,6 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.backups import backup
 from dqshell.cluster.planning import drain_records
 from dqshell.cluster.status.quorum import Member
 from dqshell.commands.prompt import queries
@@ -28,6 +27,7 @@ from dqshell.driver.routing.cluster_cache import Databases
 from dqshell.driver.sessions.exactly_once import token
 from dqshell.driver.sessions.exactly_once.journal import Journal
 from dqshell.repl.history import InputHistory
+from dqshell.tools.backups import backup
 
 RELEASED = Path(__file__).parent / "released"
 IDS = 1, 14000319426276323299, 9456047629554566526, 1875325558054659933

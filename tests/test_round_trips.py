@@ -13,10 +13,10 @@ import pytest
 from dqshell.commands.data.tables import settings_for
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
-from dqshell.import_export.exporting import TableExport, export_to_file
-from dqshell.import_export.importing.plan import ImportPlan
-from dqshell.import_export.importing.run import Import
-from dqshell.import_export.importing.source import ImportSource
+from dqshell.tools.import_export.exporting import TableExport, export_to_file
+from dqshell.tools.import_export.importing.plan import ImportPlan
+from dqshell.tools.import_export.importing.run import Import
+from dqshell.tools.import_export.importing.source import ImportSource
 from tests.cli.program import within
 from tests.memory import Shell, console, said
 

@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from tests.addresses import NOBODY
-from tests.archive.recorded_node import RecordedNode
 from tests.cli.program import within
 from tests.config.machines import MICROK8S, write
 from tests.on_path import with_dqshell
+from tests.tools.archive.recorded_node import RecordedNode
 from tests.units import UNITS, commands
 
 

@@ -10,7 +10,6 @@ from functools import partial
 from pathlib import Path
 
 from .. import applications
-from ..backups import unfinished
 from ..cluster.planning.known_databases import is_there, needs_copy
 from ..cluster.status import application_members
 from ..cluster.status.application_members import Membership
@@ -23,6 +22,7 @@ from ..driver.routing.advice.finding import Finding
 from ..driver.routing.database_names import names_at, which_databases
 from ..errors import ConfigurationError, DatabaseError, EndangersServer, Interrupted
 from ..system.shell_command import shell_command
+from ..tools.backups import unfinished
 from .context import Context
 from .scope import Scope
 
@@ -108,7 +108,7 @@ def _can_remember_names() -> bool:
 
 def _add_kubernetes(found: HealthFindings, connection: Connection, membership: Membership, view: View) -> None:
     if "kine" in membership.tables:
-        from ..kube.health import health_findings
+        from ..tools.kube.health import health_findings
 
         found.extend(health_findings(lambda sql, *params: connection.query(sql, params).fetchall(), view))
 

@@ -13,9 +13,9 @@ from ..cluster.status.probe import ask_nodes
 from ..driver.routing.advice.finding import Finding
 from ..driver.routing.advice.next_steps import choose
 from ..errors import ConfigurationError, Error, Interrupted
-from ..recovery.disk import dropped_files
 from ..sandbox.node import installed_version
 from ..system.atomic_file import explained
+from ..tools.recovery.disk import dropped_files
 from .context import Context
 from .sizes import STEP_TIMEOUT_SECONDS
 
@@ -63,8 +63,8 @@ def _ask(context: Context, addresses: Sequence[str]) -> Sequence[Node]:
 def _causes_in_directory(
     context: Context, view: View | None, application: applications.Application | None, directory: str
 ) -> list[Finding]:
-    from ..recovery.causes import causes  # a healthy cluster needs none of these
-    from ..recovery.data_places import find_data
+    from ..tools.recovery.causes import causes  # a healthy cluster needs none of these
+    from ..tools.recovery.data_places import find_data
 
     progress = context.console.progress
     ask = partial(_ask, context) if view else None  # without a view, the settings are unusable

@@ -16,9 +16,11 @@ from ..cluster.status.node import Node, View
 from ..cluster.status.restart_advice import advise_restart
 from ..driver.routing.advice.finding import Finding
 from ..errors import Error, Interrupted
-from ..recovery.data_owner import Owner
-from ..recovery.disk import disk_faults, dropped_files, emptied_files
-from ..recovery.local_directories import (
+from ..system.atomic_file import explained
+from ..system.shell_command import shell_command
+from ..tools.recovery.data_owner import Owner
+from ..tools.recovery.disk import disk_faults, dropped_files, emptied_files
+from ..tools.recovery.local_directories import (
     directory_of_application,
     folder_of_servers,
     likely_directories,
@@ -26,8 +28,6 @@ from ..recovery.local_directories import (
     owner_at,
     why_left_behind_at,
 )
-from ..system.atomic_file import explained
-from ..system.shell_command import shell_command
 from .context import Context
 from .scope import Scope
 
@@ -67,7 +67,7 @@ def _named_directories(view: View, directory: str | None) -> list[str]:
         return [directory]
     if os.path.isfile(directory):  # an archive
         return []
-    from ..recovery.data_places import find_data  # slow to import
+    from ..tools.recovery.data_places import find_data  # slow to import
 
     with find_data([directory]) as places:
         return [place.path for place in places if place.path]

@@ -20,9 +20,9 @@ from ..data_directory.tail import LogTail
 from ..driver import SPARE
 from ..driver.routing.advice.finding import Finding
 from ..errors import Abandoned, Error, Interrupted, reason_of
-from ..recovery.running_directory import running_directory
 from ..system import clock
 from ..system.deadline import Deadline
+from ..tools.recovery.running_directory import running_directory
 from .context import Context
 from .local_node import own_node
 

@@ -14,8 +14,8 @@ from ..cluster.status.application_health import MemberFindings
 from ..cluster.status.health import GREEN, UNKNOWN, Health
 from ..cluster.status.node import View
 from ..errors import Error, Interrupted, Refused
-from ..history.log import elections
-from ..recovery.data_places import find_data
+from ..tools.history.log import elections
+from ..tools.recovery.data_places import find_data
 from .context import Context
 from .health_check import Checked
 from .sizes import open_database, pages_of

@@ -16,16 +16,16 @@ from ..config.schema import CLUSTER as KEYS
 from ..config.schema import COMMANDS, TEXT
 from ..driver import role_name
 from ..errors import ConfigurationError, Error, Interrupted, reason_of
-from ..history.history import cluster_history
-from ..history.lines import lines_of
-from ..history.log import open_log
 from ..output.report import without_keys
-from ..recovery.data_places import DataPlace, find_data
-from ..recovery.inspect import inspect
 from ..render.values import markdown_cell, sanitize
 from ..sandbox.node import WITHOUT_VERSION, NodeError, library_version
 from ..system.deadline import Deadline
 from ..system.shell_command import shell_command
+from ..tools.history.history import cluster_history
+from ..tools.history.lines import lines_of
+from ..tools.history.log import open_log
+from ..tools.recovery.data_places import DataPlace, find_data
+from ..tools.recovery.inspect import inspect
 from ..version import commit
 from ..wording import readable_size
 from .anonymous import anonymized

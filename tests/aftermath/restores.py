@@ -41,7 +41,7 @@ _GLANCE = "SELECT id, age, (SELECT age FROM visits WHERE id = 1) FROM orders ORD
 _OBJECTS = "SELECT name, tbl_name, ifnull(sql, '') FROM sqlite_master WHERE name <> 'dqshell_sessions' ORDER BY 1"
 # As with hundreds of MB, for which the database would have no room.
 _WITHOUT_ROOM = (
-    "import runpy, dqshell.backups.restore as r; r.MAX_OLD_AND_NEW_BYTES = 0; "
+    "import runpy, dqshell.tools.backups.restore as r; r.MAX_OLD_AND_NEW_BYTES = 0; "
     "runpy.run_module('dqshell', run_name='__main__')"
 )
 

@@ -7,7 +7,7 @@ from contextlib import closing
 from functools import cache
 from typing import TYPE_CHECKING
 
-from tests.kube.table import Table, thing
+from tests.tools.kube.table import Table, thing
 
 from .check import TABLE
 

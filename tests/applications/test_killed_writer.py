@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import pytest
 
 from dqshell.applications.lxd import LXD
-from dqshell.recovery.member_database import copy_database
+from dqshell.tools.recovery.member_database import copy_database
 
 # The large row does not fit into the cache, so SQLite writes the changed pages before the commit.
 KILLED = """

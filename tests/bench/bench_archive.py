@@ -15,12 +15,12 @@ from pathlib import Path
 from time import process_time
 from typing import TYPE_CHECKING
 
-from dqshell.archive.copying import ArchiveRun, copy_new
-from dqshell.archive.store import Store
 from dqshell.data_directory.segments import COMMAND
-from dqshell.recovery.data_places import DataPlace
+from dqshell.tools.archive.copying import ArchiveRun, copy_new
+from dqshell.tools.archive.store import Store
+from dqshell.tools.recovery.data_places import DataPlace
 from tests.data_directory.build import SIZE, Home, segment
-from tests.history.recorded import Recorded
+from tests.tools.history.recorded import Recorded
 
 if TYPE_CHECKING:
     from collections.abc import Callable

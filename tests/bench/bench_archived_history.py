@@ -13,12 +13,12 @@ import tempfile
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
-from dqshell.archive.copying import ArchiveRun, copy_new
-from dqshell.archive.store import Store
-from dqshell.recovery.data_places import DataPlace
+from dqshell.tools.archive.copying import ArchiveRun, copy_new
+from dqshell.tools.archive.store import Store
+from dqshell.tools.recovery.data_places import DataPlace
 from tests.bench import bare, big
 from tests.data_directory.build import Home, snapshot_data
-from tests.history.recorded import Recorded
+from tests.tools.history.recorded import Recorded
 
 _TURNS = 3
 _EACH = 1000

@@ -17,13 +17,13 @@ from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 from random import Random
 
-from dqshell.archive.copying import ArchiveRun, copy_new
-from dqshell.archive.store import Store
-from dqshell.recovery.data_places import DataPlace
+from dqshell.tools.archive.copying import ArchiveRun, copy_new
+from dqshell.tools.archive.store import Store
+from dqshell.tools.recovery.data_places import DataPlace
 from tests.bench import bare, big
 from tests.bench.bench_archive import EVENTS, KINE, SEGMENT
 from tests.data_directory.build import Home
-from tests.history.recorded import Recorded
+from tests.tools.history.recorded import Recorded
 
 _TURNS = 3
 _FIRST_LINE_TURNS = 12  # it takes a second, and for that long a shared machine may be only half as fast

@@ -18,7 +18,7 @@ from struct import pack
 
 from tests.bench.big import PROGRAM, Run
 from tests.data_directory.build import Home, text
-from tests.history.recorded import Recorded
+from tests.tools.history.recorded import Recorded
 
 TRANSACTIONS = 2000
 

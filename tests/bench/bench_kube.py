@@ -24,7 +24,7 @@ from dqshell.sandbox.local import Sandbox
 from tests.aftermath.client import Client
 from tests.bench import bare
 from tests.bench.big import PROGRAM, Run, compared, cpu_compared, cpu_time
-from tests.kube.table import BEGUN, Table, encode, managed, owned_by, stamp, thing
+from tests.tools.kube.table import BEGUN, Table, encode, managed, owned_by, stamp, thing
 
 _CHUNK = 2000  # rows
 _TURNS = 3

@@ -13,8 +13,8 @@ from contextlib import closing
 from pathlib import Path
 from unittest.mock import patch
 
-from dqshell.backups import restore
 from dqshell.sandbox.local import Sandbox
+from dqshell.tools.backups import restore
 from tests.bench.big import compared, cpu_time
 from tests.cli.program import within
 

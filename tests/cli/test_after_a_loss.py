@@ -23,7 +23,7 @@ from tests.data_directory import build
 from tests.driver.nodes import leader_of, named_leader, wait_until
 from tests.driver.strangers import nobody
 from tests.facts import Facts
-from tests.recovery.described import THREE
+from tests.tools.recovery.described import THREE
 
 SPARE_ID = 0xABCDEF
 NO_SIDE = Facts("two clusters", "Start nothing", "copy the data directory of every node", "dqshell inspect")

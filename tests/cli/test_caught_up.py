@@ -17,8 +17,8 @@ from dqshell.cluster.status.target import Target
 from dqshell.data_directory.tail import LogTail, Transaction
 from dqshell.driver import Connection, Listener, Network, Session
 from dqshell.errors import Error
-from dqshell.recovery import running_directory as finding
-from dqshell.recovery.running_directory import running_directory
+from dqshell.tools.recovery import running_directory as finding
+from dqshell.tools.recovery.running_directory import running_directory
 from tests import snapshots
 from tests.cli.program import within
 from tests.cluster.known import allowing_checks

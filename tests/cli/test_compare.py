@@ -11,14 +11,14 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.backups import followers
 from dqshell.driver import Session
+from dqshell.tools.backups import followers
 from tests.cli.program import within
 from tests.conftest import LATENCY_MS, running_sandbox, server_version
 from tests.driver.nodes import leader_of, named_leader, wait_until
 from tests.facts import Facts
-from tests.history.altered import alter, alter_snapshots
 from tests.snapshots import launcher as with_snapshots
+from tests.tools.history.altered import alter, alter_snapshots
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -13,14 +13,14 @@ import pytest
 from dqshell.commands.framework.catalog import COMMANDS, split
 from dqshell.commands.framework.parsing import PathKind
 from dqshell.driver import Session
-from dqshell.kube.writing import second_look
 from dqshell.sandbox.local import Sandbox
+from dqshell.tools.kube.writing import second_look
 from tests.addresses import NOBODY
 from tests.cli.program import within
 from tests.commands.examples import EXAMPLES
 from tests.conftest import STEADY_LATENCY_MS, ClusterFactory
-from tests.kube.conftest import Running
-from tests.kube.table import encode, key_of, thing
+from tests.tools.kube.conftest import Running
+from tests.tools.kube.table import encode, key_of, thing
 
 WITHOUT_RESULT = {"kube", "plan", "sandbox"}  # they lead to other commands, or to a prompt
 BARE_OBJECT = {"describe", "archive", "kube top"}  # as they were released
@@ -196,7 +196,7 @@ def test_a_dash_is_never_the_name_of_a_file(name: str) -> None:
 
 
 STREAMS = {("import", "file"), ("export", "output"), ("export", "file"), ("sql", "read")}  # those of the next test
-STREAMS |= {("backup", "file"), ("restore", "file")}  # see tests/backups/test_links_and_pipes.py
+STREAMS |= {("backup", "file"), ("restore", "file")}  # see tests/tools/backups/test_links_and_pipes.py
 
 
 def test_a_dash_is_standard_input_or_output(cluster: Sandbox, database: str) -> None:

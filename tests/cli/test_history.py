@@ -12,13 +12,13 @@ import pytest
 
 from dqshell.data_directory.configuration import Configuration, StoredMember, encode_configuration
 from dqshell.data_directory.segments import CONFIGURATION
-from dqshell.history.changes import Change
-from dqshell.history.lines import lines_of
+from dqshell.tools.history.changes import Change
+from dqshell.tools.history.lines import lines_of
 from tests.addresses import NOBODY
 from tests.cli.program import within
 from tests.data_directory.build import ONE, Home, flip, segment, snapshot_data
 from tests.facts import Facts
-from tests.history.recorded import Recorded
+from tests.tools.history.recorded import Recorded
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -16,12 +16,12 @@ from dqshell.applications import by_name
 from dqshell.cli.main import run
 from dqshell.render.values import cell_width
 from dqshell.system.environment import Environment
-from tests.archive.recorded_node import RecordedNode
 from tests.cli.program import SETTLED, Finished, within
 from tests.conftest import ClusterFactory
 from tests.data_directory.build import SIZE, Home, command
 from tests.facts import Facts
-from tests.history.recorded import Recorded
+from tests.tools.archive.recorded_node import RecordedNode
+from tests.tools.history.recorded import Recorded
 
 LXD = by_name("lxd")
 TABLES = {
@@ -94,7 +94,7 @@ def test_heartbeats_are_left_out_with_a_notice_but_not_for_programs(home: str) -
 def test_a_long_search_shows_its_progress_on_a_terminal(home: str, monkeypatch: pytest.MonkeyPatch) -> None:
     seconds = count()
     monkeypatch.setattr("dqshell.system.clock.monotonic", lambda: next(seconds))  # each entry takes one
-    monkeypatch.setattr("dqshell.history.history._MAX_HELD_STEPS", 0)
+    monkeypatch.setattr("dqshell.tools.history.history._MAX_HELD_STEPS", 0)
 
     def screen(*words: str, is_terminal: bool = True) -> str:
         both = StringIO()

@@ -13,13 +13,13 @@ import pytest
 
 from dqshell.driver import Connection, Limits, Session
 from dqshell.errors import Cancelled, Error, Interrupted, NoLeader, Partial
-from dqshell.import_export.importing.loading import Loading
-from dqshell.import_export.importing.plan import ImportPlan
-from dqshell.import_export.importing.run import Import
-from dqshell.import_export.importing.source import ImportSource
-from dqshell.import_export.importing.table import TargetTable
-from dqshell.import_export.importing.tokens import Tokens
 from dqshell.system import interrupts
+from dqshell.tools.import_export.importing.loading import Loading
+from dqshell.tools.import_export.importing.plan import ImportPlan
+from dqshell.tools.import_export.importing.run import Import
+from dqshell.tools.import_export.importing.source import ImportSource
+from dqshell.tools.import_export.importing.table import TargetTable
+from dqshell.tools.import_export.importing.tokens import Tokens
 from tests.cli.program import Finished, Running, within
 from tests.driver.nodes import leader_of, leads, mend, wait_until
 from tests.facts import Facts

@@ -18,9 +18,9 @@ from openpyxl import Workbook
 
 from dqshell.driver import Session
 from dqshell.errors import InterfaceError
-from dqshell.import_export.importing.plan import ImportPlan
-from dqshell.import_export.importing.run import Import
-from dqshell.import_export.importing.source import ImportSource
+from dqshell.tools.import_export.importing.plan import ImportPlan
+from dqshell.tools.import_export.importing.run import Import
+from dqshell.tools.import_export.importing.source import ImportSource
 from tests.cli.program import within
 from tests.cli.test_import import Into
 from tests.facts import Facts

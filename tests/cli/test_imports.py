@@ -103,7 +103,8 @@ def test_tab_imports_nothing_heavy(line: str) -> None:
     modules = at_tab(f"dqshell {line}")
     assert not modules & NEVER_IN_A_SCRIPT
     assert not any(
-        name.startswith(("dqshell.repl.app", "dqshell.history", "dqshell.import_export")) for name in modules
+        name.startswith(("dqshell.repl.app", "dqshell.tools.history", "dqshell.tools.import_export"))
+        for name in modules
     )
 
 

@@ -10,11 +10,11 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.data_directory.segments import COMMAND
-from tests.archive.recorded_node import RecordedNode
-from tests.backups.test_backup import fill
 from tests.cli.program import Finished, within
 from tests.facts import Facts
 from tests.small_disk import small_disk
+from tests.tools.archive.recorded_node import RecordedNode
+from tests.tools.backups.test_backup import fill
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.backups.dump import dump
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
 from dqshell.driver import Connection, Session
 from dqshell.errors import Error
+from dqshell.tools.backups.dump import dump
 from tests.cli.program import Running, within
 from tests.cluster.known import allowing_checks
 from tests.conftest import UNHURRIED_MS

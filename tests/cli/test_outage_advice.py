@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from dqshell.cluster.status.node import View
-from dqshell.recovery.causes import causes
-from dqshell.recovery.data_places import DataPlace
+from dqshell.tools.recovery.causes import causes
+from dqshell.tools.recovery.data_places import DataPlace
 from tests import isolation
 from tests.cli.program import dqshell, within
 from tests.conftest import ClusterFactory

@@ -14,12 +14,12 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.backups import dump, followers, restore
 from dqshell.driver import VOTER, Connection, Session
 from dqshell.driver.node.exchange import Exchange
 from dqshell.driver.quirks.shrinking import GROW
 from dqshell.errors import Cancelled, from_failure
 from dqshell.sandbox.local import Sandbox
+from dqshell.tools.backups import dump, followers, restore
 from dqshell.wire import messages
 from tests.cli.program import Finished, command, dqshell, surroundings, within
 from tests.conftest import STEADY_LATENCY_MS, UNHURRIED_MS, ClusterFactory, running_sandbox
@@ -144,7 +144,7 @@ def test_a_backup_is_whole_if_the_database_shrinks_meanwhile(
             assert dqshell("-s", ",".join(nodes.addresses), "-y", database, scripts.pop()).code == 0
         return go_on(*arguments)
 
-    monkeypatch.setattr(f"dqshell.backups.dump.{step}", shrink_first)
+    monkeypatch.setattr(f"dqshell.tools.backups.dump.{step}", shrink_first)
     done = run(nodes, "backup", database, f"{tmp_path}/copy.db")
     assert (done.code, dumps, scripts) == (0, [], []), done
     assert rows(tmp_path / "copy.db") in ([(100,)], [(before,)])

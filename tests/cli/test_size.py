@@ -10,10 +10,10 @@ from functools import partial
 
 import pytest
 
-from dqshell.backups import dump
 from dqshell.commands.data import measuring
 from dqshell.driver import Session
 from dqshell.sql.references import references
+from dqshell.tools.backups import dump
 from tests.cli.program import within
 from tests.conftest import server_version
 from tests.driver.nodes import leader_of

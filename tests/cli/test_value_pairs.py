@@ -78,7 +78,7 @@ PAIRS = {
 @pytest.mark.parametrize("format", FORMATS)
 @pytest.mark.parametrize("options", PAIRS)
 def test_an_update_changes_nothing_and_export_names_what_an_insert_changes(tables, format, options, monkeypatch):
-    monkeypatch.setattr("dqshell.import_export.importing.table._MAX_NAMED_COLUMNS", 1000)
+    monkeypatch.setattr("dqshell.tools.import_export.importing.table._MAX_NAMED_COLUMNS", 1000)
     pairs = {f"c{place}": pair for place, pair in enumerate(PAIRS[options])}
     fill(tables, PAIRS[options], options)
     [before] = tables.stored()

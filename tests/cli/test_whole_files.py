@@ -12,10 +12,10 @@ from shutil import which
 
 import pytest
 
-from dqshell.backups import restore
-from dqshell.backups.sqlite_file import SqliteFile
 from dqshell.driver import Session
-from dqshell.import_export.importing.first_record import doubt_about_names
+from dqshell.tools.backups import restore
+from dqshell.tools.backups.sqlite_file import SqliteFile
+from dqshell.tools.import_export.importing.first_record import doubt_about_names
 from tests.cli.program import command, surroundings, within
 from tests.facts import Facts
 

@@ -23,14 +23,14 @@ from dqshell.config.file import ConfigFile
 from dqshell.config.merged import Configuration
 from dqshell.driver import Session
 from dqshell.errors import Busy
-from dqshell.kube.kubectl import kubectl
 from dqshell.system.shell_command import GIVEN
+from dqshell.tools.kube.kubectl import kubectl
 from tests.cli.program import Finished, within
 from tests.commands.hints import PACKAGE
 from tests.config.machines import MICROK8S, write
-from tests.kube.conftest import File, Running, file, live  # noqa: F401
-from tests.kube.table import thing
 from tests.repl.terminal import CTRL_D, Terminal
+from tests.tools.kube.conftest import File, Running, file, live  # noqa: F401
+from tests.tools.kube.table import thing
 
 if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox

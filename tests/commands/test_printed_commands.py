@@ -32,19 +32,19 @@ ALLOWED: dict[str, str | tuple[str, ...]] = {
     "commands/framework/help.py": "",  # examples
     "commands/kube/history.py": "a backup of `microk8s dbctl`",
     "cluster/maintenance/rolling/unfinished.py": "sudo ",  # adds an option to the sudo that is there
-    "kube/dbctl.py": "`microk8s dbctl backup` can fail",
-    "backups/companions.py": "Copy both files",
-    "import_export/importing/reading.py": "Save it as",
+    "tools/kube/dbctl.py": "`microk8s dbctl backup` can fail",
+    "tools/backups/companions.py": "Copy both files",
+    "tools/import_export/importing/reading.py": "Save it as",
     "sandbox/forming.py": "",  # a sandbox needs no sudo
     "sandbox/starting.py": "Install it",
     "commands/program/doctor.py": ("Only the sandbox", "Try sudo"),
     "applications/lxd.py": "steps_for_lost",  # `recover` says where its steps are run
     "applications/juju.py": "steps_for_lost",  # a constant names the machine
-    "recovery/placing.py": "",  # the lines of scripts, which get sudo as a whole
-    "recovery/recovery_steps.py": "next_steps",
-    "recovery/new_machine.py": "steps",  # the step before them leads to that machine
+    "tools/recovery/placing.py": "",  # the lines of scripts, which get sudo as a whole
+    "tools/recovery/recovery_steps.py": "next_steps",
+    "tools/recovery/new_machine.py": "steps",  # the step before them leads to that machine
     "applications/application.py": "steps_for_lost",
-    "recovery/causes.py": ("_refill_advice", "_process_advice"),  # they continue "the node of this machine"
+    "tools/recovery/causes.py": ("_refill_advice", "_process_advice"),  # they continue "the node of this machine"
 }
 
 # Parts of the texts that only seem to have an unmarked command.

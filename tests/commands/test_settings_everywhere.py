@@ -25,8 +25,8 @@ from dqshell.config import settings
 from dqshell.config.schema import CLUSTER, Setting
 from dqshell.driver import Search, Session, connect
 from dqshell.errors import NoLeader, Refused
-from dqshell.kube.writing import second_look
 from dqshell.sandbox.local import Sandbox
+from dqshell.tools.kube.writing import second_look
 from tests.addresses import NOBODY
 from tests.cli.program import ROOT, Finished, within
 from tests.cli.test_contract import fill, options_of
@@ -335,7 +335,7 @@ def test_commands_get_their_sessions_from_the_target() -> None:
     }
     assert {path for path in makers if not path.startswith("driver/")} == {
         "cluster/status/target.py",
-        "history/opened.py",  # on files
+        "tools/history/opened.py",  # on files
         "repl/catalog.py",  # reads the names for Tab
     }
 

@@ -28,7 +28,7 @@ from tests.summary import note
 from . import manual
 from .differences import DIFFERENCES, RELEASES, UNRELIABLE
 from .rewriting import rewrite
-from .selection import marked_as_timing, select, select_examples, unchanged_files
+from .selection import marked_as_timing, renamed, select, select_examples, unchanged_files
 from .wording import Wording
 
 HERE = Path(__file__).parent
@@ -104,7 +104,7 @@ def find_differences(release: str, directory: Path, options: list[str], *, only_
     if only_changed:
         left_out = unchanged_files(tree, ROOT) | marked_as_timing(ROOT)
     rewrite(tree, Wording.of_package(tree / "dqshell"))
-    tests = [test for test in select(tree) if test not in left_out and test.partition("::")[0] not in left_out]
+    tests = [test for test in select(tree) if renamed(test) not in left_out and test.partition("::")[0] not in left_out]
     if left_out:
         print(f"Unchanged files and tests of timing are left to ./dev test. For all, run: ./dev released {release}")
     for test in sorted(UNRELIABLE.keys() & tests):

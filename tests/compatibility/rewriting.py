@@ -16,11 +16,18 @@ PUBLIC = ("dqshell.driver", "dqshell.driver.transport", "dqshell.errors", "dqshe
 LIBRARY_TESTS = re.compile(r"tests/(driver/.*|test_(alembic|applications|errors|pandas|readme|sqlalchemy)\.py)")
 # Private packages of the releases, and their folders of tests, with today's names.
 RENAMED = {
-    "copies": "backups",
-    "datadir": "recovery",
-    "files": "import_export",
-    "past": "history",
+    "archive": "tools.archive",
+    "backups": "tools.backups",
+    "compare": "tools.compare",
+    "copies": "tools.backups",
+    "datadir": "tools.recovery",
+    "files": "tools.import_export",
+    "history": "tools.history",
+    "import_export": "tools.import_export",
+    "kube": "tools.kube",
+    "past": "tools.history",
     "products": "applications",
+    "recovery": "tools.recovery",
     "storage": "data_directory",
 }
 

@@ -56,8 +56,8 @@ def unchanged_files(tree: Path, today: Path) -> set[str]:
     The examples of the manual are not in their test's file, so that never counts.
     """
     names = {file.relative_to(tree).as_posix() for file in tree.glob("tests/**/test_*.py")} - {"tests/test_readme.py"}
-    kept = (name for name in names if (today / _renamed(name)).exists())
-    return {name for name in kept if _substance(today / _renamed(name)) == _substance(tree / name)}
+    kept = (name for name in names if (today / renamed(name)).exists())
+    return {name for name in kept if _substance(today / renamed(name)) == _substance(tree / name)}
 
 
 def marked_as_timing(today: Path) -> set[str]:
@@ -70,14 +70,19 @@ def marked_as_timing(today: Path) -> set[str]:
     return found
 
 
-def _renamed(text: str) -> str:
+def renamed(text: str) -> str:
     """A path or a line of code, with today's names for the folders of tests."""
-    return re.sub(r"(?<=\btests[./])\w+", lambda folder: RENAMED.get(folder[0], folder[0]), text)
+
+    def rename(match: re.Match[str]) -> str:
+        separator, folder = match.groups()
+        return f"tests.{RENAMED.get(folder, folder)}".replace(".", separator)
+
+    return re.sub(r"\btests([./])(\w+)", rename, text)
 
 
 def _substance(file: Path) -> list[str]:
     """The lines of a file of tests, without comments, imports from private modules, and marks of its speed."""
-    code = _renamed(ast.unparse(ast.parse(file.read_bytes())))
+    code = renamed(ast.unparse(ast.parse(file.read_bytes())))
     lines = [line for line in code.splitlines() if not _INCIDENTAL.match(line)]
     imports = [line for line in lines if line.startswith("from ")]  # their order follows the names of the folders
     return sorted(imports) + [line for line in lines if line not in imports]

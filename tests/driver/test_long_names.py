@@ -8,11 +8,11 @@ from contextlib import closing
 
 import pytest
 
-from dqshell.backups.by_sql import copy_rows
 from dqshell.driver import Connection, Session
 from dqshell.driver.bound.tables import Tables
 from dqshell.errors import LocalProtocolError, ProgrammingError
-from dqshell.import_export import consistent_read
+from dqshell.tools.backups.by_sql import copy_rows
+from dqshell.tools.import_export import consistent_read
 from tests.cli.program import within
 
 QUESTION = '"Question {}: how much do you agree that the service, which you received this year, met your needs?"'

@@ -27,15 +27,15 @@ from dqshell.data_directory.header import HEADER_SIZE, MAGIC
 from dqshell.data_directory.pages import is_compressed
 from dqshell.driver import Session
 from dqshell.errors import Error
-from dqshell.kube.sources import open_source
 from dqshell.sandbox.local import Sandbox
+from dqshell.tools.kube.sources import open_source
 from tests import snapshots
 from tests.cli.program import Finished, within
 from tests.conftest import UNHURRIED_MS, running_sandbox
 from tests.data_directory.build import snapshot_data, wal
 from tests.facts import Facts
-from tests.kube.table import INSERT, SCHEMA, Table, thing
-from tests.recovery.real_directories import copy_without_zeros
+from tests.tools.kube.table import INSERT, SCHEMA, Table, thing
+from tests.tools.recovery.real_directories import copy_without_zeros
 
 SEEDS = range(int(os.environ.get("DQSHELL_TEST_SEEDS", "1")))
 SECTOR_BYTES = 512
@@ -429,7 +429,7 @@ def test_a_name_that_is_not_utf8_is_no_bug(tmp_path: Path) -> None:
 
 
 def test_kube_calls_impossible_rows_damage(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("dqshell.history.opened._MAX_CHECKED_BYTES", 0)  # as for a large file
+    monkeypatch.setattr("dqshell.tools.history.opened._MAX_CHECKED_BYTES", 0)  # as for a large file
     path = tmp_path / "k8s.db"
     with closing(sqlite3.connect(path)) as connection, connection:
         kine = Table(lambda sql, params: connection.execute(sql, params).fetchall())

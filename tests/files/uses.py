@@ -12,8 +12,8 @@ from dqshell.driver import Session
 from dqshell.sandbox.local import Sandbox
 from tests.addresses import NOBODY
 from tests.cli.program import within
-from tests.kube.conftest import Running
-from tests.kube.table import encode, key_of, thing
+from tests.tools.kube.conftest import Running
+from tests.tools.kube.table import encode, key_of, thing
 
 ROWS = 300
 TABLE = f"""CREATE TABLE t(n, text);

@@ -19,7 +19,7 @@ from tests.driver.proxy import Proxy
 from tests.facts import Facts
 from tests.guides.reader import Reader
 from tests.hosts.pages import block, line
-from tests.kube.table import Table, key_of, lease, thing
+from tests.tools.kube.table import Table, key_of, lease, thing
 
 pytestmark = pytest.mark.slow
 

@@ -45,7 +45,7 @@ def test_a_node_that_loses_its_leader_just_before_the_copy_is_behind(
     site.deafen(c)
     site.fill("library", 0)
     until(lambda: not site.named_leader(c), "C to lose its leader")
-    monkeypatch.setattr("dqshell.compare.comparison.leader_for", lambda _: leader.address)  # a moment earlier
+    monkeypatch.setattr("dqshell.tools.compare.comparison.leader_for", lambda _: leader.address)  # a moment earlier
     assert states(site) == {b.address: "same", c.address: "behind"}
 
 

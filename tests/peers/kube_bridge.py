@@ -22,7 +22,7 @@ from threading import Event
 from typing import Any
 
 from dqshell.driver import Session
-from tests.kube.table import Table
+from tests.tools.kube.table import Table
 
 # It adds nothing if somebody else has added rows that the bridge has not seen. It does not see its own rows, so it
 # must have each key only once.

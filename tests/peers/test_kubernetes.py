@@ -14,15 +14,15 @@ import pytest
 import yaml
 
 from dqshell.driver import Session
-from dqshell.kube.changes import differences
-from dqshell.kube.resources import BUILT_IN, split
-from dqshell.kube.values import PROTOBUF, stand_in
+from dqshell.tools.kube.changes import differences
+from dqshell.tools.kube.resources import BUILT_IN, split
+from dqshell.tools.kube.values import PROTOBUF, stand_in
 from tests.cli.program import Finished, within
 from tests.conftest import STEADY_LATENCY_MS, running_sandbox
 from tests.facts import Facts
-from tests.kube.conftest import File, file  # noqa: F401
-from tests.kube.table import INSERT, NEW_INDEX, SCHEMA, thing
 from tests.peers.kubernetes import Kubectl, apiserver, etcd, etcd_keys, etcd_put
+from tests.tools.kube.conftest import File, file  # noqa: F401
+from tests.tools.kube.table import INSERT, NEW_INDEX, SCHEMA, thing
 
 pytestmark = [pytest.mark.peers, pytest.mark.slow]
 

@@ -6,13 +6,13 @@ import ssl
 
 import pytest
 
-from tests.backups.test_every_backup import commands_in
 from tests.certificates import make
 from tests.cli.program import within
 from tests.facts import Facts
 from tests.peers.conftest import demand_lxd, lxd_release
 from tests.peers.test_lxd_health import Cluster
 from tests.peers.test_recovery import lxc
+from tests.tools.backups.test_every_backup import commands_in
 
 pytestmark = [pytest.mark.peers, pytest.mark.timeout(300)]
 

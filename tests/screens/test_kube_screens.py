@@ -5,9 +5,9 @@ import time
 import pytest
 
 from dqshell.driver import Session
-from tests.kube.conftest import Running
-from tests.kube.table import BEGUN, lease, managed, owned_by, stamp, terminating, thing
-from tests.kube.test_controllers import SHOP, claim, volume
+from tests.tools.kube.conftest import Running
+from tests.tools.kube.table import BEGUN, lease, managed, owned_by, stamp, terminating, thing
+from tests.tools.kube.test_controllers import SHOP, claim, volume
 
 AGE = {"creationTimestamp": stamp(time.time() - 12.5 * 86400)}
 CLAIM = claim("data-postgresql-0", "pvc-3f2b8c1e-7a94-4d06-b5e3-9c1d2a6f8e47", **AGE)

@@ -15,14 +15,14 @@ from dqshell.driver.quirks.releases import KINDS
 from dqshell.driver.sessions import creation
 from dqshell.driver.sessions.foreign_keys import ForeignKeys
 from dqshell.errors import EndangersServer, NoValue, Refused
-from dqshell.history.undo.current_schema import Present
-from dqshell.kube.guards import unnoticed
 from dqshell.sql.parameters import Parameters
 from dqshell.sqltext.definition import Definition, conflict_actions
 from dqshell.sqltext.extent import affected
 from dqshell.sqltext.side_effects import direct_changes
 from dqshell.sqltext.statement import Statement
 from dqshell.sqltext.tokens import spans
+from dqshell.tools.history.undo.current_schema import Present
+from dqshell.tools.kube.guards import unnoticed
 
 ROUNDS = 25
 

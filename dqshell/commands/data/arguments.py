@@ -16,7 +16,7 @@ from ..framework.call import Call
 from ..framework.parsing import ORDER
 
 if TYPE_CHECKING:
-    from ...recovery.data_places import DataPlace
+    from ...tools.recovery.data_places import DataPlace
 
 
 def configured_database(call: Call) -> str | None:

@@ -10,7 +10,15 @@ from functools import partial
 from time import gmtime, strftime
 from typing import NamedTuple
 
-from ...backups.backup import (
+from ...cluster.status.lookup import find_node
+from ...errors import Error, ExitCode, InterfaceError
+from ...output.console import Console
+from ...system.atomic_file import explained
+from ...system.compression import ending_of
+from ...system.progress import ignore
+from ...system.scratch_folder import remove_abandoned_folders
+from ...system.shell_command import shell_command
+from ...tools.backups.backup import (
     Examine,
     Manifest,
     back_up,
@@ -21,21 +29,13 @@ from ...backups.backup import (
     read_manifest,
     verify,
 )
-from ...backups.compressed import unpacked
-from ...backups.dump import CopyOptions
-from ...backups.obstacles import ONLY_A_PART, Obstacle, find_obstacle, tables_in
-from ...backups.piping import scratch_path, send
-from ...backups.sqlite_file import SqliteFile
-from ...backups.unfinished import is_incomplete, staged_among
-from ...cluster.status.lookup import find_node
-from ...errors import Error, ExitCode, InterfaceError
-from ...output.console import Console
-from ...recovery.soundness import check_file
-from ...system.atomic_file import explained
-from ...system.compression import ending_of
-from ...system.progress import ignore
-from ...system.scratch_folder import remove_abandoned_folders
-from ...system.shell_command import shell_command
+from ...tools.backups.compressed import unpacked
+from ...tools.backups.dump import CopyOptions
+from ...tools.backups.obstacles import ONLY_A_PART, Obstacle, find_obstacle, tables_in
+from ...tools.backups.piping import scratch_path, send
+from ...tools.backups.sqlite_file import SqliteFile
+from ...tools.backups.unfinished import is_incomplete, staged_among
+from ...tools.recovery.soundness import check_file
 from ...wording import readable_size
 from ..framework.call import Call
 from ..framework.juju_models import keeper
@@ -237,10 +237,10 @@ def from_cluster(
 
 def _extract(console: Console, directory: str, database: str, path: str, examine: Examine) -> _Copy:
     """Make a backup from a node's data directory."""
-    from ...recovery.data_places import find_data
-    from ...recovery.inspect import has_several_voters
-    from ...recovery.losses import lacks_of_a_backup, unused_files
-    from ...recovery.spares import caveats_if_left_behind
+    from ...tools.recovery.data_places import find_data
+    from ...tools.recovery.inspect import has_several_voters
+    from ...tools.recovery.losses import lacks_of_a_backup, unused_files
+    from ...tools.recovery.spares import caveats_if_left_behind
 
     with find_data([directory]) as places:
         place = only_one(places, directory)
@@ -256,10 +256,10 @@ def _extract(console: Console, directory: str, database: str, path: str, examine
 
 def _extract_past(console: Console, directory: str, database: str, path: str, moment: str, examine: Examine) -> _Copy:
     """Make a backup of a database as it was at a moment: an entry, or a time."""
-    from ...history.log import open_newest
-    from ...history.opened import write_moment
-    from ...history.selection import during, entry_of, estimate_notice
-    from ...recovery.data_places import find_data
+    from ...tools.history.log import open_newest
+    from ...tools.history.opened import write_moment
+    from ...tools.history.selection import during, entry_of, estimate_notice
+    from ...tools.recovery.data_places import find_data
 
     with (
         find_data([directory]) as places,

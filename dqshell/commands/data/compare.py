@@ -9,17 +9,17 @@ from itertools import chain
 
 import click
 
-from ...backups.compressed import is_sqlite_file
-from ...backups.dump import CopyOptions
 from ...cluster.status.lookup import connect_to_leader
-from ...compare.comparison import Comparison
-from ...compare.directories import compare_directories
-from ...compare.results import BEHIND, DIFFERS, PARTED, SAME, UNKNOWN, Compared
 from ...errors import Error, ExitCode, InterfaceError, ProgrammingError
-from ...history.lines import lines_of
-from ...history.log import caveats_about
-from ...recovery.data_places import find_data
 from ...system.shell_command import shell_command
+from ...tools.backups.compressed import is_sqlite_file
+from ...tools.backups.dump import CopyOptions
+from ...tools.compare.comparison import Comparison
+from ...tools.compare.directories import compare_directories
+from ...tools.compare.results import BEHIND, DIFFERS, PARTED, SAME, UNKNOWN, Compared
+from ...tools.history.lines import lines_of
+from ...tools.history.log import caveats_about
+from ...tools.recovery.data_places import find_data
 from ...wording import counted
 from ..framework.call import Call
 from ..framework.options import show_options, yes_option

@@ -7,10 +7,10 @@ from collections.abc import Sequence
 
 import click
 
-from ...backups.dump import CopyOptions
 from ...cluster.status.lookup import find_node
 from ...errors import ExitCode, InterfaceError
 from ...system.shell_command import shell_command
+from ...tools.backups.dump import CopyOptions
 from ..framework.call import Call
 from ..framework.options import busy_timeout_option, dry_run_option, exactly_once_option, show_options, yes_option
 from ..framework.parsing import DATABASE_OR_NEXT, DIRECTORY, FILE_OR_STREAM, Command, Kind

@@ -6,13 +6,13 @@ from collections.abc import Callable
 from functools import partial
 from typing import TypeVar
 
-from ...backups.dump import CopyOptions, dump
 from ...cluster.status.lookup import connect_to_leader
 from ...cluster.status.target import Target
 from ...driver import Connection
 from ...driver.node.crashes import died_in_routine
 from ...errors import ConnectionDropped, NodeUnreachable, NotLeader, NotSent, ReadCutOff
 from ...output.console import Console
+from ...tools.backups.dump import CopyOptions, dump
 
 Copied = TypeVar("Copied")
 

@@ -8,18 +8,18 @@ from contextlib import closing
 from dataclasses import replace
 from typing import Any
 
-from ...backups.backup import back_up
-from ...backups.dump import CopyOptions, NotSafe, dump
 from ...cluster.status.target import Target
 from ...driver import Session
 from ...driver.quirks.releases import CRASHES_ON_DUMP
 from ...driver.quirks.shrinking import CHECKPOINT_PAGES
 from ...errors import Error, ProgrammingError
 from ...output.console import Console
-from ...recovery.page_file import open_database
-from ...recovery.unknown_schema import skip_unknown
 from ...sql.sizes import Sizes, can_measure, measure
 from ...system.scratch_folder import scratch_folder
+from ...tools.backups.backup import back_up
+from ...tools.backups.dump import CopyOptions, NotSafe, dump
+from ...tools.recovery.page_file import open_database
+from ...tools.recovery.unknown_schema import skip_unknown
 from ...wording import readable_size
 
 

@@ -9,29 +9,29 @@ from pathlib import Path
 from tempfile import mkdtemp
 from time import gmtime, strftime
 
-from ...backups import backup, piping, restore
-from ...backups.by_table.choice import find_tables
-from ...backups.by_table.restore import TableRestore
-from ...backups.companions import manifest_of
-from ...backups.compressed import beginning_of, unpacked
-from ...backups.members import MemberCheck
-from ...backups.obstacles import check_restorable, refusal
-from ...backups.sql_dump import refuse_sql_dump
-from ...backups.sqlite_file import SqliteFile
-from ...backups.unfinished import restore_command
 from ...cluster.readiness.application import wait_after_restore
 from ...driver import Session
 from ...driver.node.crashes import with_one_more_leader
 from ...driver.routing.member_releases import risk_of_another_database
 from ...errors import Error, ExitCode, InterfaceError, Interrupted, Refused
-from ...import_export.importing.tokens import Tokens
-from ...kube.guards import RESTORES
-from ...kube.kine import is_kine
 from ...output.console import Console
 from ...output.question import confirm_for_database
 from ...sqltext.quoting import unquoted
 from ...system import directories
 from ...system.atomic_file import explained
+from ...tools.backups import backup, piping, restore
+from ...tools.backups.by_table.choice import find_tables
+from ...tools.backups.by_table.restore import TableRestore
+from ...tools.backups.companions import manifest_of
+from ...tools.backups.compressed import beginning_of, unpacked
+from ...tools.backups.members import MemberCheck
+from ...tools.backups.obstacles import check_restorable, refusal
+from ...tools.backups.sql_dump import refuse_sql_dump
+from ...tools.backups.sqlite_file import SqliteFile
+from ...tools.backups.unfinished import restore_command
+from ...tools.import_export.importing.tokens import Tokens
+from ...tools.kube.guards import RESTORES
+from ...tools.kube.kine import is_kine
 from ...wording import counted, listed, plural
 from ..framework.call import Call
 from ..framework.result import Result

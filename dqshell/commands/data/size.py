@@ -6,11 +6,11 @@ import os
 
 import click
 
-from ...backups.compressed import check_head, is_sqlite_file, why_not_sqlite_file
 from ...errors import InterfaceError
-from ...history.opened import session_on
 from ...sql.executor import check_reads
 from ...system.shell_command import shell_command
+from ...tools.backups.compressed import check_head, is_sqlite_file, why_not_sqlite_file
+from ...tools.history.opened import session_on
 from ..framework.call import Call
 from ..framework.options import show_options
 from ..framework.parsing import DIRECTORY, Command, Kind

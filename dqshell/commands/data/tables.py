@@ -11,14 +11,6 @@ import click
 from ...config.schema import number
 from ...driver import Session
 from ...errors import ExitCode, InterfaceError
-from ...import_export import exporting
-from ...import_export.importing.plan import ImportPlan
-from ...import_export.importing.reading import form_of
-from ...import_export.importing.run import Import
-from ...import_export.importing.source import ImportSource
-from ...import_export.importing.table import TargetTable
-from ...import_export.importing.tokens import Tokens
-from ...import_export.marks import EXACT, HEADERLESS, set_mark
 from ...output.console import Console
 from ...output.output_file import kind_of
 from ...render.literals import identifier
@@ -27,6 +19,14 @@ from ...render.settings import Settings
 from ...sql.executor import check_reads
 from ...system import compression
 from ...system.shell_command import shell_command
+from ...tools.import_export import exporting
+from ...tools.import_export.importing.plan import ImportPlan
+from ...tools.import_export.importing.reading import form_of
+from ...tools.import_export.importing.run import Import
+from ...tools.import_export.importing.source import ImportSource
+from ...tools.import_export.importing.table import TargetTable
+from ...tools.import_export.importing.tokens import Tokens
+from ...tools.import_export.marks import EXACT, HEADERLESS, set_mark
 from ..framework.call import Call
 from ..framework.options import (
     busy_timeout_option,

@@ -40,8 +40,8 @@ class CommandEntry(NamedTuple):
 
     group     its title there: what people want. The everyday ones come first
     short     its shortest abbreviation as a dot-command. Without one, the prompt does not get the command
-    may       its footprint. The help and the manual show it, and tests/backups/test_footprint.py fails on any request
-              that is not declared
+    may       its footprint. The help and the manual show it, and tests/tools/backups/test_footprint.py fails on any
+              request that is not declared
     may_with  the footprints that hold instead with certain options. A dry run only reads, unless it is named here
     """
 

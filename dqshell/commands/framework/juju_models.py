@@ -79,9 +79,9 @@ def for_session(name: str, session: Session, console: Console, is_guess: bool = 
 
 def in_directory(name: str, application: Application, directory: str, console: Console) -> list[Model]:
     """The models by the newest data in a directory; none if `name` is that of a database there."""
-    from ...history.log import open_newest
-    from ...history.opened import open_moment, session_on
-    from ...recovery.data_places import find_data  # only the clusters of one application need these
+    from ...tools.history.log import open_newest
+    from ...tools.history.opened import open_moment, session_on
+    from ...tools.recovery.data_places import find_data  # only the clusters of one application need these
 
     with find_data([directory]) as places, open_newest(places) as log:
         databases = list(log.databases())

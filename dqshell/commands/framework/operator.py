@@ -77,7 +77,7 @@ class Operator(Administrator):
 
     def running_directory(self, address: str) -> str:
         """The data directory that this member runs on; "" unless it can be read on this machine."""
-        from ...recovery.running_directory import running_directory  # see `_membership`
+        from ...tools.recovery.running_directory import running_directory  # see `_membership`
 
         return running_directory(self.view, address, self.servers)
 

@@ -86,7 +86,7 @@ def our_command(words: Sequence[str], databases: Callable[[], Sequence[str]] = l
             return []
         return rest if rest[0] in COMMANDS else our_command(rest)
     if first in _VERIFIES and os.path.isfile(rest[-1]):
-        from ...backups.compressed import is_sqlite_file
+        from ...tools.backups.compressed import is_sqlite_file
 
         return ["backup", "--verify", rest[-1]] if is_sqlite_file(rest[-1]) else []
     ours = _as_sql(*words) or _as_command(*words)

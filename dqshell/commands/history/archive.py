@@ -14,27 +14,27 @@ from typing import NoReturn
 import click
 
 from ...applications import PLAIN, by_name
-from ...archive.accepted_gaps import accept, lacking
-from ...archive.checking import Problems, check_archive
-from ...archive.copying import ArchiveRun, copy_new
-from ...archive.member import FlawedMember, LiveMember
-from ...archive.retention import remove_old, why_too_seldom
-from ...archive.store import MOVE_IT, Store, note_run
-from ...archive.survey import Survey, survey
 from ...config.schema import number
 from ...errors import ConfigurationError, Error, ExitCode, InterfaceError
-from ...history.log import caveats_about
-from ...history.reach import shown_time
 from ...output.console import Console
-from ...recovery.data_places import DataPlace, find_data
-from ...recovery.member_flaws import Grade
-from ...recovery.packed import PackedFolder, is_packed
-from ...recovery.saved_member import SavedMember, UnusableMember, lacking_files, read_member
 from ...render.values import sanitize
 from ...system import clock
 from ...system.atomic_file import explained
 from ...system.deadline import Deadline
 from ...system.shell_command import shell_command
+from ...tools.archive.accepted_gaps import accept, lacking
+from ...tools.archive.checking import Problems, check_archive
+from ...tools.archive.copying import ArchiveRun, copy_new
+from ...tools.archive.member import FlawedMember, LiveMember
+from ...tools.archive.retention import remove_old, why_too_seldom
+from ...tools.archive.store import MOVE_IT, Store, note_run
+from ...tools.archive.survey import Survey, survey
+from ...tools.history.log import caveats_about
+from ...tools.history.reach import shown_time
+from ...tools.recovery.data_places import DataPlace, find_data
+from ...tools.recovery.member_flaws import Grade
+from ...tools.recovery.packed import PackedFolder, is_packed
+from ...tools.recovery.saved_member import SavedMember, UnusableMember, lacking_files, read_member
 from ...wording import counted, listed, readable_size
 from ..data.arguments import only_one
 from ..framework.call import Call

@@ -13,20 +13,20 @@ import click
 from ...applications import Application, by_name
 from ...config.schema import number
 from ...errors import Error, ExitCode, InterfaceError, ProgrammingError
-from ...history.changes import UNKNOWN, UNREADABLE
-from ...history.history import HistoryEntry
-from ...history.lines import bulk_changes, masked, step_lines
-from ...history.log import Log, open_rest
-from ...history.reach import reach_of
-from ...history.selection import HiddenEntries, Selection, application_of, tables_at_end
-from ...history.times import MINUTES_OR_MONTHS
 from ...output.console import Console
-from ...recovery.data_places import find_data
-from ...recovery.packed import PackedFolder
 from ...render.json_text import json_of
 from ...sqltext.quoting import fold
 from ...system.progress import Throttle
 from ...system.shell_command import shell_command
+from ...tools.history.changes import UNKNOWN, UNREADABLE
+from ...tools.history.history import HistoryEntry
+from ...tools.history.lines import bulk_changes, masked, step_lines
+from ...tools.history.log import Log, open_rest
+from ...tools.history.reach import reach_of
+from ...tools.history.selection import HiddenEntries, Selection, application_of, tables_at_end
+from ...tools.history.times import MINUTES_OR_MONTHS
+from ...tools.recovery.data_places import find_data
+from ...tools.recovery.packed import PackedFolder
 from ...wording import did_you_mean, plural, similar
 from ..framework.call import Call
 from ..framework.options import data_options, directory_option, one_of, output_options

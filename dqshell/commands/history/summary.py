@@ -7,10 +7,10 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from heapq import nlargest
 
-from ...history.changes import DELETE, INSERT, UPDATE, Key
-from ...history.history import HistoryEntry
-from ...history.lines import shown_value
 from ...output.console import Cell, Console
+from ...tools.history.changes import DELETE, INSERT, UPDATE, Key
+from ...tools.history.history import HistoryEntry
+from ...tools.history.lines import shown_value
 
 _MAX_SHOWN_ROWS = 10  # by entries, and as many by bytes
 

@@ -8,16 +8,16 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from ...errors import Refused
-from ...history.changes import UPDATE, Change
-from ...history.lines import masked
-from ...history.log import open_newest
-from ...history.selection import application_of, during, is_noise
-from ...history.undo import Span, Undone, read_undone, undo, undo_with_advice
-from ...kube.guards import check_undo
 from ...output.console import Console
-from ...recovery.data_places import find_data
-from ...recovery.packed import PackedFolder
 from ...system.shell_command import shell_command
+from ...tools.history.changes import UPDATE, Change
+from ...tools.history.lines import masked
+from ...tools.history.log import open_newest
+from ...tools.history.selection import application_of, during, is_noise
+from ...tools.history.undo import Span, Undone, read_undone, undo, undo_with_advice
+from ...tools.kube.guards import check_undo
+from ...tools.recovery.data_places import find_data
+from ...tools.recovery.packed import PackedFolder
 from ..framework.call import Call
 from ..framework.result import Result
 

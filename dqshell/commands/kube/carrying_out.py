@@ -7,18 +7,18 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 
 from ...errors import Cancelled, Error, ExitCode, Interrupted, Partial, PartlyDone, Refused, partly_done
-from ...kube.kine import Kine
-from ...kube.writing import plans, second_look
-from ...kube.writing.draft import Draft
-from ...kube.writing.old_policies import policy_advice
-from ...kube.writing.ownership import adoption
-from ...kube.writing.statements import Written, write
-from ...kube.writing.steps import Action, Step
-from ...kube.writing.volumes import Retained, named_volumes
 from ...output.console import Console
 from ...output.question import confirm_for_database
 from ...sql.executor import check_reads
 from ...system import clock
+from ...tools.kube.kine import Kine
+from ...tools.kube.writing import plans, second_look
+from ...tools.kube.writing.draft import Draft
+from ...tools.kube.writing.old_policies import policy_advice
+from ...tools.kube.writing.ownership import adoption
+from ...tools.kube.writing.statements import Written, write
+from ...tools.kube.writing.steps import Action, Step
+from ...tools.kube.writing.volumes import Retained, named_volumes
 from ...wording import counted, listed
 from ..framework.call import Call
 from ..framework.result import Result

@@ -9,17 +9,17 @@ from itertools import groupby
 import click
 
 from ...errors import Error, ExitCode, InterfaceError
-from ...kube import manifests
-from ...kube.catalog import ObjectCatalog
-from ...kube.caveats import MAX_NAMED_OBJECTS
-from ...kube.dependencies import NamespaceExport
-from ...kube.etcd import Etcd
-from ...kube.resources import DEFINITIONS, NAMESPACES, SERVICES
-from ...kube.sources import Source
 from ...output.console import Console
 from ...output.steps import step_lines
 from ...system.next_step import NextStep
 from ...system.shell_command import GIVEN, shell_command
+from ...tools.kube import manifests
+from ...tools.kube.catalog import ObjectCatalog
+from ...tools.kube.caveats import MAX_NAMED_OBJECTS
+from ...tools.kube.dependencies import NamespaceExport
+from ...tools.kube.etcd import Etcd
+from ...tools.kube.resources import DEFINITIONS, NAMESPACES, SERVICES
+from ...tools.kube.sources import Source
 from ...wording import counted, listed
 from ..framework.call import Call
 from ..framework.options import NO_KEY_FROM_STDIN, show_options, yes_option

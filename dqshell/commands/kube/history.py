@@ -12,14 +12,14 @@ import click
 
 from ...config.schema import number
 from ...errors import ExitCode, InterfaceError
-from ...history.lines import shorten_pair
-from ...kube import printing
-from ...kube.catalog import ObjectCatalog
-from ...kube.changes import CHANGED, Choice, Difference, ObjectChange, changes
-from ...kube.sources import Past, moment
 from ...output.console import Console, safe
 from ...output.wrapping import wrapped
 from ...system.shell_command import shell_command
+from ...tools.history.lines import shorten_pair
+from ...tools.kube import printing
+from ...tools.kube.catalog import ObjectCatalog
+from ...tools.kube.changes import CHANGED, Choice, Difference, ObjectChange, changes
+from ...tools.kube.sources import Past, moment
 from ..framework.call import Call
 from ..framework.options import one_of, show_options
 from ..framework.parsing import Command, Kind

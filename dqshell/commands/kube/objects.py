@@ -11,14 +11,14 @@ from time import time
 import click
 
 from ...errors import DataError, Error, ExitCode, InterfaceError
-from ...kube import printing
-from ...kube.catalog import ObjectCatalog, Stored, hide_secrets
-from ...kube.columns import kubectl_age, status
-from ...kube.protobuf import Object
-from ...kube.resources import Resource, split
-from ...kube.values import Encrypted, dig, seconds
 from ...output.console import Cell, Console
 from ...system.shell_command import shell_command
+from ...tools.kube import printing
+from ...tools.kube.catalog import ObjectCatalog, Stored, hide_secrets
+from ...tools.kube.columns import kubectl_age, status
+from ...tools.kube.protobuf import Object
+from ...tools.kube.resources import Resource, split
+from ...tools.kube.values import Encrypted, dig, seconds
 from ...wording import counted, readable_size
 from ..framework.call import Call
 from ..framework.options import one_of, show_options

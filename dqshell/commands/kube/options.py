@@ -8,12 +8,12 @@ from contextlib import contextmanager
 import click
 
 from ...errors import ConfigurationError, InterfaceError, NoLeader
-from ...kube.catalog import ObjectCatalog
-from ...kube.kine import Kine
-from ...kube.resources import BUILT_IN, Resource
-from ...kube.sources import Past, Source, open_source
 from ...output.console import Console
 from ...sql.executor import check_reads
+from ...tools.kube.catalog import ObjectCatalog
+from ...tools.kube.kine import Kine
+from ...tools.kube.resources import BUILT_IN, Resource
+from ...tools.kube.sources import Past, Source, open_source
 from ..framework.call import Call
 from ..framework.parsing import Kind, PathKind
 

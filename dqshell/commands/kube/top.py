@@ -11,15 +11,15 @@ import click
 
 from ...config.schema import number
 from ...errors import ExitCode, InterfaceError
-from ...kube import printing
-from ...kube.contents import Contents, read_contents
-from ...kube.kine import NewestRow
-from ...kube.resources import split
-from ...kube.usage import MAX_SHOWN_KEYS, Share, Usage, survey
-from ...kube.values import short_size
-from ...kube.verdict import MAX_SINGLE_FINDINGS, Verdict, judge
 from ...output.console import Cell, Console
 from ...output.wrapping import wrapped
+from ...tools.kube import printing
+from ...tools.kube.contents import Contents, read_contents
+from ...tools.kube.kine import NewestRow
+from ...tools.kube.resources import split
+from ...tools.kube.usage import MAX_SHOWN_KEYS, Share, Usage, survey
+from ...tools.kube.values import short_size
+from ...tools.kube.verdict import MAX_SINGLE_FINDINGS, Verdict, judge
 from ...wording import counted, listed, on_one_line
 from ..framework.call import Call
 from ..framework.options import one_of, show_options

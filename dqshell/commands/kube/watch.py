@@ -11,13 +11,13 @@ from datetime import datetime, timezone
 from time import localtime, strftime
 
 from ...errors import Error, Interrupted
-from ...kube.compaction import Compaction, compaction_of
-from ...kube.kine import Kine
-from ...kube.usage import Activity, newest, page_bytes
 from ...monitoring.screen import Screen, sparkline
 from ...output.console import Console, safe
 from ...system import clock
 from ...system.deadline import Deadline
+from ...tools.kube.compaction import Compaction, compaction_of
+from ...tools.kube.kine import Kine
+from ...tools.kube.usage import Activity, newest, page_bytes
 from ...wording import readable_size
 
 _MAX_GRAPH_SAMPLES = 300

@@ -7,15 +7,15 @@ from collections.abc import Sequence
 
 import click
 
-from ...backups import backup
 from ...errors import InterfaceError, ProgrammingError
-from ...kube.catalog import ObjectCatalog
-from ...kube.kine import Kine
-from ...kube.sources import Past
-from ...kube.writing.deletion import deletion
-from ...kube.writing.draft import Draft
-from ...kube.writing.restoration import restoration
-from ...kube.writing.undeletion import NotThere, PartlyThere, undeletion
+from ...tools.backups import backup
+from ...tools.kube.catalog import ObjectCatalog
+from ...tools.kube.kine import Kine
+from ...tools.kube.sources import Past
+from ...tools.kube.writing.deletion import deletion
+from ...tools.kube.writing.draft import Draft
+from ...tools.kube.writing.restoration import restoration
+from ...tools.kube.writing.undeletion import NotThere, PartlyThere, undeletion
 from ..framework.call import Call
 from ..framework.options import dry_run_option, show_options, yes_option
 from ..framework.parsing import Command, Kind

@@ -62,7 +62,7 @@ def _import(shell: Shell, file: str, table: str, **options: Any) -> None:
 
 
 def _import_like_sqlite3(shell: Shell, file: str, table: str, options: dict[str, Any]) -> None:
-    from ...import_export.importing.like_sqlite3 import DotImport
+    from ...tools.import_export.importing.like_sqlite3 import DotImport
 
     importing = DotImport(shell.session, shell.console, file, table, options)
     shell.position.if_interrupted = importing.interrupted
@@ -73,11 +73,11 @@ def _import_detected(
     shell: Shell, file: str, table: str, options: dict[str, Any], header: bool, columns: list[str]
 ) -> None:
     """Import as `dqshell import` does, which detects the format."""
-    from ...import_export.importing.plan import ImportPlan
-    from ...import_export.importing.reading import form_of
-    from ...import_export.importing.run import Import
-    from ...import_export.importing.source import ImportSource
-    from ...import_export.importing.table import TargetTable
+    from ...tools.import_export.importing.plan import ImportPlan
+    from ...tools.import_export.importing.reading import form_of
+    from ...tools.import_export.importing.run import Import
+    from ...tools.import_export.importing.source import ImportSource
+    from ...tools.import_export.importing.table import TargetTable
 
     skipped_lines, skipped_records = 0, options.get("skip", 0)
     if TargetTable(shell.session, table).columns() is None:
@@ -113,14 +113,14 @@ def _dump(shell: Shell, *words: str, **options: object) -> None:
     if len(words) in (1, 2) and is_node_address(words[0]):
         _dump_from_node(shell, *words, replace="force" in options)
         return
-    from ...import_export.dumping import SqlDump
+    from ...tools.import_export.dumping import SqlDump
 
     SqlDump(shell.session, shell.console, words, options, may_be_damaged=shell.is_on_files).run()
 
 
 def _dump_from_node(shell: Shell, address: str, name: str | None = None, *, replace: bool) -> None:
     """Copy the files of a database from one node, as go-dqlite's shell does."""
-    from ...backups.dump import CopyOptions
+    from ...tools.backups.dump import CopyOptions
     from ..data.fetching import dump_files
 
     session, console = shell.session, shell.console

@@ -8,17 +8,17 @@ from contextlib import nullcontext
 
 from ...driver.bulk.insert import MAX_BATCH_BYTES
 from ...errors import Cancelled, Error, InterfaceError, Interrupted, Refused, interrupted_behind
-from ...import_export.importing.delimited import DelimitedRecords, Separators
-from ...import_export.importing.loading import Loading
-from ...import_export.importing.rows import RowMaker
-from ...import_export.importing.source import ImportSource
-from ...import_export.importing.table import TargetTable
 from ...output.console import Console
 from ...output.output_file import OutputFile
 from ...render.settings import Settings
 from ...sqltext.patterns import CLOSED_STRING
 from ...sqltext.quoting import quoted, unquoted
 from ...system.shell_command import shell_command
+from ...tools.import_export.importing.delimited import DelimitedRecords, Separators
+from ...tools.import_export.importing.loading import Loading
+from ...tools.import_export.importing.rows import RowMaker
+from ...tools.import_export.importing.source import ImportSource
+from ...tools.import_export.importing.table import TargetTable
 from ...wording import counted
 from ..framework.dot_command import Shell, no_standard_input
 from .psql_words import path_of, schema_and_name

@@ -11,17 +11,17 @@ from ...driver.routing.advice.conflicts import HOW_TO_CHOOSE
 from ...driver.routing.advice.finding import Fact, Finding
 from ...driver.routing.advice.next_steps import choose
 from ...errors import ExitCode
-from ...history.reach import Reach, reach_of
 from ...output.console import Cell, Fields
 from ...output.wrapping import between_words, wrapped
-from ...recovery.data_owner import application_of, owner_of
-from ...recovery.data_places import find_data
-from ...recovery.diagnosis import Diagnosis
-from ...recovery.inspect import Inspection, compare, has_several_voters, newest_of
-from ...recovery.inspect import inspect as read
 from ...sandbox.node import installed_version
 from ...system.atomic_file import cannot
 from ...system.shell_command import shell_command
+from ...tools.history.reach import Reach, reach_of
+from ...tools.recovery.data_owner import application_of, owner_of
+from ...tools.recovery.data_places import find_data
+from ...tools.recovery.diagnosis import Diagnosis
+from ...tools.recovery.inspect import Inspection, compare, has_several_voters, newest_of
+from ...tools.recovery.inspect import inspect as read
 from ...wording import counted, readable_size
 from ..framework.call import Call
 from ..framework.options import data_options, output_options

@@ -11,7 +11,7 @@ from ...config.settings import ChosenSettings
 from ...driver.routing.from_settings import select
 from ...driver.transport.dial import is_same_endpoint
 from ...errors import ConfigurationError
-from ...recovery.recovery import Recovery
+from ...tools.recovery.recovery import Recovery
 
 
 def outdated_servers(recovery: Recovery, name: str | None, variables: Mapping[str, str]) -> list[str]:

@@ -16,19 +16,19 @@ from ...driver.transport.dial import check_address
 from ...errors import InterfaceError, Refused, reason_of
 from ...output.console import Console
 from ...output.steps import step_lines
-from ...recovery import recover_directory
-from ...recovery.data_owner import application_of
-from ...recovery.data_places import DataPlace, find_data
-from ...recovery.inspect import age
-from ...recovery.losses import NOTHING_LOST
-from ...recovery.other_members import Answers, ask_members
-from ...recovery.placing import copy_data, folder_for_replaced
-from ...recovery.recovery import Home, Recovery, as_before_its_recovery, carry_out, plan, read_home, running
-from ...recovery.recovery_steps import next_steps
-from ...recovery.unchanged import unchanged
 from ...sandbox.node import installed_version
 from ...system.atomic_file import explained
 from ...system.shell_command import shell_command
+from ...tools.recovery import recover_directory
+from ...tools.recovery.data_owner import application_of
+from ...tools.recovery.data_places import DataPlace, find_data
+from ...tools.recovery.inspect import age
+from ...tools.recovery.losses import NOTHING_LOST
+from ...tools.recovery.other_members import Answers, ask_members
+from ...tools.recovery.placing import copy_data, folder_for_replaced
+from ...tools.recovery.recovery import Home, Recovery, as_before_its_recovery, carry_out, plan, read_home, running
+from ...tools.recovery.recovery_steps import next_steps
+from ...tools.recovery.unchanged import unchanged
 from ...wording import joined, on_one_line
 from ..framework.call import Call, remembered_clusters
 from ..framework.options import (

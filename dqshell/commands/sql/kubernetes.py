@@ -16,7 +16,7 @@ from ...sqltext.target import DEFINING_VERBS
 from ...sqltext.tokens import tokens
 
 if TYPE_CHECKING:
-    from ...kube.guards import Danger
+    from ...tools.kube.guards import Danger
 
 Page = Sequence[tuple[Value, ...]]
 
@@ -31,7 +31,7 @@ def is_kubernetes(session: Session) -> bool:
     with session.own_reads():
         if not session.run("SELECT 1 FROM sqlite_master WHERE name = 'kine' COLLATE NOCASE").fetchall():
             return False
-        from ...kube.kine import has_kine
+        from ...tools.kube.kine import has_kine
 
         return has_kine(session)
 
@@ -50,7 +50,7 @@ def _warn(console: Console, session: Session, dangers: Sequence[Danger]) -> bool
 def warn_of_import(console: Console, session: Session, table: str, updates: bool = False) -> None:
     """Warn before an import into Kubernetes' database, whose transactions hold the write lock. Raises Error."""
     if (session.database == _USUAL_DATABASE or fold(table) == "kine") and is_kubernetes(session):
-        from ...kube.guards import LOCKS, REWRITES
+        from ...tools.kube.guards import LOCKS, REWRITES
 
         _warn(console, session, [REWRITES, LOCKS] if updates and fold(table) == "kine" else [LOCKS])
 
@@ -97,7 +97,7 @@ class Guard:
         return known == (session, True)
 
     def _dangers(self, statement: Statement, holds_lock: bool) -> list[Danger]:
-        from ...kube import guards
+        from ...tools.kube import guards
 
         dangers = []
         if unnoticed := guards.unnoticed(statement):
@@ -132,7 +132,7 @@ def labels(statement: Statement, console: Console) -> Callable[[Page], Page] | N
     wants_exact_values = settings.blobs or settings.quote
     if not is_for_a_person or wants_exact_values or not _uses_kine(statement):
         return None
-    from ...kube.values import label
+    from ...tools.kube.values import label
 
     def labelled(value: Value) -> Value:
         if isinstance(value, bytes):

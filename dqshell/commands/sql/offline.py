@@ -9,24 +9,24 @@ from dataclasses import dataclass
 from functools import partial
 from time import localtime, strftime
 
-from ...backups.compressed import check_head, is_sqlite_file
 from ...errors import ConfigurationError, InterfaceError, Refused
-from ...history.lines import lines_of
-from ...history.log import Log, open_newest
-from ...history.log_writer import Amendment
-from ...history.opened import FileNode, open_file, open_moment
-from ...history.selection import during, entry_of, estimate_notice
 from ...output.console import Console
 from ...output.steps import step_lines
-from ...recovery.data_owner import application_of, is_of_this_machine, why_running
-from ...recovery.data_places import find_data
-from ...recovery.other_members import ask_members
-from ...recovery.packed import PackedFolder
-from ...recovery.recovery import Home
-from ...recovery.unknown_schema import cannot_read
 from ...system.atomic_file import explained
 from ...system.next_step import NextStep
 from ...system.shell_command import shell_command
+from ...tools.backups.compressed import check_head, is_sqlite_file
+from ...tools.history.lines import lines_of
+from ...tools.history.log import Log, open_newest
+from ...tools.history.log_writer import Amendment
+from ...tools.history.opened import FileNode, open_file, open_moment
+from ...tools.history.selection import during, entry_of, estimate_notice
+from ...tools.recovery.data_owner import application_of, is_of_this_machine, why_running
+from ...tools.recovery.data_places import find_data
+from ...tools.recovery.other_members import ask_members
+from ...tools.recovery.packed import PackedFolder
+from ...tools.recovery.recovery import Home
+from ...tools.recovery.unknown_schema import cannot_read
 from ...wording import listed
 from ..framework.dot_command import DotCommandSpec, Shell
 from ..prompt.catalog import COMMANDS, ClusterCommand

@@ -177,7 +177,7 @@ def _import(use: Use) -> Treatment:
     if "v" in options:
         use.ledger.shows()
     if options.keys().isdisjoint(("csv", "ascii", "h", "columns")):
-        from ...import_export.importing.like_sqlite3 import end_rows_with_newline
+        from ...tools.import_export.importing.like_sqlite3 import end_rows_with_newline
 
         use.ledger.repeat(lambda: end_rows_with_newline(use.shell.console.settings))
     use.ledger.names(table, only_reads=False)

@@ -171,7 +171,7 @@ def _is_offline(call: Call, words: Sequence[str]) -> bool:
         return True
     if not words or not os.path.isfile(words[0]):
         return False
-    from ...backups.compressed import is_sqlite_file
+    from ...tools.backups.compressed import is_sqlite_file
 
     has_cluster_option = call.values["cluster"] or call.values["servers"]
     if has_cluster_option or (call.names_cluster and "/" not in words[0]):
@@ -191,7 +191,7 @@ def _check_for_a_file(call: Call, word: str) -> None:
             return
     elif call.chosen["servers"]:  # the user has accepted the only cluster that is known
         return
-    from ...backups.compressed import why_not_sqlite_file
+    from ...tools.backups.compressed import why_not_sqlite_file
 
     advice = "If you mean a database of a cluster, name the cluster with -s or -C."
     if os.path.isdir(word):
@@ -203,7 +203,7 @@ def _check_for_a_file(call: Call, word: str) -> None:
 
 def _run_offline(call: Call, words: Sequence[str]) -> int:
     """Run SQL on files instead of a cluster."""
-    from ...history.opened import session_on
+    from ...tools.history.opened import session_on
     from .offline import OFFLINE_COMMANDS, open_offline
 
     values = call.values

@@ -9,7 +9,7 @@ danger out in two cases, unless auto_vacuum is on, with which any transaction ca
                     sessions/schema_changes.py).
     1,000 pages     VACUUM writes every page that remains, and a database grows by writing pages. So there was a
                     checkpoint, unless a reader held it up. Only a leader has readers. But a follower may not have
-                    come that far yet (see backups/followers.py).
+                    come that far yet (see tools/backups/followers.py).
 
 From _MAX_WAL_PAGES on, no reader can have held it up: with such a WAL, the node would not have survived our
 question (releases.DIES_OF_READERS).

@@ -10,8 +10,8 @@ import pytest
 from dqshell.driver import Session
 from tests.cluster.approval.person import answer_yes
 from tests.facts import Facts
-from tests.kube.conftest import Running
-from tests.kube.table import thing
+from tests.tools.kube.conftest import Running
+from tests.tools.kube.table import thing
 
 
 def run_sql(world, *statements):

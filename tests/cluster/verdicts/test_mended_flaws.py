@@ -24,9 +24,9 @@ from dqshell.driver.routing.lost_locks import needs_restart
 from dqshell.driver.routing.member_releases import check_members, risk_of_another_database
 from dqshell.driver.sessions import large_loads
 from dqshell.errors import EndangersServer, Error
-from dqshell.import_export.nul_texts import WholeTexts
-from dqshell.recovery.inspect import check_format
 from dqshell.sqltext.statement import Statement
+from dqshell.tools.import_export.nul_texts import WholeTexts
+from dqshell.tools.recovery.inspect import check_format
 from tests.cluster.views import voters
 from tests.driver.kinds import FLAWS
 from tests.driver.simulated import LEADERSHIP_LOST, N1, N2, NEWEST, OLDEST, V1_18_1, V1_18_2

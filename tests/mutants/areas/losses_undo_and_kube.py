@@ -12,15 +12,18 @@ KUBE_TESTS += ["side_effects"]
 
 AREAS = {
     "losses": Area(
-        sources={"dqshell/recovery/losses.py": "*", "dqshell/recovery/recovery.py": "*"},
-        tests=[f"tests/recovery/test_{name}.py" for name in RECOVERY_TESTS],
+        sources={"dqshell/tools/recovery/losses.py": "*", "dqshell/tools/recovery/recovery.py": "*"},
+        tests=[f"tests/tools/recovery/test_{name}.py" for name in RECOVERY_TESTS],
     ),
     "undo": Area(
-        sources={f"dqshell/history/undo/{name}.py": "*" for name in UNDO},
-        tests=["tests/history/test_undo.py", *(f"tests/history/test_undo_{name}.py" for name in UNDO_TESTS)],
+        sources={f"dqshell/tools/history/undo/{name}.py": "*" for name in UNDO},
+        tests=[
+            "tests/tools/history/test_undo.py",
+            *(f"tests/tools/history/test_undo_{name}.py" for name in UNDO_TESTS),
+        ],
     ),
     "kube": Area(
-        sources={f"dqshell/kube/writing/{name}.py": "*" for name in KUBE} | {"dqshell/system/ordering.py": "*"},
-        tests=["tests/system/test_ordering.py", *(f"tests/kube/test_{name}.py" for name in KUBE_TESTS)],
+        sources={f"dqshell/tools/kube/writing/{name}.py": "*" for name in KUBE} | {"dqshell/system/ordering.py": "*"},
+        tests=["tests/system/test_ordering.py", *(f"tests/tools/kube/test_{name}.py" for name in KUBE_TESTS)],
     ),
 }

@@ -1,0 +1,121 @@
+"""Verify that the databases can be rebuilt for every point in time that an archive covers."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Sequence
+from contextlib import closing
+from dataclasses import dataclass, field
+from itertools import pairwise
+
+from ...applications import PLAIN, Application
+from ...data_directory.damage import entries
+from ...data_directory.names import ClosedSegment
+from ...system.progress import ReportProgress
+from ..recovery.database_copies import Copies
+from ..recovery.diagnosis import UNCHECKED
+from ..recovery.inspect import read_and_check
+from ..recovery.packed import SUFFIX, PackedFolder
+from ..recovery.saved_member import application_in
+from .accepted_gaps import accepted_among
+from .survey import part_of
+
+
+@dataclass
+class Problems:
+    """What a check has found wrong with an archive."""
+
+    texts: list[str] = field(default_factory=list)
+    has_damaged_file: bool = False  # whether one of its own files cannot be unpacked
+    unchecked: list[str] = field(default_factory=list)  # what this machine could not check, which is no problem
+    # What the last moment that was rebuilt tells about the application, to judge the member's files by.
+    application: Application = PLAIN
+    addresses: Sequence[str] = ()
+
+
+def check_archive(
+    files: PackedFolder, problems: Problems, progress: ReportProgress
+) -> Iterator[tuple[int, int, float, float]]:
+    """Read everything, and let SQLite check the databases at the end of each part.
+
+    Yields the first and the last entry of each part that is sound, and their times in seconds since 1970. Adds damage,
+    and gaps that were not accepted, to `problems`. Raises OSError.
+    """
+    previous_last = 0
+    for run in files.runs():
+        first, last = run[0].first, run[-1].last
+        if previous_last and not accepted_among(files.path, [(previous_last + 1, first - 1)]):
+            problems.texts.append(f"{entries(previous_last + 1, first - 1)} are missing")
+        previous_last = last
+        bases = [snapshot.index for snapshot in files.bases(run)]
+        if first == 1:  # then the empty state before it serves as a snapshot
+            bases = [0, *(index for index in bases if index)]
+        if not bases:
+            problems.texts.append(f"{entries(first, last)} have no snapshot")
+            continue
+        problems_before = len(problems.texts)
+        _check_run(files, run, bases, problems, progress)
+        if len(problems.texts) > problems_before:
+            continue
+        part = part_of(files, run)
+        yield min(max(bases[0], first), last), last, part.since, part.until
+
+
+def _check_run(
+    files: PackedFolder,
+    run: Sequence[ClosedSegment],
+    bases: Sequence[int],
+    problems: Problems,
+    progress: ReportProgress,
+) -> None:
+    """Check the files of a run, and rebuild its databases from each snapshot in `bases` up to the next one."""
+    for text in _check_files(files, run, bases[0]):
+        problems.texts.append(text)
+        problems.has_damaged_file = True
+    for base, end in pairwise([*bases, run[-1].last]):
+        progress(f"checking entries {base + 1} to {end}")
+        with closing(Copies()) as copies:
+            directory = read_and_check(files.during(base, end), copies, progress)
+            problems.application = application_in(copies)
+        problems.addresses = [member.address for member in directory.members]
+        for note in directory.notes:
+            if note.kind == UNCHECKED:
+                subject = f"{note.file} was not checked completely: " if note.file else ""
+                problems.unchecked.append(subject + note.what)
+        for finding in directory.damage:
+            if finding.kind != "behind":
+                verdict = " is damaged" if finding.kind in ("corrupt", "cut-off", "format") else ""
+                problems.texts.append(f"{_name_in_archive(files, finding.file)}{verdict}: {finding.what}")
+            if finding.kind == "unreadable":
+                problems.has_damaged_file = True
+
+
+def _check_files(files: PackedFolder, run: Sequence[ClosedSegment], base: int) -> Iterator[str]:
+    """Yield what is wrong with what no moment needs: the segments before the snapshot `base`, and the marks."""
+    for segment in run:
+        if not segment.file:  # it stands for a snapshot without entries
+            continue
+        try:
+            ends = [mark.entry for mark in files.marks(segment.file)]
+            if segment.last <= base:
+                files.open(segment.file).close()  # this unpacks it
+        except OSError as error:
+            if error.errno:  # an error of the system; those for damage have no number
+                raise
+            if segment.last <= base:  # the others are reported with their moments
+                yield f"{segment.file}{SUFFIX}: {str(error).rpartition(f'{SUFFIX}: ')[2]}"
+            continue
+        if not _marks_fit(ends, segment):
+            yield f"{segment.file}{SUFFIX}: it is damaged: its header names other entries"
+
+
+def _marks_fit(ends: list[int], segment: ClosedSegment) -> bool:
+    """Whether the entries that a segment's marks name are in order, lie within it, and end with its last one."""
+    return ends == sorted(ends) and ends[-1:] == [segment.last] and ends[0] >= segment.first
+
+
+def _name_in_archive(files: PackedFolder, name: str) -> str:
+    """Return the name that a node's file has in the archive, where most files have a suffix."""
+    if os.path.exists(os.path.join(files.path, name + SUFFIX)):
+        return name + SUFFIX
+    return name

@@ -1,0 +1,404 @@
+"""Copy a node's new entries and snapshots from its files to an archive. The node may run, and gets no request."""
+
+from __future__ import annotations
+
+import os
+from contextlib import closing, suppress
+from dataclasses import dataclass, field, replace
+from itertools import pairwise
+from time import time as now
+
+from ...data_directory.chain import Chain, chain
+from ...data_directory.configuration import decode_snapshot_meta
+from ...data_directory.contents import Fingerprint, fingerprint
+from ...data_directory.damage import Damaged, Finding, entries
+from ...data_directory.directory import read_directory
+from ...data_directory.files import Folder, HeldFolder
+from ...data_directory.log import LogReader
+from ...data_directory.names import LOCK, META, SnapshotName, complete_snapshots
+from ...data_directory.pages import Collector, read_snapshot
+from ...data_directory.segments import Entry
+from ...data_directory.source import ByteSource
+from ...data_directory.start import FIRST_IDS
+from ...errors import Error
+from ...system.atomic_file import explained
+from ...system.log import Logger
+from ...system.shell_command import shell_command
+from ..history.log import elections, open_log
+from ..history.outline import read_effect
+from ..recovery.data_places import DataPlace
+from ..recovery.file_times import SLACK_SECONDS
+from ..recovery.packed import END_INDEX
+from ..recovery.packed_file import Mark
+from .store import Store
+
+_log = Logger(__name__)
+
+_Entries = dict[int, Fingerprint]  # by index
+
+_EARLIEST_FILES = "metadata1", "metadata2", "info.yaml", LOCK  # a node writes them when it first starts
+
+
+class _Diverged(Exception):
+    """The node has other entries than the archive."""
+
+
+@dataclass
+class ArchiveRun:
+    """What one run of the archiver has done, and what the user should be told about it."""
+
+    new: int = 0  # the number of entries that it has copied
+    gap: int = 0  # the first entry of a new gap, which `lacks` explains
+    lacks: list[str] = field(default_factory=list)  # warnings about entries that could not be copied
+    notes: list[str] = field(default_factory=list)  # what else the user should know
+    is_left_behind: bool = False  # the node gets no changes, as a spare
+
+    @property
+    def stands_still(self) -> bool:
+        """Whether nothing was new, although the cluster may have gone on."""
+        return self.is_left_behind and not self.new
+
+
+def copy_new(directory: DataPlace, store: Store, copied: ArchiveRun, oldest: float = 0.0) -> None:
+    """Copy what is new, and what the archive has lost, and describe it in `copied`.
+
+    `oldest` is the time from which on the archive keeps everything. Raises Error; the archive is whole nevertheless.
+    """
+    with explained("copy", directory.shown, sudo=True), closing(HeldFolder(directory.path)) as files:
+        try:
+            _Copier(directory.shown, files, store, copied, oldest).run()
+        except _Diverged:
+            _log.info("the node's log does not continue the archive; comparing them entry by entry")
+            if _take_back(directory.shown, files, store, copied):
+                _Copier(directory.shown, files, store, copied, oldest, is_compared=True).run()
+
+
+class _Copier:
+    """One attempt to copy what is new. Raises _Diverged.
+
+    Nothing may be added to the archive until it is known that the node's log continues it. For that, the archive's last
+    `mark` has a term and a checksum of its last entries, from `mark.since` on. The node's log is read from there:
+    `term` and `sum` become the same values for the node, and `is_checked` says that they were compared.
+    """
+
+    def __init__(
+        self, shown: str, files: Folder, store: Store, copied: ArchiveRun, oldest: float, is_compared: bool = False
+    ) -> None:
+        self.oldest = oldest
+        self.is_compared = is_compared  # entry by entry, which is better than by the sum in a mark
+        self.shown = shown
+        self.files = files
+        self.store = store
+        self.copied = copied
+        names = files.names()
+        self.snapshots = complete_snapshots(names)
+        covered = self.snapshots[-1].index if self.snapshots else 0
+        self.chain = chain(files, covered)
+        self.mark = store.last  # the end of the archive before this run
+        self.is_checked = False
+        self.sum = self.term = 0
+        self.damage: list[Finding] = []
+        self.waiting: list[Entry] = []  # new entries of the segment that is being read
+        self.source: ByteSource | None = None
+
+    def run(self) -> None:
+        since = self.mark.since if self.mark else 0
+        self.reader = LogReader(self.files, self.chain_from(since), self.damage.append, self.take)
+        self.reader.read()
+        self.flush()
+        last = max(self.reader.next - 1, self.chain.covered)
+        _log.debug("the node ends with entry %d; the archive ended with %d", last, self.mark.entry if self.mark else 0)
+        if not last:
+            raise Error(f"{self.shown} has no entries: the node is new, is a spare, or was wiped")
+        if self.mark and last < self.mark.entry:
+            self.check_behind(last)
+        elif self.store.last is None or last > self.store.last.entry:
+            if not self.damage:  # there is only a snapshot
+                self.begin(self.chain.covered + 1)
+                self.write_snapshot(self.snapshots[-1])
+        elif not self.is_checked:  # nothing was new
+            self.check()
+        if self.mark and last >= self.mark.entry and not self.damage:
+            self.fill_gaps()
+        if self.store.last:
+            self.copy_snapshot()
+        if self.damage:
+            raise self.damaged(self.damage[0].file, f"{self.damage[0].what}; everything before was copied")
+
+    def chain_from(self, first: int) -> Chain:
+        """The node's log without the segments that end before this entry."""
+        # Open segments have no numbers in their names, so the last closed one is always needed to place them.
+        used = [segment for segment in self.chain.used if segment.last >= first] or self.chain.used[-1:]
+        covered = 0 if used else self.chain.covered
+        return replace(self.chain, covered=covered, used=used, older=())
+
+    def damaged(self, file: str, problem: str) -> Error:
+        return Error(f"{self.shown} is damaged: {file}: {problem}", advice="Use the directory of another node.")
+
+    def take(self, source: ByteSource, entry: Entry) -> None:
+        """Receive the next entry of the node's log."""
+        if self.mark and entry.index <= self.mark.entry:  # the archive has it, so it is only compared
+            if entry.index >= self.mark.since:
+                self.term = entry.term
+                self.sum = source.quick_sum(entry.at, entry.at + entry.size, self.sum)
+            return
+        if not self.is_checked:
+            self.begin(entry.index)
+        if source is not self.source:
+            self.flush()
+            self.source = source
+        self.waiting.append(entry)
+
+    def flush(self) -> None:
+        """Copy the waiting entries, all of which are in one segment."""
+        if not self.waiting:
+            return
+        first = self.waiting[0].index
+        name = next(segment.file for segment in self.reader.segments if segment.first <= first <= segment.last)
+        time = self.files.modified(name)
+        self.write_entries(name, self.waiting, time)
+        has_run_backwards = self.mark and time < self.mark.time - SLACK_SECONDS
+        if time > now() + SLACK_SECONDS or has_run_backwards:
+            self.copied.notes[:] = [f"a clock is or was wrong: the times around entry {first} are estimates"]
+        self.copied.new += len(self.waiting)
+        self.waiting = []
+
+    def write_entries(self, name: str, new: list[Entry], time: float) -> None:
+        """Copy entries of one of the node's segments, up to the first that cannot be parsed. Raises Error."""
+        with self.files.source(name) as source:
+            with suppress(Damaged):  # that is rare, so the entry is looked for only afterwards
+                self.store.write_entries(source, new, time, self.first_mark(new, time))
+                _log.debug("copied entries %d to %d", new[0].index, new[-1].index)
+                return
+            for position, entry in enumerate(new):
+                try:
+                    read_effect(source, entry)
+                except Damaged as error:
+                    if position:
+                        self.write_entries(name, new[:position], time)
+                    raise Error(
+                        f"cannot parse entry {entry.index} in {os.path.join(self.shown, name)}: {error.what}",
+                        advice="The entries before it were copied. Its checksum is right, so this release of dqlite "
+                        "may need a newer dqshell.",
+                    ) from None
+        raise Error(f"{os.path.join(self.shown, name)} has changed while it was read", advice="Try again.")
+
+    def first_mark(self, new: list[Entry], time: float) -> list[Mark]:
+        """Return a mark with the time of entry 1, if that is among these entries.
+
+        A segment has only the time of its last entry, but other files are from the node's start.
+        """
+        if new[0].index > 1 or len(new) == 1:
+            return []
+        times = [self.files.modified(name) for name in self.files.names() if name in _EARLIEST_FILES]
+        return [Mark(1, min([time, *times]), new[0].term, 1, 0)]
+
+    def fill_gaps(self) -> None:
+        """Copy the entries that the archive lacks before its last one, as far as the node has them."""
+        runs = self.store.files.runs()
+        gaps = [(earlier[-1].last + 1, later[0].first - 1) for earlier, later in pairwise(runs)]
+        # Before the archive's beginning, take only what --keep would not remove again, unless it lacks a snapshot.
+        young = [segment.first for segment in self.chain.used if self.is_young(segment.file)]
+        begin = self.chain.first
+        if self.store.files.bases(runs[0]):
+            begin = min(young, default=END_INDEX)
+        for first, last in [(begin, runs[0][0].first - 1), *gaps]:
+            if max(first, self.chain.first) <= last:
+                self.fill(max(first, self.chain.first), last)
+
+    def is_young(self, name: str) -> bool:
+        """Whether a file of the node is so recent that --keep would not remove its copy."""
+        return self.files.modified(name) > self.oldest + SLACK_SECONDS
+
+    def fill(self, first: int, last: int) -> None:
+        """Copy those of the entries from `first` to `last` that the node has."""
+        missing: dict[int, Entry] = {}
+
+        def take(_: ByteSource, entry: Entry) -> None:
+            if first <= entry.index <= last and not self.damage:
+                missing[entry.index] = entry
+
+        reader = LogReader(self.files, self.chain_from(first), self.damage.append, take)
+        reader.read()
+        # The times in the archive must stay in order, so none may be later than that of the segment after the gap.
+        later = [segment for segment in self.store.files.segments() if segment.first > last]
+        following = self.store.files.times(later[:1])
+        for segment in reader.segments:
+            if in_segment := [missing[index] for index in range(segment.first, segment.last + 1) if index in missing]:
+                time = min([self.files.modified(segment.file), *following.values()])
+                self.write_entries(segment.file, in_segment, time)
+        if missing:
+            self.copied.new += len(missing)
+            self.copied.notes.append(f"copied what the archive lacked: {entries(min(missing), max(missing))}")
+
+    def begin(self, index: int) -> None:
+        """Prepare the archive for this entry, which is the next one that the node has."""
+        if self.mark is None or index == self.mark.entry + 1:
+            self.check()
+        else:
+            self.is_checked = True
+            self.check_cluster()
+            first, last = self.mark.entry + 1, index - 1
+            if any(snapshot.index == last for snapshot in self.snapshots):
+                reason = "never reached this node, which received a snapshot instead: archive another node, too"
+            elif first == last:
+                reason = "was removed before it was copied: archive more often"
+            else:
+                reason = "were removed before they were copied: archive more often"
+            _log.info("the archive gets a gap from entry %d to %d", first, last)
+            self.copied.gap = first
+            self.copied.lacks.append(f"{entries(first, last)} {reason}")
+        if terms := elections(self.files):
+            self.store.write_term(max(terms), terms[max(terms)])
+
+    def check(self) -> None:
+        """Check that the node's log continues the archive."""
+        self.is_checked = True
+        mark = self.mark
+        if mark and self.chain.first <= mark.since <= mark.entry:
+            if (self.term, self.sum) != (mark.term, mark.sum) and not self.is_compared:
+                raise _Diverged
+        elif mark:  # the node has removed what could be compared
+            self.check_cluster()
+
+    def check_behind(self, last: int) -> None:
+        """Check a node with fewer entries than the archive."""
+        if _last_agreed(*_fingerprints(self.files, self.store)) < last:
+            raise _Diverged
+        self.copied.notes.append(f"{self.shown} lags behind the archive: it ends with entry {last}")
+
+    def check_cluster(self) -> None:
+        """Check that a node belongs to the same cluster, if no entry tells."""
+        assert self.mark
+        ours, theirs = _members_of(self.store.files), _members_of(self.files)
+        is_older = (self.reader.term or self.snapshots[-1].term) < self.mark.term
+        # The first node of every cluster has the same id, so prefer the members that have joined later.
+        joined = [{(id, address) for id, address in members if id not in FIRST_IDS} for members in (ours, theirs)]
+        if all(joined):
+            ours, theirs = joined
+        has_other_members = ours and theirs and ours.isdisjoint(theirs)
+        if is_older or has_other_members:
+            raise _other_cluster(self.shown, self.store)
+
+    def copy_snapshot(self) -> None:
+        """Copy a snapshot if the entries need one, or if the segments after the last one in the archive are larger.
+
+        So reading any moment takes little time, and snapshots take at most half of the space.
+        """
+        run = self.store.files.runs()[-1]
+        usable = [snapshot for snapshot in self.snapshots if run[0].first - 1 <= snapshot.index <= run[-1].last]
+        archived = [snapshot.index for snapshot in self.store.files.snapshots() if snapshot.index >= run[0].first - 1]
+        needs_base = run[0].first > 1  # without a snapshot, only a log from entry 1 on can be rebuilt
+        # If the node has an older snapshot than the archive, that makes earlier moments possible.
+        is_lost = needs_base and usable and archived and usable[0].index < min(archived)
+        if is_lost and self.is_young(usable[0].file):
+            self.write_snapshot(usable[0])
+        if not usable or usable[-1].index <= max(archived, default=0):
+            return
+        if needs_base and not archived:
+            self.write_snapshot(usable[0])
+            return
+        with self.files.source(usable[-1].file) as source:
+            size = source.size
+        later = [segment for segment in run if segment.last > max(archived, default=0)]
+        if sum(self.store.size_of(segment.file) for segment in later) >= size:
+            self.write_snapshot(usable[-1])
+
+    def write_snapshot(self, snapshot: SnapshotName) -> None:
+        """Copy a snapshot if it is sound, because --keep removes everything before it."""
+        time = min(self.files.modified(snapshot.file), now())
+        mark = Mark(snapshot.index, time, snapshot.term, since=snapshot.index + 1, sum=0)  # a checksum of no entries
+        for name in (snapshot.file, snapshot.file + META):
+            with self.files.source(name) as source:
+                try:
+                    if name == snapshot.file:
+                        read_snapshot(source, Collector(), together=64)
+                    else:
+                        decode_snapshot_meta(source.read(0, source.size))
+                except Damaged as error:
+                    raise self.damaged(name, error.what) from None
+                self.store.write(name, source.size, source.pieces(0, source.size), [mark])
+        _log.debug("copied the snapshot at entry %d", snapshot.index)
+        if self.store.last is None or self.store.last.entry < mark.entry:
+            self.store.last = mark
+
+
+def _take_back(shown: str, files: Folder, store: Store, copied: ArchiveRun) -> bool:
+    """Remove entries that were never committed, if the node has later ones instead.
+
+    Returns whether the node's log continues the archive now. Raises Error.
+    """
+    theirs, ours = _fingerprints(files, store)
+    agreed = _last_agreed(theirs, ours)
+    with open_log(DataPlace(store.path, store.path)) as log:
+        last, committed = log.last, log.committed
+        if read_directory(files).recovered_at > agreed:  # unlike an election, a recovery can drop committed entries
+            committed = max([committed, *(event.index for event in log.events if event.frames)])
+    run = store.files.runs()[-1]
+    if last < run[0].first - 1:  # it follows a gap, and cannot be read as a log until it has a snapshot
+        last, committed = run[-1].last, run[0].first - 1
+    if agreed == last:  # only the mark was wrong, which has no checksum in format 1
+        return True
+    their_term, our_term = _term_after(theirs, agreed), _term_after(ours, agreed)
+    # Within one cluster, only a leader of a later term replaces entries, and never committed ones.
+    if agreed < committed or their_term == our_term:
+        raise _other_cluster(shown, store)
+    if their_term < our_term:
+        copied.notes.append(f"{shown} lags behind: it has entries that no majority has confirmed")
+        return False
+    try:
+        with explained("write", store.path):
+            store.remove_after(agreed)
+    except Damaged as error:
+        verify = shell_command("dqshell", "archive", "--verify", "--", store.path)
+        raise Error(f"{store.path} is damaged: {error.what}", advice=f"Run:\n  {verify}") from None
+    _log.info("removed the uncommitted entries %d to %d from the archive", agreed + 1, last)
+    copied.notes.append(f"removed {entries(agreed + 1, last)} from the archive: never committed by the cluster")
+    return True
+
+
+def _fingerprints(files: Folder, store: Store) -> tuple[_Entries, _Entries]:
+    """Return the fingerprints of a node's entries, and those of the archive from the same entry on."""
+    theirs = read_directory(files).entries
+    ours = read_directory(store.files.during(min(theirs, default=0), END_INDEX)).entries
+    return theirs, ours or _entries_after_gap(store)
+
+
+def _entries_after_gap(store: Store) -> _Entries:
+    """Return the fingerprints of the archive's last entries, which need no snapshot before them."""
+    found: _Entries = {}
+
+    def take(source: ByteSource, entry: Entry) -> None:
+        found[entry.index] = fingerprint(source, entry)
+
+    first = store.files.runs()[-1][0].first
+    LogReader(store.files, chain(store.files, first - 1), lambda _: None, take).read()
+    return found
+
+
+def _term_after(log: _Entries, index: int) -> int:
+    """The term of the first entry after this one, or 0."""
+    return next((log[later].term for later in log if later > index), 0)
+
+
+def _last_agreed(theirs: _Entries, ours: _Entries) -> int:
+    """Return the last entry up to which both logs are the same, or 0."""
+    agreed = 0
+    for index in theirs:
+        if index in ours:
+            if ours[index] != theirs[index]:
+                break
+            agreed = index
+    return agreed
+
+
+def _members_of(files: Folder) -> set[tuple[int, str]]:
+    """The ids and addresses of the last known members."""
+    return {(member.id, member.address) for member in read_directory(files).members}
+
+
+def _other_cluster(shown: str, store: Store) -> Error:
+    return Error(
+        f"{shown} lacks entries that {store.path} has: the cluster was restored or recovered, or is another one",
+        advice="Keep this archive, and name a new folder. If other nodes have more, use the directory of one of them.",
+    )

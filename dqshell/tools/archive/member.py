@@ -1,0 +1,289 @@
+"""Keep the files that make up a member in its archive. Only their latest usable state is kept."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from glob import glob
+
+from ... import applications
+from ...applications import PLAIN
+from ...applications.member_files import EVERYTHING_BELOW
+from ...data_directory.files import Folder
+from ...errors import Error
+from ...system import small_files
+from ...system.atomic_file import AtomicFile, explained
+from ...wording import listed, readable_size
+from ..recovery.data_owner import APP, owner_of
+from ..recovery.member_database import copy_database, is_sound_database, values_in
+from ..recovery.member_flaws import Flaw, Grade
+from ..recovery.placing import is_inside
+from ..recovery.private_keys import has_private_key
+from ..recovery.saved_member import MEMBER, SavedFile, SavedMember, UnusableMember, owner_name, read_member
+from .setbacks import setbacks, staying
+
+_MAX_FILE_BYTES = 16_000_000  # a folder of settings may also have a program or an image in it
+_PEM_KEY = b"PRIVATE KEY-----"
+
+
+class FlawedMember(Error):
+    """The member itself has a file that is missing or unusable."""
+
+
+@dataclass
+class MemberNotes:
+    """What the user should know after the member's files were saved."""
+
+    warnings: list[str] = field(default_factory=list)  # --with-keys has not saved usable keys
+    reminders: list[str] = field(default_factory=list)  # lasting conditions that the user may have chosen
+
+
+class LiveMember:
+    """The member that a data directory belongs to. `named`: the user's choice with -C."""
+
+    def __init__(self, directory: str, named: str | None) -> None:
+        self._directory = directory
+        owner = owner_of(Folder(directory))
+        self._address = owner.address
+        application = applications.by_name(named) or applications.by_path(owner.family, directory)
+        self._application = application if application.name and application.files.root_of(directory) else PLAIN
+        self._has_files = owner.kind == APP or self._application is not PLAIN
+
+    @property
+    def _root(self) -> str:
+        return self._application.files.root_of(self._directory)
+
+    def _paths(self) -> list[str]:
+        """The member's files, relative to its root. A folder that we may not read stands for its files."""
+        files = self._application.files
+        patterns = files.public + files.secret if self._has_files else ()
+        return sorted({path for pattern in patterns for path in _matching(self._root, pattern, self._directory)})
+
+    def times(self) -> list[tuple[str, float]]:
+        """When each file was last written. Raises OSError."""
+        return [(path, Folder(self._root).modified(path)) for path in self._paths()]
+
+    def keep_in(self, archive: str, with_keys: bool) -> MemberNotes:
+        """Bring the archive's copy up to date.
+
+        Raises FlawedMember after it has saved what is usable. With any other Error, the whole old copy stays.
+        """
+        old = None
+        with explained("read", archive), suppress(UnusableMember):
+            old = read_member(archive)
+        if old:
+            self._recognise(old)
+        present = self._read(old, with_keys)
+        path = os.path.join(archive, MEMBER)
+        with explained("check", self._root):
+            flaws = _compare(old, present, path) if old else {}
+            new = present if with_keys else _without_new_keys(present, old)
+            if old and flaws:
+                new = _with_earlier_files(new, old, staying(old, flaws))
+            if old and (loss := _loss(old, new)):
+                raise _would_lack(loss, path)
+            if new.files and new != old:
+                _write(new, path)
+            if flaws:
+                raise FlawedMember(
+                    f"the archive keeps its earlier copy, because in {self._root}, {_in_words(flaws)}",
+                    advice=_how_to_repair(path),
+                )
+            return self._notes(old, new, with_keys, path)
+
+    def _recognise(self, old: SavedMember) -> None:
+        """Let the archive tell whose directory this is, because the files that would tell may be the lost ones."""
+        if self._application is PLAIN and old.application.files.root_of(self._directory) == old.root:
+            self._application, self._has_files = old.application, True
+
+    def _read(self, old: SavedMember | None, with_keys: bool) -> SavedMember:
+        """Read the files. Secret ones are read only if they may be saved. Raises Error."""
+        earlier = old.files if old else {}
+        paths = self._paths()
+        self._demand_access(path for path in earlier if path not in paths)
+        files = {}
+        for name in paths:
+            is_wanted = with_keys or not self._application.files.is_secret(name)
+            if (name in earlier or (is_wanted and not self._is_forbidden(name))) and not self._is_too_large(name):
+                files[name] = self._read_file(name)
+        with explained("read", self._directory):
+            owner = owner_name(os.stat(self._directory))
+        withheld = [path for path in paths if path not in files]
+        return SavedMember(self._application.name, self._address, self._root, owner, files, withheld)
+
+    def _is_forbidden(self, name: str) -> bool:
+        """Whether this is in a folder that may contain anything, and may not be read."""
+        if name.endswith("/"):  # a folder that may not be read
+            return True
+        is_free = self._application.files.is_in_free_folder(name)
+        return is_free and not os.access(os.path.join(self._root, name), os.R_OK, effective_ids=True)
+
+    def _is_too_large(self, name: str) -> bool:
+        """Whether this is in a folder that may contain anything, and is too large to be saved. Raises Error."""
+        if not self._application.files.is_in_free_folder(name):
+            return False
+        path = os.path.join(self._root, name)
+        with explained("read", path):
+            return os.path.getsize(path) > _MAX_FILE_BYTES
+
+    def _demand_access(self, names: Iterable[str]) -> None:
+        """A file in a folder that we may not read must not pass for a removed one. Raises Error."""
+        for name in names:
+            folder = os.path.dirname(os.path.join(self._root, name))
+            with explained("read", folder, sudo=True), suppress(FileNotFoundError, NotADirectoryError):
+                os.listdir(folder)
+
+    def _read_file(self, name: str) -> SavedFile:
+        path = os.path.join(self._root, name)
+        with explained("read", path, sudo=True):
+            status = os.stat(path)
+            if name in self._application.files.databases:
+                content = copy_database(path)
+            else:
+                content = small_files.read(path, _MAX_FILE_BYTES)
+        return SavedFile(content, status.st_mode & 0o777, owner_name(status))
+
+    def _notes(self, old: SavedMember | None, new: SavedMember, with_keys: bool, path: str) -> MemberNotes:
+        """Say what the saved files lack. Raises FlawedMember if `with_keys` has saved a damaged one."""
+        notes = MemberNotes()
+        if not new.files:
+            if with_keys:
+                notes.warnings.append(f"no keys were kept: {self._directory} has no files of a known application")
+            return notes
+        if unusable := new.unusable():
+            problem = f"in {self._root}, {_in_words(unusable)}, and the archive has no better copy"
+            if with_keys and any(flaw.grade < Grade.UNKNOWN for flaw in unusable.values()):
+                raise FlawedMember(problem, advice="Repair the member's files, and run this again.")
+            (notes.warnings if with_keys else notes.reminders).append(problem)
+        if others := {name: flaw for name, flaw in new.flaws().items() if name not in unusable}:
+            notes.reminders.append(f"in {self._root}, {_in_words(others)}. That matters only if the member uses it")
+        if new.withheld and with_keys:
+            limit = readable_size(_MAX_FILE_BYTES)
+            notes.reminders.append(f"left out, because unreadable or larger than {limit}: {listed(new.withheld)}")
+        elif new.withheld and (old is None or old.withheld != new.withheld):
+            notes.reminders.append(
+                f"the archive lacks {listed(new.withheld)}, without which {new.application.title} cannot be brought "
+                "back: use --with-keys, or save these secrets elsewhere"
+            )
+        if not with_keys and _was_given_keys(new):
+            notes.reminders.append(
+                "the archive still has secrets from an earlier run with --with-keys: to take them out, "
+                f"move {path} to a safe place"
+            )
+        return notes
+
+
+def _matching(root: str, pattern: str, data: str) -> Iterator[str]:
+    """Yield the files below `root` that match a pattern of `MemberFiles`, and the folders that may not be read.
+
+    A link is not followed into the data directory `data`, whose files would replace the recovered ones.
+    """
+    if not pattern.endswith(EVERYTHING_BELOW):
+        yield from (name for name in glob(pattern, root_dir=root) if os.path.isfile(os.path.join(root, name)))
+        return
+    errors: list[OSError] = []
+    top = os.path.join(root, pattern.removesuffix(EVERYTHING_BELOW))
+    for folder, folders, names in os.walk(top, onerror=errors.append, followlinks=True):
+        if is_inside(folder, data):
+            folders.clear()
+            continue
+        folders[:] = [name for name in folders if not _leads_back(os.path.join(folder, name), root)]
+        paths = (os.path.join(folder, name) for name in names)
+        yield from (os.path.relpath(path, root) for path in paths if os.path.isfile(path))
+    closed = (error.filename for error in errors if isinstance(error, PermissionError))
+    yield from (os.path.relpath(folder, root) + "/" for folder in closed)
+
+
+def _leads_back(folder: str, root: str) -> bool:
+    """Whether a folder is a link to one on the way from `root` to it, or above these, so that a walk would not end."""
+    target = os.path.join(os.path.realpath(folder), "")
+    while len(folder := os.path.dirname(folder)) > len(root):
+        if os.path.join(os.path.realpath(folder), "").startswith(target):
+            return True
+    return False
+
+
+def _compare(old: SavedMember, present: SavedMember, path: str) -> dict[str, Flaw]:
+    """The flaws of the present files that are worse than the old ones.
+
+    Raises Error if there are any, and the files are those of two members, which must not be mixed.
+    """
+    if old.application_name != present.application_name or (not present.paths and old.root != present.root):
+        return {}
+    flaws = setbacks(old, present)
+    is_same_place = old.root == present.root
+    if not flaws or present.address == old.address or (is_same_place and not present.address):
+        return flaws
+    if is_same_place:  # the file with the address may be the damaged one
+        message = f"the archive keeps all its earlier files, because in {present.root}, {_in_words(flaws)}"
+        raise FlawedMember(message, advice=_how_to_repair(path))
+    raise _would_lack(f"a usable {listed(list(flaws))}", path)
+
+
+def _without_new_keys(present: SavedMember, old: SavedMember | None) -> SavedMember:
+    """Withhold the secret files. One that was once asked for stays in the archive for as long as it is in use."""
+    asked_for = old.contents if old and _was_given_keys(old) else {}
+    files = {
+        path: file
+        for path, file in present.files.items()
+        if asked_for.get(path) == file.content or not _is_secret(present, path)
+    }
+    return replace(present, files=files, withheld=[path for path in present.paths if path not in files])
+
+
+def _was_given_keys(saved: SavedMember) -> bool:
+    """Whether --with-keys has saved these files. A key in a rare encoding is no sign: older releases overlooked it."""
+    is_secret = saved.application.files.is_secret
+    return any(is_secret(path) or _PEM_KEY in content for path, content in saved.contents.items())
+
+
+def _is_secret(member: SavedMember, path: str) -> bool:
+    """Whether a file is secret by its name, or has a private key in it."""
+    files, content = member.application.files, member.files[path].content
+    if files.is_secret(path) or has_private_key(content):
+        return True
+    return path in files.databases and is_sound_database(content) and any(map(has_private_key, values_in(content)))
+
+
+def _with_earlier_files(new: SavedMember, old: SavedMember, paths: list[str]) -> SavedMember:
+    files = {**new.files, **{path: old.files[path] for path in paths}}
+    withheld = [path for path in new.withheld if path not in files]
+    return replace(new, address=old.address, files=dict(sorted(files.items())), withheld=withheld)
+
+
+def _loss(old: SavedMember, new: SavedMember) -> str:
+    """What an archive would lose, and still needs, if it took the files of another member or directory; or ""."""
+    if not new.files:  # they replace nothing
+        return ""
+    if old.application_name and not new.application_name:
+        return f"the files of {old.application.title}"
+    if old.address and not new.address:
+        return "the member's address"
+    if new.address == old.address and new.application_name == old.application_name:
+        return ""
+    # A single run on another node may fill a gap.
+    lost = [pattern for pattern in new.absent if pattern not in old.absent]
+    return ", ".join(lost + [path for path in new.withheld if path in old.files])
+
+
+def _would_lack(loss: str, path: str) -> Error:
+    return Error(f"the new copy would lack {loss}", advice=f"To replace the old one anyway, move {path} aside.")
+
+
+def _write(member: SavedMember, path: str) -> None:
+    with explained("write", path), AtomicFile(path, replace=True) as atomic:
+        atomic.file.write(member.encode())
+        atomic.publish(private=True)
+
+
+def _in_words(flaws: Mapping[str, Flaw]) -> str:
+    return listed([f"{path} {flaw.text}" for path, flaw in flaws.items()])
+
+
+def _how_to_repair(path: str) -> str:
+    return (
+        f"Repair the member's files; tar can take the earlier ones out of {path}. "
+        "If the change was intended, move that file out of the archive, and run this again."
+    )

@@ -1,0 +1,59 @@
+"""Tell whether a node keeps its entries until the next run, and remove what an archive need not keep."""
+
+from __future__ import annotations
+
+from ...data_directory.damage import entries
+from ...data_directory.files import Folder
+from ...system.log import Logger
+from ...wording import duration
+from ..history.reach import reach_of, shown_time
+from .store import Store
+from .survey import survey
+
+_log = Logger(__name__)
+
+_MAX_TRAILING_ENTRIES = 8192  # entries that a node keeps, unless its program sets fewer
+_MIN_ENTRIES_FOR_RATE = 1024
+
+
+def why_too_seldom(node: Folder, every: int | None, last: int, before: int | None) -> str:
+    """Return a warning if the node, with twice its load, would remove entries before the next run; otherwise "".
+
+    `every` is the number of seconds between runs, if that is known. `last` is the last entry of this run, and `before`
+    that of the previous one.
+    """
+    reach = reach_of(node)
+    if reach is None:
+        return ""
+    count = last - reach.first + 1
+    seconds = reach.until - reach.begun
+    if reach.first == 1:  # it has removed nothing yet, so we know only the most that it will keep
+        if count < _MIN_ENTRIES_FOR_RATE:
+            return ""
+        if count < _MAX_TRAILING_ENTRIES:  # at the same rate, so many entries last longer
+            seconds *= _MAX_TRAILING_ENTRIES / count
+            count = _MAX_TRAILING_ENTRIES
+    if every is not None and 2 * every > seconds:
+        return f"--every {every} is too long an interval: the node keeps entries for about {duration(seconds)}"
+    if before is not None and 2 * (last - before) > count:
+        return f"archive more often: {last - before} entries were new, and the node keeps about {count}"
+    return ""
+
+
+def remove_old(store: Store, oldest: float, keep: float) -> list[str]:
+    """Remove what is before the time `oldest`, which is `keep` seconds ago.
+
+    If anything went, returns notices of what went and what is left. Raises OSError.
+    """
+    before = survey(store.files).parts[0]
+    if not store.remove_before(oldest):
+        return []
+    parts = survey(store.files).parts
+    first = parts[0].base or parts[0].first
+    _log.info("removed the entries before %d from the archive", first)
+    since = parts[0].since
+    gone = entries(min(before.base or before.first, first - 1), first - 1)
+    return [
+        f"removed what is older than {duration(keep)}: {gone}, from {shown_time(before.since)} on",
+        f"kept: {entries(first, parts[-1].last)}, {duration(parts[-1].until - since)} from {shown_time(since)} on",
+    ]

@@ -1,0 +1,82 @@
+"""Tell what an archive has and lacks, from the names and the first lines of its files."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from itertools import pairwise
+from time import time as now
+
+from ...data_directory.names import ClosedSegment
+from ..recovery.packed import SUFFIX, PackedFolder
+from .accepted_gaps import accepted_among
+
+_SEGMENTS_AT_EACH_END = 8  # segments whose times are read; enough to outvote a wrong one
+
+
+@dataclass(frozen=True)
+class EntryRange:
+    """A part of an archive: the entries from `first` to `last`, without a gap. Times are in seconds since 1970."""
+
+    first: int
+    last: int
+    base: int | None  # the first entry after which the databases can be rebuilt; None if there is no snapshot
+    begun: float  # the first known time of an entry
+    since: float  # the time of `base`
+    until: float  # the time of the last entry
+
+
+@dataclass(frozen=True)
+class Survey:
+    """A description of a whole archive."""
+
+    parts: Sequence[EntryRange]  # the oldest first, with a gap between each two
+    size: int  # in bytes
+    checked: float  # when a run last wrote to it, or found it up to date
+    accepted: Sequence[tuple[int, int]] = ()  # the gaps that the user has accepted
+
+    @property
+    def gaps(self) -> list[tuple[int, int]]:
+        """The first and the last entry of each gap. What comes before a part without a snapshot is one."""
+        gaps = [(earlier.last + 1, later.first - 1) for earlier, later in pairwise(self.parts)]
+        if self.parts[0].base is None:
+            gaps.insert(0, (1, self.parts[0].first - 1))
+        return gaps
+
+    @property
+    def span(self) -> float:
+        """The seconds up to the last entry in which every moment can be rebuilt."""
+        return self.parts[-1].until - self.parts[-1].since
+
+
+def survey(files: PackedFolder) -> Survey:
+    """Describe an archive without unpacking it. Raises OSError."""
+    size = 0
+    with os.scandir(files.path) as entries:
+        for entry in entries:
+            if entry.name.endswith(SUFFIX):
+                with suppress(FileNotFoundError):  # a run has just removed it
+                    size += entry.stat().st_size
+    result = Survey([part_of(files, run) for run in files.runs()], size, os.stat(files.path).st_mtime)
+    if result.parts[-1].base is None:  # the present cannot be rebuilt, which nobody has accepted
+        return result
+    return replace(result, accepted=accepted_among(files.path, result.gaps))
+
+
+def part_of(files: PackedFolder, run: Sequence[ClosedSegment]) -> EntryRange:
+    """Describe a run of segments. Raises OSError."""
+    first, last = run[0].first, run[-1].last
+    bases = files.bases(run)
+    ends = sorted({*run[:_SEGMENTS_AT_EACH_END], *run[-_SEGMENTS_AT_EACH_END:]})
+    times = list(files.times(segment for segment in ends if segment.file).values())
+    if not times:  # the node had only a snapshot
+        times = [min(files.modified(snapshot.file), now()) for snapshot in bases] or [0.0]
+    begun, until = times[0], times[-1]
+    if first == 1:  # a log from the very beginning needs no snapshot
+        return EntryRange(first, last, 1, begun, begun, until)
+    if not bases:
+        return EntryRange(first, last, None, begun, until, until)
+    since = min(files.modified(bases[0].file), until)
+    return EntryRange(first, last, bases[0].index, min(begun, since), since, until)

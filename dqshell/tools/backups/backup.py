@@ -1,0 +1,339 @@
+"""Make and verify backups: a file that sqlite3 can open, and a manifest beside it.
+
+A backup comes from a node, whose WAL is merged into the main file, or from a data directory, without asking its node.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import sqlite3
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, contextmanager, suppress
+from dataclasses import asdict, dataclass
+from functools import partial
+from hashlib import sha256
+from time import gmtime, strftime, time
+from typing import TYPE_CHECKING, BinaryIO
+
+from ... import __version__
+from ...cluster.status.target import Target
+from ...data_directory.header import SCHEMA_VERSION_OFFSET
+from ...data_directory.pages import SizeCollector
+from ...data_directory.source import PIECE_BYTES
+from ...driver import Connection
+from ...errors import Error, ProgrammingError, Refused
+from ...system import small_files
+from ...system.atomic_file import AtomicFile, MachineError, close, explained
+from ...system.interrupts import raise_if_interrupted
+from ...system.log import Logger
+from ...system.progress import ReportProgress, ignore
+from ...system.shell_command import shell_command
+from ..recovery.packed import PackedFolder
+from ..recovery.page_file import PageFile, is_machine_failure
+from ..recovery.soundness import Verdict, check_file
+from .companions import logs_of, manifest_of
+from .compressed import compress
+from .dump import CopyOptions, fetch, no_database
+
+if TYPE_CHECKING:
+    from ...data_directory.description import DataDirectory
+    from ..recovery.data_places import DataPlace
+
+_log = Logger(__name__)
+
+Notice = Callable[[str], object]
+"""Tells the user one line about what was not checked."""
+
+Examine = Callable[[str], object]
+"""Gets the path of the whole copy before it is compressed, so that nobody has to unpack it again."""
+
+
+@dataclass(frozen=True)
+class Manifest:
+    """The description of a backup, which is stored beside it as PATH.json."""
+
+    database: str  # its name
+    node: str  # the address of the node that it came from
+    role: str  # the node's role: "leader", "voter", ...
+    time: str  # when it was requested (UTC, ISO 8601)
+    size: int  # in bytes; of a compressed backup, as it is stored
+    sha256: str  # in hex
+    dqshell: str  # the version of dqshell
+
+
+@contextmanager
+def new_backup(path: str) -> Iterator[tuple[AtomicFile, AtomicFile]]:
+    """The files for a backup and for its manifest. Raises Refused if a file is in the way, and Error."""
+    with AtomicFile(path) as main, AtomicFile(path + ".json") as manifest_file:
+        if logs := logs_of(path):
+            raise Refused(
+                f"{logs[0]} exists, and SQLite would apply it to the backup",
+                advice="Choose another name for the backup, or move that file aside.",
+            )
+        yield main, manifest_file
+
+
+def publish(
+    main: AtomicFile,
+    manifest_file: AtomicFile,
+    progress: ReportProgress,
+    database: str,
+    node: str,
+    role: str,
+    at: float,
+    examine: Examine = ignore,
+) -> Manifest:
+    """Compress a backup if its name says so, write its manifest, and give both files their names.
+
+    `at` is the time of the backup, in seconds since 1970. Raises Error; then neither has a name.
+    """
+    examine(main.partial)
+    compress(main, progress)
+    size, digest = _size_and_digest(main.partial, progress)
+    time = strftime("%Y-%m-%dT%H:%M:%SZ", gmtime(at))
+    manifest = Manifest(database, node, role, time, size, digest, __version__)
+    manifest_file.file.write(f"{json.dumps(asdict(manifest), indent=2)}\n".encode())
+    manifest_file.sync()  # a full disk must show before the backup has its name
+    main.publish()
+    manifest_file.publish()
+    _log.debug("wrote the backup of %s and its manifest: %d bytes", database, size)
+    return manifest
+
+
+def check_copy(main: AtomicFile, database: str, check: Callable[[], Verdict], notice: Notice, advice: str) -> None:
+    """Check a whole copy, which is kept whatever the result.
+
+    If it is damaged, it gets its name but no manifest, and Error is raised with this advice.
+    """
+    try:
+        verdict = check()
+    except MachineError as error:
+        notice(f"{main.path} was not checked: {error.message}")
+        notice(f"to check it later, run:\n  {shell_command('dqshell', 'backup', '--verify', '--', main.path)}")
+        return
+    _log.debug("checked the copy of %s: %d flaws", database, len(verdict.flaws))
+    if verdict.flaws:
+        main.publish()  # what is left of the database may be all that the user has
+        salvage = shell_command("sqlite3", "--", main.path, ".recover")
+        raise Error(
+            f"{main.path} has a damaged copy of {database}: {'; '.join(verdict.flaws)}",
+            advice=f"{advice} This prints the rows that are left as SQL:\n  {salvage}",
+        )
+    for line in verdict.notices(main.path):
+        notice(line)
+
+
+def back_up(
+    connection: Connection,
+    database: str,
+    path: str,
+    *,
+    role: str,
+    progress: ReportProgress,
+    leader_of: Target | None = None,
+    options: CopyOptions | None = None,
+    notice: Notice = ignore,
+    examine: Examine = ignore,
+) -> Manifest:
+    """Copy the node's database to the file `path`, and its description to PATH.json. Closes the connection.
+
+    At the end, both files exist, or neither; but see `check_copy`. `leader_of`: see `dump`.
+    Raises Refused if a file exists, NotLeader, Error if the copy is damaged, and otherwise as `fetch` does.
+    """
+    _log.debug("backing up %s from %s (%s)", database, connection.address, role)
+    begun = time()
+    with new_backup(path) as (main, manifest_file):
+        # SQLite finds a WAL by this name.
+        wal_path = main.partial + "-wal"
+        try:
+            wal = _create_private(wal_path)
+            try:
+                fetch(connection, database, main.file, wal, progress, leader_of, rows_to=main.partial, options=options)
+            finally:
+                close(wal)
+            connection.close()  # only then does the node free its own copy
+            _merge_wal(main.partial, progress)
+            # A SELECT with a wrong database name leaves an empty file.
+            if not any(os.pread(main.file.fileno(), 4, SCHEMA_VERSION_OFFSET)):
+                raise no_database(connection, database)
+        finally:
+            for leftover in (wal_path, main.partial + "-shm", main.partial + "-journal"):
+                if os.path.lexists(leftover):
+                    os.unlink(leftover)
+        # SQLite tries the CHECK constraints only if it may write.
+        check = partial(check_file, main.partial, progress, options="mode=rw")
+        elsewhere = shell_command("dqshell", "backup", database, "FILE", "--node", "NODE")
+        with _syncing(main):
+            check_copy(main, database, check, notice, f"Try another node: `{elsewhere}`.")
+        return publish(main, manifest_file, progress, database, connection.address, role, begun, examine)
+
+
+@contextmanager
+def _syncing(file: AtomicFile) -> Iterator[None]:
+    """Write a file to the disk meanwhile, which takes about as long as its check. Raises Error."""
+    with ThreadPoolExecutor(1) as pool:
+        finish = file.sync
+        with suppress(RuntimeError):  # the system allows no more threads
+            finish = pool.submit(file.sync).result
+        yield
+        finish()
+
+
+def _create_private(path: str) -> BinaryIO:
+    """Create a file that only its owner can read and write."""
+    with explained("write", path):
+        if os.path.lexists(path):
+            os.unlink(path)
+        return open(path, "x+b", opener=lambda path, flags: os.open(path, flags, 0o600))
+
+
+def _merge_wal(path: str, progress: ReportProgress) -> None:
+    """Merge the WAL into the main file, and remove it. Raises Error."""
+    try:
+        with closing(sqlite3.connect(path, isolation_level=None)) as connection:
+            progress("merging the WAL")
+            connection.execute("PRAGMA writable_schema=ON")  # so that SQLite skips definitions in newer syntax
+            connection.execute("PRAGMA synchronous=OFF")  # the whole file is synced afterwards
+            connection.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
+            mode = connection.execute("PRAGMA journal_mode=DELETE").fetchone()[0]
+            if mode != "delete":
+                raise Error(f"the WAL could not be merged into {path}: the journal mode remains {mode}")
+    except sqlite3.Error as error:
+        if is_machine_failure(error):
+            raise MachineError(f"cannot write {path}: {error}") from None
+        raise Error(f"the copy cannot be used: {error}", advice="`dump` copies the files as they are.") from None
+
+
+class _Extraction(SizeCollector):
+    """Writes the pages of one database to a file."""
+
+    def __init__(self, database: str, file: BinaryIO) -> None:
+        super().__init__()
+        self.database = database
+        self.copy = PageFile(file)
+
+    def restart(self) -> None:
+        super().restart()
+        self.copy.clear()
+
+    def wants(self, database: str, number: int) -> bool:
+        return number == 1 or database == self.database
+
+    def take(self, database: str, number: int, page: bytes) -> None:
+        super().take(database, number, page)
+        if database == self.database:
+            self.copy.write(number, page)
+
+
+def extract(
+    place: DataPlace,
+    database: str,
+    path: str,
+    progress: ReportProgress,
+    notice: Notice = ignore,
+    examine: Examine = ignore,
+) -> tuple[Manifest, DataDirectory]:
+    """Copy a database from a data directory to the file `path`, with a manifest. The node may run.
+
+    Returns also what was found in the directory. Raises Refused if a file exists, and Error if the directory does not
+    have the database. If the database is damaged, the readable part is written without a manifest, and Error is raised,
+    too.
+    """
+    # A backup from a node needs none of these, which take as long to import as 20 MB take to copy.
+    from ...data_directory.directory import read_directory
+    from ..recovery.data_owner import owner_of, steady
+    from ..recovery.inspect import own_member
+
+    _log.debug("backing up %s from a data directory", database)
+    begun = time()
+    with new_backup(path) as (main, manifest_file):
+        pages = _Extraction(database, main.file)
+        progress(f"reading {place.shown}")
+        with explained("copy", place.shown):
+            if isinstance(place.files, PackedFolder):
+                place.files.check_base()
+            with steady(place.files) as (files, why_running):
+                directory = read_directory(files, pages)
+            directory.files = place.files  # those of `steady` are closed now
+            if database in pages.bytes and not pages.bytes[database]:
+                problem = f"{place.shown} has nothing in the database {database!r}: it was deleted, or never used"
+                raise ProgrammingError(problem)
+            if database not in pages.bytes and directory.lost:
+                problem = f"the log in {place.shown} is damaged, and its readable part has no database {database!r}"
+                raise ProgrammingError(problem, advice="Try another member's directory.")
+            if database not in pages.bytes:
+                names = ", ".join(sorted(pages.bytes)) or "none"
+                raise ProgrammingError(f"{place.shown} has no database {database!r}", advice=f"Its databases: {names}.")
+            pages.copy.finish()
+        check = partial(check_file, main.partial, progress, pages.copy.written_by)
+        check_copy(main, database, check, notice, "Try another member's directory.")
+        member = own_member(directory, owner_of(place.files))
+        node = member.address if member else place.shown
+        state = "running" if why_running else "stopped"
+        return publish(main, manifest_file, progress, database, node, state, begun, examine), directory
+
+
+def read_manifest(path: str) -> Manifest:
+    """Read the manifest of the backup at `path`. Raises Error."""
+    name = manifest_of(path)
+    try:
+        with explained("read", name):
+            return Manifest(**json.loads(small_files.read(name)))
+    except (ValueError, TypeError):
+        raise Error(f"{name} is not the manifest of a backup") from None
+
+
+def has_manifest(path: str) -> bool:
+    """Whether the file has a manifest."""
+    try:
+        read_manifest(path)
+    except Error:
+        return False
+    return True
+
+
+def verify(path: str, progress: ReportProgress, notice: Notice = ignore, plain: str = "") -> Manifest:
+    """Compare a backup with its manifest, and let SQLite check it. Returns the manifest. Raises Error if anything is
+    wrong. `plain`: the path of its content, if it is compressed."""
+    manifest = compare_with_manifest(path, progress)
+    verdict = check_file(plain or path, progress)
+    verdict.refuse_damage(path)
+    for line in verdict.notices(path):
+        notice(line)
+    return manifest
+
+
+def compare_with_manifest(path: str, progress: ReportProgress) -> Manifest:
+    """Return the manifest of a backup. Raises Error if the backup is not as it was made."""
+    manifest = read_manifest(path)
+    size, digest = _size_and_digest(path, progress)
+    if (size, digest) != (manifest.size, manifest.sha256):
+        problem = f"sha256 {digest}"
+        if size != manifest.size:
+            problem = f"{size} bytes, {manifest.size} when it was made"
+        forget = shell_command("mv", "--", manifest_of(path), f"{manifest_of(path)}.old")
+        raise Error(
+            f"{path} is not the original backup: {problem}",
+            advice="It was changed since, or damaged. If you have changed it yourself, for example with VACUUM, move "
+            f"its manifest aside, and restore it again:\n  {forget}",
+        )
+    for log in logs_of(path):
+        if log.endswith("-wal") and os.path.isfile(log) and os.path.getsize(log):
+            advice = "Move that file away to get the backup as it was made."
+            raise Error(f"{path} is not the original backup: SQLite would apply {log} to it", advice=advice)
+    return manifest
+
+
+def _size_and_digest(path: str, progress: ReportProgress) -> tuple[int, str]:
+    """The size of a file in bytes, and its SHA-256 in hex. Raises Error."""
+    digest = sha256()
+    size = 0
+    progress(f"computing the checksum of {path}")
+    with explained("read", path), open(path, "rb") as file:
+        while piece := file.read(PIECE_BYTES):
+            raise_if_interrupted()
+            size += len(piece)
+            digest.update(piece)
+    return size, digest.hexdigest()

@@ -1,0 +1,162 @@
+"""Restore a large file: load it in batches beside the old tables, and then swap both in one transaction.
+
+Until the swap, programs use the old content, and a restore that stops has changed nothing of it. If there is no room
+for both, or the user wants it so, the caller saves the old content, and the first transaction drops it. The rows are
+staged even then, so a program finds no table at all rather than a half-filled one.
+
+The session needs commit tokens. They settle a COMMIT without an answer, so each batch is applied exactly once.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+
+from ...driver.sessions.large_loads import LoadStopped
+from ...errors import Abandoned, Cancelled, Error, ExitCode, Interrupted, Outcome
+from ...sqltext.quoting import fold
+from ...system.log import Logger
+from .filling import SharedBatch
+from .loading import Loading
+from .staging import Staging
+from .unfinished import UNFINISHED, how_to_clean_up, restore_command
+
+_log = Logger(__name__)
+
+_MAX_LATE_INDEX_ROWS = 1_000_000  # rows of a table whose index is created quickly enough not to cost the leadership
+_INTERRUPT_CLEANUP_SECONDS = 2.0  # seconds for the cleanup; the user does not want to wait for a leader
+
+
+class Batches:
+    """One restore in batches.
+
+    replaces  the tables and views that the plan has found
+    force     whether to drop others, too, which programs create meanwhile
+    empties   whether to drop the old content first
+    saved     the path of a backup of it; or ""
+    """
+
+    def __init__(self, loading: Loading, replaces: Sequence[str], force: bool, empties: bool, saved: str) -> None:
+        self._loading = loading
+        self._session = loading.session
+        self._source = loading.source
+        self._staging = Staging(self._session)
+        self._replaces = replaces
+        self._force = force
+        self._empties = empties
+        self._saved = saved
+        # An index that grows with the rows is slow, and makes many large commits instead of one. But creating that of
+        # a very large table afterwards would take too long.
+        self._early = [
+            index for index in self._source.indexes if self._source.count(index.table) > _MAX_LATE_INDEX_ROWS
+        ]
+        self._late = [index for index in self._source.indexes if index not in self._early]
+
+    def run(self, old_size: int, made_tokens: bool) -> None:
+        """For the arguments, see Staging.mark. Raises Error, whose outcome is that of the swap."""
+        try:
+            self._session.commit(partial(self._begin, old_size, made_tokens), again=True)
+        except (Error, Cancelled) as error:
+            if _outcome(error) is Outcome.NOT_APPLIED:
+                raise
+            raise self._stopped_by(error) from None
+        is_loaded = False
+        try:
+            with self._session.load.running(self._source.size):
+                self._load()
+                is_loaded = True
+                self._session.commit(self._swap, again=True)
+        except (Error, Cancelled) as error:
+            if is_loaded and _outcome(error) is not Outcome.NOT_APPLIED:
+                raise
+            raise self._stopped_by(error) from None
+
+    def _begin(self, old_size: int, made_tokens: bool) -> None:
+        self._loading.check_unchanged(self._replaces)
+        if self._empties:
+            self._empty_the_database()
+        self._staging.mark(self._source.origin, 0 if self._empties else old_size, made_tokens)
+        for item in [table.definition for table in self._source.stored_tables] + self._early:
+            self._loading.make(item.sql, self._staging.definition(item))
+
+    def _empty_the_database(self) -> None:
+        run = self._session.run
+        self._session.drop(self._session.objects())
+        run(f"CREATE TABLE {UNFINISHED} (file TEXT, saved TEXT)")
+        run(f"INSERT INTO {UNFINISHED} VALUES (?, ?)", [self._source.origin, self._saved])
+        # A trigger that the server rejects must show while the old content can still be kept.
+        run("SAVEPOINT trial")
+        self._loading.make_all(self._source.definitions + self._source.triggers)
+        run("ROLLBACK TO trial")
+
+    def _load(self) -> None:
+        _log.info("committed the empty tables, whose names begin with %s", self._staging.prefix)
+        # Small tables share transactions. After each that creates an index, all connections read the schema again.
+        shared = SharedBatch(self._session)
+        sizes = {}
+        for table in self._source.stored_tables:
+            sizes[fold(table.name)] = self._loading.filling.stage(table, self._staging.prefix, shared)
+        for index in self._late:
+            create = partial(self._loading.make, index.sql, self._staging.definition(index))
+            shared.add(create, sizes[fold(index.table)])
+        shared.flush()
+
+    def _swap(self) -> None:
+        self._session.progress("swapping the old tables for the new ones")
+        if not self._force:
+            self._loading.check_unchanged(self._replaces)
+        self._loading.swap(self._staging)
+
+    def _stopped_by(self, cause: Error | Cancelled) -> Error:
+        """Drop the staged tables if possible, and return the error for a restore that has not swapped them.
+
+        It takes only the reason from its cause, whose class and effects concern just one of many statements.
+        """
+        if isinstance(cause, Cancelled):
+            cause = Interrupted("interrupted")
+        exit_code = self._exit_code(cause)
+        if exit_code in (ExitCode.INTERRUPTED, ExitCode.NO_LEADER):
+            self._session.hurry(_INTERRUPT_CLEANUP_SECONDS)
+        database = self._session.database
+        advice = [cause.advice] if cause.advice and cause.exit_code in (ExitCode.FAILED, ExitCode.REFUSED) else []
+        try:
+            if not self._drop_staged() and cause.exit_code is not ExitCode.UNKNOWN:
+                return Error(
+                    f"the restore stopped: its tables in {database} were dropped, probably by another restore",
+                    advice=f"Nothing of {self._source.name} was restored. Find out who else works on {database}.",
+                )
+        except (Error, Cancelled):
+            advice.append(f"It could not clean up: {how_to_clean_up(database)}")
+        detail = f"nothing was restored, and {database} has its old content"
+        again = f"To start again, run:\n  {self._loading.command()}"
+        if self._empties:
+            detail = f"nothing was restored, and {database} may be empty"
+            advice = [again]
+        if isinstance(cause, LoadStopped):
+            advice = [f"{cause.advice} {again}"]
+        elif not self._empties and cause.exit_code in (ExitCode.NO_LEADER, ExitCode.NOT_APPLIED, ExitCode.UNKNOWN):
+            advice.append(again)
+        if self._saved:
+            advice.append(f"To bring the old content back instead, run:\n  {restore_command(self._saved, database)}")
+        error = Error(cause.reason, advice="\n".join(advice)).amended(context=cause.context)
+        return error.amended(context="the restore stopped", detail=detail, exit_code=exit_code, stays=self._empties)
+
+    def _exit_code(self, cause: Error) -> ExitCode:
+        if isinstance(cause, (Abandoned, Interrupted)):
+            return ExitCode.INTERRUPTED
+        if cause.exit_code in (ExitCode.UNKNOWN, ExitCode.NOT_APPLIED):
+            return ExitCode.FAILED  # whatever became of one batch, the restore has failed
+        return cause.exit_code
+
+    def _drop_staged(self) -> bool:
+        """Returns whether there were any. Raises Error."""
+        self._session.progress("dropping what was loaded")
+        staged = [item for item in self._session.objects() if self._staging.owns(item.name)]
+        self._session.commit(partial(self._session.drop, staged), again=True)
+        return bool(staged)
+
+
+def _outcome(error: Error | Cancelled) -> Outcome:
+    if isinstance(error, Cancelled):
+        return Outcome.UNKNOWN if error.doubt else Outcome.NOT_APPLIED
+    return error.outcome

@@ -1,0 +1,93 @@
+"""Refuse the tables that an application cannot get back alone, and say what it needs after the others."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from .... import applications
+from ....applications.facts import Listed
+from ....driver import Session
+from ....sqltext.quoting import quoted
+from ....sqltext.schema import Query, SchemaReader
+from ....system.shell_command import shell_command
+from ....wording import listed
+from ..roster import read_roster
+from ..sqlite_file import SqliteFile
+from .choice import WHOLE_INSTEAD
+
+
+class ApplicationCheck:
+    """For the application that has made the file `source`, if any. `live` queries the database. Raises Error."""
+
+    def __init__(self, session: Session, source: SqliteFile, live: Query) -> None:
+        self._source = source
+        self._query = live
+        application = applications.by_tables(source.content, session.network.application) or applications.PLAIN
+        self._saved = read_roster(source.query, application)
+        if self._saved is None and not application.uses(session.database):  # only the names of some tables are alike
+            application = applications.PLAIN
+        self._application = application
+        self._live = read_roster(live, application) if self._saved else None
+
+    def objection(self, table: str) -> tuple[str, str] | None:
+        """Why this table of the file must not be restored alone, and what to do instead."""
+        title, identities = self._application.title, self._application.identities
+        whole = f"{WHOLE_INSTEAD} It compares the members first."
+        if self._application.knows_members_by(table):
+            return f"{title} knows its members by {table}, so old rows there could lock them out", whole
+        if identities is None:
+            return None
+        if table == identities.migrations:
+            return f"{table} tells {title} which form all other tables have, so it cannot be restored alone", whole
+        renumbered = self._renumbered_members()
+        if renumbered and self._member_columns(self._source.query, table):
+            return f"{table} refers to members by ids, and {self._source.name} has others for {renumbered}", whole
+        if losing := [member.name for member in self._new_members() if self._has_rows(table, member)]:
+            return (
+                f"{self._source.name} was made before {listed(losing)} joined, whose rows in {table} would be lost",
+                f"Use a newer backup, or undo only the mistake: see `{shell_command('dqshell', 'history', '--help')}`.",
+            )
+        return None
+
+    def _member_columns(self, query: Query, table: str) -> list[str]:
+        """Those in which the table has the id of a member."""
+        identities = self._application.identities
+        keys = SchemaReader(query).foreign_keys(table)
+        return [key.columns[0] for key in keys if identities and key.parent == identities.table]
+
+    def _has_rows(self, table: str, member: Listed) -> bool:
+        return any(
+            self._query(f"SELECT 1 FROM {quoted(table)} WHERE {quoted(column)} = {member.row} LIMIT 1", [])
+            for column in self._member_columns(self._query, table)
+        )
+
+    def _new_members(self) -> list[Listed]:
+        """Those that have joined since the file was made. It has no settings for their storage pools and networks."""
+        if self._saved is None or self._live is None:
+            return []
+        known = {member.row for member in self._saved.members if not member.is_pending}
+        return [member for member in self._live.members if member.row not in known]
+
+    def _renumbered_members(self) -> str:
+        """Those that have another id than in the file, as after the cluster was rebuilt."""
+        if self._saved is None or self._live is None:
+            return ""
+        ids = {member.name: member.row for member in self._saved.members}
+        return listed([member.name for member in self._live.members if ids.get(member.name, member.row) != member.row])
+
+    def warnings(self, tables: Sequence[str]) -> Iterator[str]:
+        application = self._application
+        if self._saved and self._live and self._saved.schema != self._live.schema:
+            yield (
+                f"{self._source.name} is from another release of {application.title}. Whether the present one can use "
+                "its rows was not checked"
+            )
+        new = listed([member.name for member in self._new_members()])
+        for table in tables:
+            if new and self._member_columns(self._source.query, table):
+                yield f"{self._source.name} was made before {new} joined, so it has no rows in {table} for them"
+        if overlooked := [table for table in tables if application.overlooks_restore_of(table)]:
+            yield (
+                f"{application.title} may not notice the new rows of {listed(overlooked)} while it runs. Right after "
+                f"the restore, {application.how_to_restart_all()}"
+            )

@@ -1,0 +1,36 @@
+"""Find the tables that may have suffered from the same mistake as the chosen ones, because deletions cascade.
+
+If a profile was deleted, its devices are gone too, and a restore of `profiles` alone does not bring them back. Counts
+of rows do not show that, because newer rows make up for the lost ones. So the values of each foreign key are compared.
+A deletion may have cascaded if rows of the file refer to a parent row, none in the database does, and that row is gone.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ....driver.sessions.cascades import CHANGING_ACTIONS
+from ....sqltext.quoting import fold
+from ....sqltext.schema import ForeignKey, Query, SchemaReader
+from .differences import Differences
+
+
+def tables_with_losses(saved: Query, live: Query, chosen: Sequence[str], is_all_utf8: bool) -> list[str]:
+    """The tables other than the `chosen` ones, also those further down. Raises Error."""
+    cascading = {_identity(key) for key in SchemaReader(live).foreign_keys() if key.on_delete in CHANGING_ACTIONS}
+    keys = [key for key in SchemaReader(saved).foreign_keys() if key.fits_parent and _identity(key) in cascading]
+    differences = Differences(saved, live, is_all_utf8)
+    tables = list(chosen)
+    for parent in tables:  # which grows meanwhile
+        for key in keys:
+            if fold(key.parent) != fold(parent) or fold(key.table) in map(fold, tables):
+                continue
+            unused = differences.lost_values(key.table, key.columns)
+            if differences.has_lost_rows(parent, key.parent_columns, unused):
+                tables.append(key.table)
+    return tables[len(chosen) :]
+
+
+def _identity(key: ForeignKey) -> tuple[str, ...]:
+    """What the same foreign key has in common in two databases."""
+    return tuple(map(fold, (key.table, key.parent, *key.columns)))

@@ -1,0 +1,166 @@
+"""Find the chosen tables in a file and in a database, and refuse those that cannot get the file's rows."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+
+from ....errors import ProgrammingError, Refused
+from ....render.literals import identifier
+from ....sqltext.quoting import fold, folded_name, quoted
+from ....sqltext.schema import Column, Query, SchemaObject, SchemaReader, Table
+from ....sqltext.virtual_tables import with_content_from, written_by
+from ....wording import did_you_mean, listed, similar
+from ..obstacles import refusal
+from ..sqlite_file import SqliteFile, StoredTable
+
+_MAX_LISTED_NAMES = 10
+WHOLE_INSTEAD = "Without --table, you can restore the whole file, but that replaces all other tables, too."
+
+
+@dataclass
+class ChosenTable:
+    """A table that gets the rows which the file has for it."""
+
+    stored: StoredTable  # those rows, under the name and the definition that the table will have
+    saved: list[SchemaObject]  # its definition, indexes and triggers in the file
+    live: list[SchemaObject]  # the same in the database; none if it is missing there
+    rows_before: int = 0
+
+    @property
+    def name(self) -> str:
+        return self.stored.name
+
+    @property
+    def exists(self) -> bool:
+        return bool(self.live)
+
+    def objects(self, *kinds: str) -> list[SchemaObject]:
+        """Those that it will have."""
+        return [item for item in self.live or self.saved if item.kind in kinds]
+
+
+def named(*tables: str) -> str:
+    """Tables in a message, from which a name may be copied into SQL."""
+    return listed([identifier(table) for table in tables])
+
+
+def objects_of(table: str, objects: Iterable[SchemaObject]) -> list[SchemaObject]:
+    """The table with the indexes and triggers that statements have made for it, in their order."""
+    return [item for item in objects if item.sql and fold(item.table) == fold(table)]
+
+
+def count_rows(query: Query, table: str) -> int:
+    return int(query(f"SELECT count(*) FROM {quoted(table)}", [])[0][0])
+
+
+def find_tables(source: SqliteFile, names: Sequence[str]) -> list[StoredTable]:
+    """The tables of the file that these names mean, each once. Raises Error."""
+    tables = {fold(table.name): table for table in source.tables}
+    found = []
+    for name in names:
+        table = tables.get(fold(name)) or tables.get(folded_name(name))
+        if table is None:
+            raise _no_such_table(source, name)
+        if table not in found:
+            found.append(table)
+    return found
+
+
+def _no_such_table(source: SqliteFile, name: str) -> ProgrammingError | Refused:
+    if source.schema.find(name, "table"):
+        return refusal(f"{name} is an internal table, which cannot be restored alone", "Name one of your own.")
+    if other := source.schema.find(name):
+        return ProgrammingError(f"the {other.kind} {other.name} of {source.name} is not a table, and has no rows")
+    names = {fold(table.name): named(table.name) for table in source.tables if not table.is_shadow}
+    if "," in name:
+        advice = "Repeat --table for each table."
+    elif near := similar(fold(name), names):
+        advice = did_you_mean([names[near[0]]])
+    else:
+        advice = f"It has {listed(list(names.values()), _MAX_LISTED_NAMES) or 'no tables'}."
+    return ProgrammingError(f"{source.name} has no table {name!r}", advice=advice)
+
+
+class Comparison:
+    """Compares tables of the file `source` with those of the `database` that `live` queries. Raises Error."""
+
+    def __init__(self, source: SqliteFile, live: Query, database: str) -> None:
+        self._source = source
+        self._live = live
+        self._database = database
+        self._saved_objects = source.schema.objects()
+        self._live_objects = SchemaReader(live).objects()
+
+    def choose(self, table: StoredTable) -> ChosenTable:
+        saved = objects_of(table.name, self._saved_objects)
+        live = objects_of(table.name, self._live_objects)
+        self._refuse_virtual(table, live or saved)
+        definition = next((item for item in live if item.is_stored_table), None)
+        if definition is None:
+            self._refuse_taken_names(table.name, saved)
+            return ChosenTable(table, saved, [])
+        stored = StoredTable(definition, is_shadow=False, columns=self._columns(table), count=table.count)
+        return ChosenTable(stored, saved, live, count_rows(self._live, table.name))
+
+    def _refuse_virtual(self, table: StoredTable, its_objects: Sequence[SchemaObject]) -> None:
+        if table.is_virtual:
+            raise refusal(f"{named(table.name)} is a virtual table, whose data is in other tables", WHOLE_INSTEAD)
+        if table.is_shadow:
+            raise refusal(f"{named(table.name)} holds only a part of the data of a virtual table", WHOLE_INSTEAD)
+        fed = with_content_from(table.name, self._live_objects)
+        fed |= written_by(its_objects, self._live_objects + self._saved_objects)
+        if fed:
+            raise refusal(
+                f"{named(table.name)} feeds the virtual table {named(*sorted(fed))}, which would no longer match it",
+                WHOLE_INSTEAD,
+            )
+
+    def _refuse_taken_names(self, table: str, saved: Sequence[SchemaObject]) -> None:
+        """A table that was renamed has kept the names of its indexes and triggers."""
+        needed = {(item.kind == "trigger", fold(item.name)) for item in saved}  # only triggers have names of their own
+        taken = [
+            f"the {item.kind} {named(item.name)}" + (f" of {named(item.table)}" if item.table != item.name else "")
+            for item in self._live_objects
+            if (item.kind == "trigger", fold(item.name)) in needed
+        ]
+        if taken:
+            raise refusal(
+                f"{named(table)} cannot be created, because {self._database} already has {listed(taken)}",
+                "If the table was renamed, rename it back. Otherwise, free these names first.",
+            )
+
+    def _columns(self, table: StoredTable) -> list[str]:
+        """Those to copy into an existing table. Their order does not matter."""
+        saved, live = self._source.schema.table(table.name), SchemaReader(self._live).table(table.name)
+        if saved is None or live is None:
+            raise refusal(f"{named(table.name)} has just been dropped", "Try again.")
+        if differences := list(self._differences(saved, live)):
+            raise refusal(
+                f"the columns of {named(table.name)} differ: {'; '.join(differences)}",
+                "Give the table its present columns in a copy of the file, with sqlite3, and restore from that copy.",
+            )
+        if saved.hidden_rowid and not live.hidden_rowid:
+            return table.columns[1:]
+        return table.columns
+
+    def _differences(self, saved: Table, live: Table) -> Iterator[str]:
+        file, database = self._source.name, self._database
+        in_file = {fold(column.name): column for column in saved.columns}
+        in_database = {fold(column.name): column for column in live.columns}
+        for place, own, others in (database, in_database, in_file), (file, in_file, in_database):
+            if only := [column.name for name, column in own.items() if name not in others]:
+                yield f"only {place} has {listed(only)}"
+        for name, column in in_database.items():
+            if name in in_file and _kind_of(column) != _kind_of(in_file[name]):
+                yield f"{column.name} is {_kind_of(column)} in {database}, but {_kind_of(in_file[name])} in {file}"
+
+
+def _kind_of(column: Column) -> str:
+    """What decides whether a value is stored as it is. A primary key may get a number in place of NULL."""
+    words = column.type.upper().split() or ["untyped"]
+    if column.is_generated:
+        words.append("GENERATED")
+    if column.key_position:
+        words.append("PRIMARY KEY")
+    return " ".join(words)

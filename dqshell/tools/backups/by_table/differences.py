@@ -1,0 +1,109 @@
+"""Compare the rows of a table in a file with those in a database, to tell what was lost and what is newer.
+
+    the file        the database
+    (1, 'root')     (1, 'root')
+    (2, 'data')     (2, 'net')      a newer row
+    (3, 'disk')                     a lost row
+
+A row is newer if any of its values differs, because it may have the key of a deleted one. No lock is taken, so an
+answer may miss what programs write meanwhile.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from itertools import count
+
+from ....sqltext.quoting import fold, quoted
+from ....sqltext.schema import Query, SchemaReader
+from .choice import count_rows
+from .references import VALUES_PER_QUERY, Values, literal
+
+_MIN_ROWS_PER_QUERY = 1000
+_MAX_QUERIES_PER_TABLE = 50  # each steps over the rows of all earlier ones
+
+
+class Differences:
+    """`saved` queries the file, and `live` the database. Methods raise what those raise."""
+
+    def __init__(self, saved: Query, live: Query, is_all_utf8: bool) -> None:
+        self._saved = saved
+        self._live = live
+        self._is_all_utf8 = is_all_utf8
+
+    def lost_values(self, table: str, columns: Sequence[str]) -> Values:
+        """The values that these columns have in some row of the file, but in none of the database."""
+        literals = ", ".join(literal(quoted(name), self._is_all_utf8) for name in columns)
+        sql = f"SELECT DISTINCT {literals} FROM {quoted(table)}"
+        return set(map(tuple, self._saved(sql, []))).difference(map(tuple, self._live(sql, [])))
+
+    def has_lost_rows(self, table: str, key: Sequence[str], values: Values) -> bool:
+        """Whether the file has a row with one of these values as its `key`, which the database lacks."""
+        if not values or not _columns(self._saved, table).issuperset(map(fold, key)):
+            return False
+        if not _columns(self._live, table).issuperset(map(fold, key)):
+            return True  # the table was dropped
+        select, columns = self._select(table, key), ", ".join(map(quoted, key))
+        reused = self._reused_id(table, key)
+        is_old = "1" if reused is None else f"{columns} <> {reused}"
+        ordered = sorted(values)
+        for first in range(0, len(ordered), VALUES_PER_QUERY):
+            rows = ", ".join(f"({', '.join(row)})" for row in ordered[first : first + VALUES_PER_QUERY])
+            sql = f"{select} WHERE ({columns}) IN (SELECT * FROM (VALUES {rows}))"
+            if set(_hashes(self._saved, sql)).difference(_hashes(self._live, f"{sql} AND {is_old}")):
+                return True
+        return False
+
+    def _reused_id(self, table: str, key: Sequence[str]) -> int | None:
+        """The highest id in the file, if another row may have it now.
+
+        Without AUTOINCREMENT, SQLite gives that id to the next row after its own was deleted. An UPDATE looks the same.
+        """
+        schema = SchemaReader(self._saved)
+        saved, created = schema.table(table), schema.find(table, "table")
+        if not (saved and created and saved.is_keyed_by_rowid) or created.definition.has_autoincrement:
+            return None
+        if list(map(fold, key)) != [fold(saved.primary_key[0])]:
+            return None
+        [(highest,)] = self._saved(f"SELECT ifnull(max({quoted(key[0])}), 0) FROM {quoted(table)}", [])
+        sql = f"{self._select_all(table)} WHERE {quoted(key[0])} = {highest}"
+        return None if _hashes(self._saved, sql) == _hashes(self._live, sql) else int(highest)
+
+    def count_newer_rows(self, table: str) -> int:
+        """How many rows were added or changed since the file was made, and so would not survive a restore."""
+        if not _columns(self._live, table):
+            return 0
+        rows = Counter(self._all_hashes(self._live, table))
+        rows.subtract(self._all_hashes(self._saved, table))
+        return sum(surplus for surplus in rows.values() if surplus > 0)
+
+    def _all_hashes(self, query: Query, table: str) -> Iterator[int]:
+        """A large table is read in parts, which keeps each read of the server short, and our memory small."""
+        select = self._select_all(table)
+        limit = max(_MIN_ROWS_PER_QUERY, count_rows(query, table) // _MAX_QUERIES_PER_TABLE + 1)
+        for offset in count(0, limit):
+            hashes = _hashes(query, f"{select} LIMIT {limit} OFFSET {offset}")
+            yield from hashes
+            if len(hashes) < limit:
+                return
+
+    def _select_all(self, table: str) -> str:
+        """A query for the columns that the table has on both sides."""
+        return self._select(table, sorted(_columns(self._saved, table) & _columns(self._live, table)))
+
+    def _select(self, table: str, columns: Sequence[str]) -> str:
+        # Each release of SQLite writes its own digits for a REAL.
+        values = [
+            f"CASE typeof({name}) WHEN 'real' THEN {name} ELSE {literal(name, self._is_all_utf8)} END AS _"
+            for name in map(quoted, columns)
+        ]
+        return f"SELECT {', '.join(values)} FROM {quoted(table)}"
+
+
+def _columns(query: Query, table: str) -> set[str]:
+    return {fold(column.name) for column in SchemaReader(query).columns(table)}
+
+
+def _hashes(query: Query, sql: str) -> list[int]:
+    return [hash(repr(tuple(row))) for row in query(sql, [])]

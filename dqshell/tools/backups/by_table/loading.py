@@ -1,0 +1,95 @@
+"""Give the chosen tables the rows of a file, in the transactions of a restore.
+
+Nothing cascades, because a restore turns foreign keys off. SQL cannot turn a trigger off, so those of an existing table
+are dropped, and created again in the same transaction.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from ....errors import Refused
+from ....sqltext.schema import Query, SchemaReader
+from ..loading import Loading
+from ..staging import Staging
+from ..unfinished import restore_command
+from .choice import ChosenTable, count_rows, named, objects_of
+
+
+class TableLoading(Loading):
+    """Does for the `chosen` tables what `whole` would do for the database. Its file is narrowed to them.
+
+    `check_references` raises Refused if a foreign key dangles at the end.
+    """
+
+    def __init__(self, whole: Loading, chosen: Sequence[ChosenTable], check_references: Callable[[], None]) -> None:
+        super().__init__(whole.session, whole.source, whole.contents, whole.encoding)
+        self._chosen = chosen
+        self._check_references = check_references
+
+    def command(self) -> str:
+        return restore_command(self.source.origin, self.session.database, [table.name for table in self._chosen])
+
+    def _check_tables(self, planned: Sequence[str]) -> None:
+        objects = self.session.schema.objects()
+        for table in self._chosen:
+            if {item.sql for item in objects_of(table.name, objects)} != {item.sql for item in table.live}:
+                raise Refused(
+                    f"the definition of {named(table.name)} has changed in the meantime",
+                    advice="Look at it, then try again.",
+                )
+
+    def replace_at_once(self) -> None:
+        self.filling.read = 0
+        counters = self._note_old_state()
+        for table in self._chosen:
+            if table.exists:
+                self.session.empty(table.name, table.objects("trigger"))
+            else:
+                self.make_all(item.sql for item in table.objects("table", "index"))
+            self.filling.copy(table.name, table.stored.columns)
+        self._finish_tables(counters)
+
+    def swap(self, staging: Staging) -> None:
+        run = self.session.run
+        counters = self._note_old_state()
+        statistics = []  # of ANALYZE, which DROP TABLE deletes
+        if self.session.schema.find("sqlite_stat1", "table"):
+            for table in self._chosen:
+                statistics += run("SELECT tbl, idx, stat FROM sqlite_stat1 WHERE tbl = ?", [table.name]).fetchall()
+        self.session.drop([table.stored.definition for table in self._chosen if table.exists])
+        staging.rename([item for table in self._chosen for item in table.objects("table", "index")])
+        for name in counters:
+            run("UPDATE sqlite_sequence SET name = ? WHERE name = ?", [name, staging.prefix + name])
+        for row in statistics:
+            run("INSERT INTO sqlite_stat1 (tbl, idx, stat) VALUES (?, ?, ?)", row)
+        self._finish_tables(counters)
+
+    def _note_old_state(self) -> dict[str, int]:
+        """Count the rows that are really replaced. Returns the least value for each AUTOINCREMENT counter."""
+        live = self.session.query
+        counters = {}
+        for table in self._chosen:
+            if table.exists:
+                table.rows_before = count_rows(live, table.name)
+            if table.stored.definition.definition.has_autoincrement:
+                counters[table.name] = max(_counter(live, table.name), _counter(self.source.query, table.name))
+        return counters
+
+    def _finish_tables(self, counters: dict[str, int]) -> None:
+        run = self.session.run
+        self._check_rows()
+        for name, least in counters.items():
+            raised = run("UPDATE sqlite_sequence SET seq = max(seq, ?) WHERE name = ?", [least, name])
+            if least and not raised.rows_affected:
+                run("INSERT INTO sqlite_sequence (name, seq) VALUES (?, ?)", [name, least])
+        self.make_all(self.source.triggers)
+        self.session.progress("checking the foreign keys")
+        self._check_references()
+
+
+def _counter(query: Query, table: str) -> int:
+    if SchemaReader(query).find("sqlite_sequence", "table") is None:
+        return 0
+    sql = "SELECT ifnull(max(CAST(seq AS INTEGER)), 0) FROM main.sqlite_sequence WHERE name = ? COLLATE NOCASE"
+    return int(query(sql, [table])[0][0])

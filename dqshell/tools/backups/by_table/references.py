@@ -1,0 +1,131 @@
+"""Find the foreign keys that would newly dangle if only some tables got a file's rows.
+
+A value dangles if the parent table has no row with it. That is tolerated if it dangles in the database already, or if
+it comes from the file and dangles there. PRAGMA foreign_key_check would not do: it names rows and not values, it
+cannot compare two databases, and one key without a unique index makes it fail for the whole table.
+
+The plan looks up the values of one side on the other, which needs no lock. Since programs go on writing, the
+transaction that replaces the rows checks again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+from typing import NamedTuple
+
+from ....sqltext.quoting import fold, quoted
+from ....sqltext.schema import Query, SchemaReader
+
+VALUES_PER_QUERY = 1000
+_MAX_PARENT_ROWS_PER_VALUE = 10
+# quote() ends a text at a NUL, and a text that is not valid UTF-8 cannot be a part of SQL.
+_EXACT_LITERAL = "CASE typeof({0}) WHEN 'text' THEN 'CAST(x''' || hex({0}) || ''' AS TEXT)' ELSE quote({0}) END"
+
+Values = set[tuple[str, ...]]
+"""Values of a key, with an SQL literal for each column."""
+
+
+class Reference(NamedTuple):
+    """A foreign key. All names are folded, so that the same key of two databases is equal."""
+
+    child: str
+    columns: tuple[str, ...]
+    parent: str
+    parent_columns: tuple[str, ...]  # none for its primary key
+
+
+class References:
+    """The foreign keys from and to the `chosen` tables.
+
+    `saved` queries the file, and `live` the database. Methods raise what those raise.
+    """
+
+    def __init__(self, saved: Query, live: Query, chosen: Collection[str], is_all_utf8: bool) -> None:
+        self._saved = saved
+        self._live = live
+        self._chosen = set(map(fold, chosen))
+        self._missing = self._chosen - {fold(table.name) for table in SchemaReader(live).objects("table")}
+        self._is_all_utf8 = is_all_utf8
+        self._tolerated: dict[Reference, Values] = {}
+
+    def would_dangle(self) -> list[Reference]:
+        """Before the restore."""
+        in_file, in_database = self._keys(self._saved), self._keys(self._live)
+        broken = []
+        for key in in_database + [key for key in in_file if key.child in self._missing]:
+            tolerated = self._tolerated[key] = set()
+            if key in in_database:
+                tolerated |= self._dangling(self._live, key)
+            if key in in_file and key.child in self._chosen:
+                tolerated |= self._dangling(self._saved, key)
+            if any(values - tolerated for values in self._dangling_afterwards(key)):
+                broken.append(key)
+        return broken
+
+    def dangle_now(self) -> list[Reference]:
+        """In the transaction of the restore, when the tables have their new rows."""
+        keys = self._keys(self._live)
+        return [key for key in keys if self._dangling(self._live, key) - self._tolerated.get(key, set())]
+
+    def _keys(self, query: Query) -> list[Reference]:
+        keys = []
+        for key in SchemaReader(query).foreign_keys():
+            child, parent = fold(key.table), fold(key.parent)
+            if child not in self._chosen and (parent not in self._chosen or parent in self._missing):
+                continue  # whatever refers to a missing table dangles already
+            parent_columns = () if key.is_implicit else tuple(map(fold, key.parent_columns))
+            keys.append(Reference(child, tuple(map(fold, key.columns)), parent, parent_columns))
+        return keys
+
+    def _dangling_afterwards(self, key: Reference) -> Iterator[Values]:
+        children = self._saved if key.child in self._chosen else self._live
+        parents = self._saved if key.parent in self._chosen else self._live
+        if children is parents:
+            yield self._dangling(children, key)
+            return
+        wanted = self._select(children, key, quoted(key.child), ())
+        parent_columns = _parent_columns(parents, key)
+        if not parent_columns:
+            yield wanted
+            return
+        # Most values stand in the parent exactly as they are, and reading one costs far less than asking for it.
+        literals = ", ".join(literal(quoted(name), self._is_all_utf8) for name in parent_columns)
+        limit = _MAX_PARENT_ROWS_PER_VALUE * len(wanted)
+        present = parents(f"SELECT {literals} FROM {quoted(key.parent)} LIMIT {limit}", [])
+        values = list(wanted.difference(map(tuple, present), self._tolerated[key]))
+        names = ", ".join(f"column{place} AS {quoted(name)}" for place, name in enumerate(key.columns, 1))
+        for first in range(0, len(values), VALUES_PER_QUERY):
+            rows = ", ".join(f"({', '.join(row)})" for row in values[first : first + VALUES_PER_QUERY])
+            yield self._select(parents, key, f"(SELECT {names} FROM (VALUES {rows}))", parent_columns)
+
+    def _dangling(self, query: Query, key: Reference) -> Values:
+        return self._select(query, key, quoted(key.child), _parent_columns(query, key))
+
+    def _select(self, query: Query, key: Reference, rows: str, parent_columns: tuple[str, ...]) -> Values:
+        """The values of the key among these `rows` that the parent lacks. Without `parent_columns`, it lacks all."""
+        columns = [f"child.{quoted(name)}" for name in key.columns]
+        conditions = [f"{column} IS NOT NULL" for column in columns]
+        if parent_columns:
+            # Only the parent's affinity and collation count for a foreign key, and a function drops those of the child.
+            values = ", ".join(f"ifnull({column}, 0)" for column in columns)
+            parents = f"SELECT {', '.join(map(quoted, parent_columns))} FROM {quoted(key.parent)}"
+            # IN always uses an index. NOT IN, and a join with outdated statistics, may read all parents for each row.
+            conditions.append(f"CASE WHEN ({values}) IN ({parents}) THEN 0 ELSE 1 END")
+        literals = ", ".join(literal(column, self._is_all_utf8) for column in columns)
+        sql = f"SELECT DISTINCT {literals} FROM {rows} AS child WHERE {' AND '.join(conditions)}"
+        return set(map(tuple, query(sql, [])))
+
+
+def literal(column: str, is_all_utf8: bool) -> str:
+    """An expression that writes the value of a column as SQL, which another database can read."""
+    return _EXACT_LITERAL.format(column) if is_all_utf8 else f"quote({column})"
+
+
+def _parent_columns(query: Query, key: Reference) -> tuple[str, ...]:
+    """The columns to which the key refers in this database; none if they do not exist there."""
+    parent = SchemaReader(query).table(key.parent)
+    if parent is None or parent.is_view:
+        return ()
+    columns = key.parent_columns or tuple(map(fold, parent.primary_key))
+    exist = {fold(column.name) for column in parent.columns}.issuperset(columns)
+    return columns if exist and len(columns) == len(key.columns) else ()

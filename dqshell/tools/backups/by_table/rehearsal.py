@@ -1,0 +1,38 @@
+"""Load a chosen table into a temporary one on this machine, to learn its size and whether its rows are accepted."""
+
+from __future__ import annotations
+
+from ....sqltext.quoting import quoted
+from ..obstacles import refusal
+from ..sqlite_file import EditRejected, SqliteFile
+from ..trial import as_temporary
+from .choice import ChosenTable, named
+
+
+def has_new_constraints(table: ChosenTable) -> bool:
+    """Whether its definition or its indexes have changed since the file was made."""
+    return not {item.sql for item in table.objects("table", "index")} <= {item.sql for item in table.saved}
+
+
+def rehearse(source: SqliteFile, table: ChosenTable) -> int:
+    """Return the bytes that the table needs, with its indexes.
+
+    Raises Refused if a row breaks a constraint, and Error if this machine lacks the room, a function or a collation.
+    """
+    name, columns = quoted(table.name), ", ".join(table.stored.columns)
+    # As in any restore, a row that broke a CHECK at the time of the backup comes back as it was.
+    has_same_checks = any(item.sql == table.stored.sql for item in table.saved)
+    try:
+        source.query(f"PRAGMA ignore_check_constraints={int(has_same_checks)}")
+        source.query(as_temporary(table.stored.sql))
+        source.query(f"INSERT OR ABORT INTO temp.{name} ({columns}) SELECT {columns} FROM main.{name}")
+        for index in table.objects("index"):
+            source.query(as_temporary(index.sql))
+        return source.bytes_in_use("temp")
+    except EditRejected as error:
+        raise refusal(
+            f"{named(table.name)} keeps its definition, which rejects a row of {source.name}: {error.message}",
+            "Correct such rows in a copy of the file, with sqlite3, and restore from that copy.",
+        ) from None
+    finally:
+        source.query(f"DROP TABLE IF EXISTS temp.{name}")  # it would hide the file's table

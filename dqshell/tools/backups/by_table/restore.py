@@ -1,0 +1,207 @@
+"""Plan the restore of some tables, and tell the user what it will do."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from ....driver import Session
+from ....errors import Error, Refused
+from ....sqltext.quoting import fold
+from ....sqltext.schema import Query, SchemaReader
+from ....sqltext.virtual_tables import trigger_targets
+from ....system.progress import ReportProgress
+from ....wording import counted, listed, plural
+from .. import restore
+from ..contents import UTF8, Contents
+from ..obstacles import refusal
+from ..restoring_session import RestoringSession
+from ..sqlite_file import SqliteFile
+from ..unfinished import restore_command
+from .application import ApplicationCheck
+from .cascades import tables_with_losses
+from .choice import WHOLE_INSTEAD, ChosenTable, Comparison, find_tables, named
+from .differences import Differences
+from .loading import TableLoading
+from .references import Reference, References
+from .rehearsal import has_new_constraints, rehearse
+
+
+class TableRestore(restore.Restore):
+    """A planned restore of the tables with these `names`, to which it narrows the file `source`. Raises Error."""
+
+    restored = "every chosen table"
+
+    def __init__(
+        self,
+        session: Session,
+        source: SqliteFile,
+        names: Sequence[str],
+        force: bool,
+        is_backup: bool,
+        progress: ReportProgress,
+    ) -> None:
+        self.source = source
+        self._live = _queries_of(session)
+        self._application = ApplicationCheck(session, source, self._live)
+        self._comparison = Comparison(source, self._live, session.database)
+        self._in_file = {fold(table.name): table for table in source.tables}
+        self._unchecked: list[str] = []
+        restore.check_name(session)
+        self.chosen = [self._choose(table.name) for table in find_tables(source, names)]
+        self._names = [table.name for table in self.chosen]
+        existing = [table for table in self.chosen if table.exists]
+        if existing and not force:
+            tables = listed([f"{named(table.name)} ({counted(table.rows_before, 'row')})" for table in existing])
+            raise refusal(f"{session.database} already has {tables}", "With --force, these rows are replaced.")
+        self._sizes = [self._size_of(table, progress) for table in self.chosen]
+        objects = [item for table in self.chosen for item in table.objects("index", "trigger")]
+        source.narrow([table.stored for table in self.chosen], objects, min(sum(self._sizes), source.size))
+
+        contents = Contents(source, is_backup, progress)
+        super().__init__(source, contents, session, [table.name for table in existing], force=False)
+        if self.no_swap:
+            raise refusal(
+                f"{named(*self.replaces)} cannot be replaced in one step: {self.no_swap}",
+                WHOLE_INSTEAD,
+            )
+        if not self.in_batches:
+            self.unfinished = []  # it needs no room, so it need not disturb another restore
+        progress("checking the foreign keys")
+        self._is_all_utf8 = contents.encoding == self._encoding == UTF8
+        self._references = References(source.query, self._live, self._names, self._is_all_utf8)
+        if dangling := self._references.would_dangle():
+            raise refusal(self._describe(dangling), self._how_to_mend(dangling))
+        self.loading = TableLoading(self.loading, self.chosen, self._check_references)
+
+    def _choose(self, name: str) -> ChosenTable:
+        if objection := self._application.objection(name):
+            raise refusal(*objection)
+        return self._comparison.choose(self._in_file[fold(name)])
+
+    def _size_of(self, table: ChosenTable, progress: ReportProgress) -> int:
+        """At most how many bytes it needs. Raises Refused if its rows break a constraint that is new."""
+        source = self.source
+        if source.size <= restore.MAX_ONE_TRANSACTION_BYTES and not has_new_constraints(table):
+            return source.size
+        progress(f"looking at {named(table.name)}")
+        try:
+            return rehearse(source, table)
+        except Refused:
+            raise
+        except Error as error:
+            if has_new_constraints(table):
+                self._unchecked.append(f"did not check that {named(table.name)} accepts these rows: {error.message}")
+            return source.size
+
+    def _replaced_size(self) -> int:
+        """An estimate, which takes the old rows to be as large as the new ones."""
+        sizes = zip(self.chosen, self._sizes, strict=True)
+        return min(self._old_size, sum(size * table.rows_before // (table.stored.count or 1) for table, size in sizes))
+
+    def _check_references(self) -> None:
+        if dangling := self._references.dangle_now():
+            raise refusal(self._describe(dangling), "A program may have written meanwhile. Run the restore again.")
+
+    def _describe(self, dangling: Sequence[Reference]) -> str:
+        pairs = dict.fromkeys((self._spelled(key.child), self._spelled(key.parent)) for key in dangling)
+        return "; ".join(f"rows of {named(one)} would refer to rows that {named(other)} lacks" for one, other in pairs)
+
+    def _how_to_mend(self, dangling: Sequence[Reference]) -> str:
+        try:
+            others = self._with_needed([], dangling)
+        except Refused as error:
+            return f"{error.message}. Change the rows that refer to them first. {WHOLE_INSTEAD}"
+        return self._how_to_add(others, named(*others))
+
+    def _with_needed(self, wanted: Sequence[str], dangling: Sequence[Reference] = ()) -> list[str]:
+        """The `wanted` tables, those of the `dangling` keys, and all that these need in turn, except the chosen ones.
+
+        Raises Refused, with a whole sentence, if they cannot be restored.
+        """
+        others: list[str] = []
+        while wanted or dangling:
+            involved = {name for key in dangling for name in (key.child, key.parent)}
+            further = wanted or sorted(map(self._spelled, involved.difference(map(fold, self._names + others))))
+            if not further:
+                raise Refused(f"A foreign key is newer than {self.source.name}")
+            others += further
+            if obstacle := next(filter(None, map(self._obstacle_to, further)), ""):
+                raise Refused(f"You cannot restore {named(*others)} too, because {obstacle}")
+            dangling = References(self.source.query, self._live, self._names + others, self._is_all_utf8).would_dangle()
+            wanted = []
+        return others
+
+    def _how_to_add(self, others: list[str], called: str) -> str:
+        """The command that also restores these tables, and the rows that it would cost. `called`: words for them."""
+        command = restore_command(self.source.origin, self.database, self._names + others)
+        differences = Differences(self.source.query, self._live, self._is_all_utf8)
+        newer = {name: differences.count_newer_rows(name) for name in others}
+        losses = [f"{counted(rows, 'newer row')} of {named(name)}" for name, rows in newer.items() if rows]
+        cost = f"but deletes or overwrites {listed(losses)}" if losses else "and deletes no newer rows there"
+        return f"The following command restores {called} too, {cost}:\n  {command}"
+
+    def _spelled(self, folded: str) -> str:
+        return self._in_file[folded].name if folded in self._in_file else folded
+
+    def _obstacle_to(self, name: str) -> str:
+        """Why this table cannot be restored with the chosen ones; "" if it can."""
+        if fold(name) not in self._in_file:
+            return f"{self.source.name} has no table {named(name)}"
+        try:
+            self._choose(name)
+        except Refused as error:
+            return error.message
+        return ""
+
+    def summary(self, will: str = "will") -> str:
+        return f"{self.row_counts()} {will} be restored from {self.source.name} into {self.database}"
+
+    def row_counts(self) -> str:
+        return listed([f"{named(table.name)} ({_before_and_after(table)})" for table in self.chosen])
+
+    def steps(self) -> Iterator[str]:
+        if self.in_batches:
+            yield from super().steps()
+        else:
+            yield "replace the rows in one transaction"
+
+    def warnings(self, will: str = "will") -> Iterator[str]:
+        yield from super().warnings(will)
+        yield from self._application.warnings(self._names)
+
+    def _smaller_way(self, size: int) -> Iterator[str]:
+        yield from ()
+
+    def _left_out(self) -> Iterator[str]:
+        yield from self._unchecked
+        present = {fold(item.name) for item in SchemaReader(self._live).objects("table", "view")}
+        present.update(map(fold, self._names))
+        for table in self.chosen:
+            kept = {fold(item.name) for item in table.objects("table", "index", "trigger")}
+            lacking = [f"the {item.kind} {named(item.name)}" for item in table.saved if fold(item.name) not in kept]
+            if lacking:
+                yield f"{named(table.name)} keeps its definition, so it does not get {listed(lacking)} back"
+            if absent := sorted(map(self._spelled, trigger_targets(table.objects("trigger")) - present)):
+                yield f"a trigger of {named(table.name)} will fail as long as {self.database} lacks {named(*absent)}"
+        if others := tables_with_losses(self.source.query, self._live, self._names, self._is_all_utf8):
+            yield self._describe_cascade(others)
+
+    def _describe_cascade(self, others: list[str]) -> str:
+        text = f"deletions may have cascaded into {named(*others)}, which you have not named"
+        try:
+            needed = self._with_needed(others)
+        except Refused as error:
+            return f"{text}. {error.message}"
+        called = plural(len(others), "that table", "these tables") if needed == others else named(*needed)
+        return f"{text}. {self._how_to_add(needed, called)}"
+
+
+def _queries_of(session: Session) -> Query:
+    """Runs queries on the session's database. A missing one has no tables, and is not created by asking."""
+    restoring = RestoringSession(session)
+    return lambda sql, params: [] if session.is_missing() else restoring.query(sql, params)
+
+
+def _before_and_after(table: ChosenTable) -> str:
+    before = counted(table.rows_before, "row") if table.exists else "missing"
+    return f"before: {before}; after: {counted(table.stored.count, 'row')}"

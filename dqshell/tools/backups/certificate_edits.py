@@ -1,0 +1,118 @@
+"""Make the statements that put the members' present certificates into a copy of a backup.
+
+The copy runs them with the application's triggers, and without its foreign keys. So nothing cascades by itself: rows
+that depend on a replaced certificate are deleted here if we know their table. In any other table they are left
+dangling, and member_readback.py then reports that the schema is not one that we know.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from itertools import count
+
+from ...applications.facts import Identities, TrustTable
+from ...driver import Value
+from ...sqltext.quoting import quoted
+from ...sqltext.schema import ForeignKey
+from .member_edits import Edit
+from .roster import Pair, Roster, Row, Trusted
+from .sqlite_file import SqliteFile
+
+
+def missing_certificates(saved: Roster, live: Roster) -> dict[Value, Trusted]:
+    """The present entries that the backup lacks, or has without their certificate."""
+    return {
+        key: entry
+        for key, entry in live.certificates.items()
+        if key not in saved.certificates or (entry.pem and not saved.pem(key))
+    }
+
+
+class CertificateEdits:
+    """The edits for the file `source`, whose roster `saved` has its certificates in the form `trust`."""
+
+    def __init__(self, identities: Identities, trust: TrustTable, source: SqliteFile, saved: Roster) -> None:
+        self._dependents = identities.dependents
+        self._trust = trust
+        self._source = source
+        self._saved = saved
+        self._ids: dict[str, Iterator[int]] = {}  # the free ones, by table
+
+    def replace(self, live: Roster, pairs: Sequence[Pair]) -> Iterator[Edit]:
+        """Add those that the backup lacks, in place of the former ones of the same members."""
+        trust, saved = self._trust, self._saved
+        added = missing_certificates(saved, live)
+        for key in [*self._outdated(live, pairs, added.values()), *added]:  # a new member may have been a client before
+            yield from self._remove(key)
+        renamed = {
+            key: entry.name
+            for key, entry in live.certificates.items()
+            if key not in added and entry.name != saved.certificates[key].name
+        }
+        for key in renamed:  # LXD's triggers refuse a name that another entry has, even for a moment
+            yield f"UPDATE {trust.name} SET name = hex(randomblob(16)) WHERE {trust.fingerprint} = ?", [key]
+        for key, name in renamed.items():
+            yield f"UPDATE {trust.name} SET name = ? WHERE {trust.fingerprint} = ?", [name, key]
+        for entry in added.values():
+            yield from self._add(entry)
+
+    def _outdated(self, live: Roster, pairs: Sequence[Pair], added: Collection[Trusted]) -> list[Value]:
+        """The fingerprints that the members had at the time of the backup, and have no longer."""
+        saved = self._saved
+        former = {key: entry.name for key, entry in saved.certificates.items() if key not in live.certificates}
+        names = {entry.name for entry in added}
+        names |= {old.name for old, new in pairs if new.name in names}
+        if len(added) >= len(pairs):
+            # All members have new ones. Those of renamed members cannot be found by name, so only those of members
+            # that have left stay. Otherwise, an entry may be one that was deleted by accident, and is wanted back.
+            left = {member.name for member in saved.members} - {old.name for old, _ in pairs}
+            names |= set(former.values()) - left
+        return [key for key, name in former.items() if name in names]
+
+    def _remove(self, fingerprint: Value) -> Iterator[Edit]:
+        trust = self._trust
+        is_it = f"{trust.fingerprint} = ?"
+        if link := trust.link:
+            its_links = f"{link.identity_id} IN (SELECT id FROM {trust.name} WHERE {is_it})"
+            its_certificates = f"id IN (SELECT {link.certificate_id} FROM {link.name} WHERE {its_links})"
+            yield f"DELETE FROM {link.certificates} WHERE {its_certificates}", [fingerprint]
+            yield f"DELETE FROM {link.name} WHERE {its_links}", [fingerprint]
+        for sql in self._cascade(trust.name, is_it):
+            yield sql, [fingerprint]
+
+    def _cascade(self, table: str, condition: str, followed: Sequence[ForeignKey] = ()) -> Iterator[str]:
+        """The statements that delete some rows, after those that depend on them in the tables that we know."""
+        for key in self._source.schema.foreign_keys_to(table):
+            if key.table in self._dependents and key not in followed:  # a table may refer to itself
+                parents = f"SELECT {quoted(key.parent_columns[0])} FROM {table} WHERE {condition}"
+                yield from self._cascade(key.table, f"{quoted(key.columns[0])} IN ({parents})", [*followed, key])
+        yield f"DELETE FROM {table} WHERE {condition}"
+
+    def _add(self, entry: Trusted) -> Iterator[Edit]:
+        identity_id = self._new_id(self._trust.name)
+        yield self._insert(self._trust.name, {"id": identity_id, **entry.row})
+        link = self._trust.link
+        if link is None:
+            return
+        for row in entry.linked:
+            # Fingerprints are unique, and the backup may have this one without its identity.
+            same = f"FROM {link.certificates} WHERE fingerprint = ?"
+            yield f"DELETE FROM {link.name} WHERE {link.certificate_id} IN (SELECT id {same})", [row["fingerprint"]]
+            yield f"DELETE {same}", [row["fingerprint"]]
+            certificate_id = self._new_id(link.certificates)
+            yield self._insert(link.certificates, {"id": certificate_id, **row})
+            yield self._insert(link.name, {link.identity_id: identity_id, link.certificate_id: certificate_id})
+
+    def _insert(self, table: str, row: Row) -> Edit:
+        columns = [column for column in row if column in self._saved.tables[table]]
+        into = f"{table} ({', '.join(map(quoted, columns))})"
+        return f"INSERT INTO {into} VALUES ({', '.join('?' * len(columns))})", [row[column] for column in columns]
+
+    def _new_id(self, table: str) -> int:
+        """An id that the backup has never used. A used one would inherit the rows that refer to its former owner."""
+        if table not in self._ids:
+            used = self._source.query(f"SELECT max(id) FROM {table}")
+            if self._source.has_sequence:
+                used += self._source.query("SELECT seq FROM sqlite_sequence WHERE name = ?", [table])
+            self._ids[table] = count(1 + max((id for (id,) in used if isinstance(id, int)), default=0))
+        return next(self._ids[table])

@@ -1,0 +1,53 @@
+"""Find the files that belong to an SQLite file: its WAL or journal, and the manifest of a backup.
+
+SQLite follows symbolic links, and keeps its logs beside the real file. So that is where we look.
+"""
+
+from __future__ import annotations
+
+import os
+
+from ...errors import Error
+from ...system.atomic_file import explained
+
+LOGS = ("-wal", "-journal")
+
+
+def beside(path: str, suffix: str) -> str:
+    return (os.path.realpath(path) if os.path.islink(path) else path) + suffix
+
+
+def logs_of(path: str) -> list[str]:
+    """The logs that exist, and that SQLite applies when it opens the file."""
+    return [beside(path, suffix) for suffix in LOGS if os.path.lexists(beside(path, suffix))]
+
+
+def manifest_of(path: str) -> str:
+    """The path of the manifest. Stores such as git-annex make each file a link, and so have it beside the link."""
+    real = beside(path, ".json")
+    if not os.path.lexists(real) and os.path.lexists(path + ".json"):
+        return path + ".json"
+    return real
+
+
+def reading_options(path: str) -> str:
+    """The options for SQLite with which it reads an existing log, and creates none."""
+    return "mode=ro" if logs_of(path) else "mode=ro&immutable=1"
+
+
+def check_logs_are_readable(path: str) -> None:
+    """Raise Error with the cause. SQLite would only say that it is unable to open the database."""
+    for log in filter(os.path.isfile, logs_of(path)):
+        with explained("read", log, sudo=True):
+            os.close(os.open(log, os.O_RDONLY))
+
+
+def check_logs_are_found(path: str) -> None:
+    """Raise Error if a log lies beside a link, where SQLite would ignore it."""
+    for suffix in LOGS:
+        log = path + suffix
+        if os.path.isfile(log) and os.path.getsize(log) and not os.path.exists(beside(path, suffix)):
+            raise Error(
+                f"{path} is a link to {os.path.realpath(path)}, so SQLite would ignore the changes in {log}",
+                advice="Copy both files into one directory with `cp -L`, and use that copy.",
+            )

@@ -1,0 +1,131 @@
+"""Compress a backup, and unpack one for SQLite. Readers go by the content, since a plain backup may have any name."""
+
+from __future__ import annotations
+
+import os
+import stat
+from collections.abc import Generator, Iterator
+from contextlib import closing, contextmanager
+from itertools import islice
+from shutil import copyfileobj
+from tempfile import TemporaryFile
+
+from ...data_directory.header import MAGIC
+from ...data_directory.source import PIECE_BYTES
+from ...errors import Error
+from ...system import compression
+from ...system.atomic_file import AtomicFile, explained, scratch_space
+from ...system.interrupts import raise_if_interrupted
+from ...system.progress import ReportProgress
+from ...system.scratch_folder import write_leaving_room
+from .piping import scratch_path
+
+_BEGINNING_BYTES = 1 << 14
+_SECTOR_BYTES = 512
+# How our backups begin: plain, and as gz, bz2, xz and zip.
+_SIGNATURES = (MAGIC, b"\x1f\x8b\x08", b"BZh91AY&SY", b"\xfd7zXZ\0", compression.ZIP)
+
+
+def compress(backup: AtomicFile, progress: ReportProgress) -> None:
+    """Replace the content of a whole backup, if its name asks for that. Raises Error."""
+    if compression.ending_of(backup.path) not in compression.ENDINGS:
+        return
+    with explained("write", backup.path), TemporaryFile(dir=os.path.dirname(backup.path) or ".") as packed:
+        with open(backup.partial, "rb") as plain, compression.compressing(backup.path, packed) as packer:
+            while piece := plain.read(PIECE_BYTES):
+                raise_if_interrupted()
+                packer.write(piece)
+                progress(f"compressing {backup.path}: {plain.tell() >> 20} MiB")
+        packed.seek(0)
+        with open(backup.partial, "wb") as file:
+            copyfileobj(packed, file)
+
+
+def is_sqlite_file(path: str) -> bool:
+    """Whether this is an SQLite database with any content, plain or compressed."""
+    return not why_not_sqlite_file(path)
+
+
+def why_not_sqlite_file(path: str) -> str:
+    """What the path is instead, or why it cannot be read; "" for an SQLite database."""
+    try:
+        with explained("read", path):
+            if not stat.S_ISREG(os.stat(path).st_mode):
+                return f"{path} is not a file"
+        head = check_head(path, path)
+    except Error as error:
+        return error.message
+    if not head:
+        return f"{path} is empty"
+    return "" if head == MAGIC else f"{path} is not an SQLite database"
+
+
+def check_head(path: str, name: str) -> bytes:
+    """Return the first bytes of what a file contains. `name`: what messages call it. Raises Error.
+
+    If they are damaged, it would be taken for another kind of file. So that raises Error, too.
+    """
+    head = _head_of(path, _SECTOR_BYTES)
+    if compression.is_compressed(head):
+        with closing(_content_of(path, name)) as pieces:
+            head = next(pieces)
+    if head == bytes(_SECTOR_BYTES):
+        raise Error(f"{name} is damaged: it begins with zeros")
+    for signature in _SIGNATURES:
+        difference = int.from_bytes(head[: len(signature)], "big") ^ int.from_bytes(signature, "big")
+        if difference.bit_count() == 1:
+            raise Error(f"{name} is damaged: a bit in its first bytes is wrong")
+    return head[: len(MAGIC)]
+
+
+@contextmanager
+def unpacked(path: str, progress: ReportProgress, name: str = "") -> Iterator[str]:
+    """Yield the path of a temporary file with the database, or `path` itself if that is not compressed.
+
+    `name`: what messages call it, if not by its path. Raises Error.
+    """
+    name = name or path
+    check_head(path, name)
+    if not compression.is_compressed(_head_of(path)):
+        yield path
+        return
+    with scratch_path() as plain:
+        with closing(_content_of(path, name)) as pieces, scratch_space(), open(plain, "xb") as file:
+            if next(pieces) != MAGIC:
+                raise Error(f"{name} is compressed, but what it contains is not an SQLite database")
+            file.write(MAGIC)
+            for piece in pieces:
+                raise_if_interrupted()
+                write_leaving_room(file, piece)
+                progress(f"unpacking {name}: {file.tell() >> 20} MiB")
+        yield plain
+
+
+def beginning_of(path: str, name: str) -> bytes:
+    """The first part of what a file contains, compressed or not. `name`: what messages call it. Raises Error."""
+    if not compression.is_compressed(_head_of(path)):
+        return _head_of(path, _BEGINNING_BYTES)
+    with closing(_content_of(path, name)) as pieces:
+        return b"".join(islice(pieces, 2))[:_BEGINNING_BYTES]
+
+
+def _head_of(path: str, size: int = len(MAGIC)) -> bytes:
+    """Empty if it is not a file, which whoever opens it reports. Raises Error."""
+    if not os.path.isfile(path):
+        return b""
+    with explained("read", path, sudo=True), open(path, "rb") as file:
+        return file.read(size)
+
+
+def _content_of(path: str, name: str) -> Generator[bytes]:
+    """Yield the first bytes, and then the rest in pieces. At the end, the checksum is compared. Raises Error."""
+    try:
+        with open(path, "rb") as file, compression.unpacking(file) as content:
+            yield content.read(len(MAGIC))
+            while piece := content.read(PIECE_BYTES):
+                yield piece
+    except Exception as reason:  # each library has its own errors
+        is_unsupported = isinstance(reason, (ImportError, MemoryError, RuntimeError, ValueError))
+        if is_unsupported or getattr(reason, "errno", None):
+            raise Error(f"{name} cannot be unpacked: {reason}") from None
+        raise Error(f"{name} is damaged, and cannot be unpacked: {reason}") from None

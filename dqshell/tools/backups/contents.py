@@ -1,0 +1,159 @@
+"""Read the rows of a file in a form that a server stores with the same types and bytes.
+
+The protocol ends a text at a NUL, and has only UTF-8. So in a column where that would change a value, texts travel as
+blobs. A first byte tells them from real blobs, and the INSERT takes it off again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from typing import Any
+
+from ...driver import Value
+from ...driver.bulk.batch import most_rows
+from ...driver.quirks.typed_values import Fitted, needs_fitting
+from ...errors import DataError, Error
+from ...sqltext.quoting import quoted, text_literal, unquoted
+from ...sqltext.schema import Column
+from ...system.progress import ReportProgress
+from .sqlite_file import SqliteFile, StoredTable
+
+UTF8 = "UTF-8"
+
+_TEXT, _BLOB = b"t", b"b"
+_COUNT_NUL = "sum(typeof({0}) = 'text' AND instr({0}, char(0)))"
+_TEXT_AS_HEX = "CASE typeof({0}) WHEN 'text' THEN hex({0}) ELSE {0} END"
+# || takes the bytes as they are. CAST converts them in some versions of SQLite, if the database is UTF-16.
+_UNPACKED = (
+    f"CASE WHEN typeof({{0}}) <> 'blob' THEN {{0}} WHEN substr({{0}}, 1, 1) = x'{_TEXT.hex()}' "
+    "THEN substr({0}, 2) || '' ELSE substr({0}, 2) END"
+)
+
+
+class Contents:
+    """The values in a file. Raises Error.
+
+    A backup is restored exactly. In any other file, words such as "true" in a BOOLEAN column become what they mean,
+    because servers crash when they send a text from there.
+
+        converted  the columns that have such words, as "table.column"
+        harmful    the columns that are restored with a value that servers crash on (see declared_types.py)
+    """
+
+    def __init__(self, source: SqliteFile, is_backup: bool, progress: ReportProgress) -> None:
+        self._source = source
+        self._is_backup = is_backup
+        self._shadows = {table.name for table in source.tables if table.is_shadow}
+        self.encoding = str(self.setting("encoding"))
+        self.converted: list[str] = []
+        self.harmful: list[str] = []
+        self._meanings: dict[tuple[str, str], str] = {}  # SQL that replaces the words, by table and quoted column
+        self._with_nul: dict[str, dict[str, int]] = {}  # how many texts have a NUL, by table and quoted column
+        for table in source.tables:
+            if table.count:
+                progress(f"looking at {table.name}")
+                self._look_at(table)
+
+    def setting(self, name: str) -> Value:
+        """The value of a PRAGMA."""
+        return self._first_row(f"pragma_{name}", [name])[0]  # type: ignore[no-any-return]
+
+    def internal_tables(self) -> list[str]:
+        """The names of SQLite's own tables."""
+        return [table.name for table in self._source.schema.objects("table") if table.is_internal]
+
+    def _first_row(self, table: str, columns: Sequence[str]) -> Sequence[Any]:
+        return next(self._source.rows(table, columns, 1))[0]
+
+    def _look_at(self, table: StoredTable) -> None:
+        counts = self._first_row(table.name, [_COUNT_NUL.format(column) for column in table.columns])
+        self._with_nul[table.name] = {
+            column: count for column, count in zip(table.columns, counts, strict=True) if count
+        }
+        for column in self._source.schema.columns(table.name):
+            if not needs_fitting(column.type.upper()):
+                continue
+            if not column.is_generated:
+                self._look_at_typed(table.name, column)
+                continue
+            with suppress(Error):  # only the server may have the function that computes it
+                self._look_at_typed(table.name, column)
+
+    def _look_at_typed(self, table: str, column: Column) -> None:
+        value = quoted(column.name)
+        harmful_types = "'real', 'blob'"
+        if column.type.upper() == "BOOLEAN":
+            harmful_types += ", 'text'"
+            if not (self._is_backup or column.is_generated) and (meaning := self._meaning_of_words(table, value)):
+                self.converted.append(f"{table}.{column.name}")
+                self._meanings[table, value] = meaning
+                value = meaning
+        if self._first_row(table, [f"max(typeof({value}) IN ({harmful_types}))"])[0]:
+            self.harmful.append(f"{table}.{column.name}")
+
+    def _meaning_of_words(self, table: str, column: str) -> str:
+        """SQL for the values of a BOOLEAN column, with 1, 0 or NULL in place of its words; "" if it has none."""
+        fitted = Fitted(column, "BOOLEAN")
+        cases = []
+        for [(text,)] in self._source.rows(table, [f"DISTINCT CASE typeof({column}) WHEN 'text' THEN {column} END"], 1):
+            if isinstance(text, str):
+                with suppress(DataError):  # it is no such word
+                    meaning = "NULL" if fitted[text] is None else repr(fitted[text])
+                    cases.append(f"WHEN {text_literal(text)} THEN {meaning}")
+        return f"CASE {column} {' '.join(cases)} ELSE {column} END" if cases else ""
+
+    def insert(self, table: str, columns: Sequence[str], encoding: str, prefix: str) -> tuple[str, str]:
+        """The SQL before and after the `rows` of a table, in a database with this encoding and `prefix` of names."""
+        # A new virtual table puts some rows into its shadow tables, which the file's rows replace.
+        verb = "REPLACE" if table in self._shadows else "INSERT"
+        into = f"{verb} INTO {quoted(prefix + table)}({','.join(columns)})"
+        packed = self._packed(table, columns, encoding)
+        if not packed:
+            return f"{into} VALUES", ""
+        values = [f"column{place + 1}" for place in range(len(columns))]  # as SQLite names those of VALUES
+        for place in packed:
+            values[place] = _UNPACKED.format(values[place])
+        return f"{into} SELECT {', '.join(values)} FROM (VALUES", ")"
+
+    def rows(self, table: str, columns: Sequence[str], encoding: str) -> Iterator[Sequence[Sequence[Value]]]:
+        """Yield the parameters of `insert` for all rows of a table, in groups that fit into one statement."""
+        packed = self._packed(table, columns, encoding)
+        selected = [self._meanings.get((table, column), column) for column in columns]
+        for place in packed:
+            selected[place] = _TEXT_AS_HEX.format(selected[place])
+        for rows in self._source.rows(table, selected, most_rows(len(columns))):
+            try:
+                yield [self._pack(row, packed, encoding) for row in rows] if packed else rows
+            except UnicodeError:
+                raise DataError(
+                    f"a text in table {table} is not valid {self.encoding}, so a database in {encoding} cannot hold it"
+                ) from None
+
+    def changed_columns(self, table: str, ask: Callable[[str], Value]) -> Iterator[str]:
+        """The columns of a restored table that lack some of their texts with a NUL. `ask` runs a query on the server.
+
+        In a numeric column, newer versions of SQLite store a text of digits and a NUL as a number.
+        """
+        for column, count in self._with_nul.get(table, {}).items():
+            if ask(f"SELECT {_COUNT_NUL.format(column)} FROM {quoted(table)}") != count:
+                yield f"{table}.{unquoted(column)}"
+
+    def _packed(self, table: str, columns: Sequence[str], encoding: str) -> Sequence[int]:
+        """The positions of the columns whose texts travel as blobs."""
+        if self.encoding == encoding == UTF8:
+            return [place for place, column in enumerate(columns) if column in self._with_nul.get(table, ())]
+        return range(len(columns))
+
+    def _pack(self, row: Sequence[Value], places: Sequence[int], encoding: str) -> list[Value]:
+        values = list(row)
+        for place in places:
+            value = values[place]
+            if isinstance(value, bytes):
+                values[place] = _BLOB + value
+            elif isinstance(value, str):
+                data = bytes.fromhex(value)
+                if encoding != self.encoding:
+                    data = data.decode(self.encoding).encode(encoding)
+                values[place] = _TEXT + data
+        return values

@@ -1,0 +1,468 @@
+"""Copy a node's database to this machine: its main file and its WAL.
+
+This is the only place that asks for a user's database on servers where DUMP may crash (see driver/quirks/shrinking.py):
+
+    node      database                            how
+    leader    below 4 MB                          its pages by SQL, in a short read transaction
+    leader    never vacuumed, or above 33 MB      DUMP
+    leader    between, and perhaps vacuumed       its pages by SQL; but DUMP once somebody commits, because that makes
+                                                  up for a checkpoint which a reader has prevented
+    leader    above 4 MB, with auto_vacuum        its pages by SQL; once somebody commits, under the write lock
+    follower  safe, as its leader tells           DUMP; if it may have been vacuumed, after time to catch up
+    follower  not known to be safe                refused
+
+A leader that cannot send pages gets DUMP where that is known to be safe. Otherwise a backup takes its rows.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, closing, contextmanager
+from dataclasses import dataclass, field
+from typing import BinaryIO
+
+from ...cluster.status.target import Target
+from ...data_directory.header import MAGIC
+from ...driver import STANDBY, VOTER, Connection, Listener, Network
+from ...driver.node.crashes import during_copy, may_ask_another, suspected, suspecting
+from ...driver.node.restart_marker import RestartMark, split_weight
+from ...driver.quirks.refusals import check_database
+from ...driver.quirks.releases import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, identify
+from ...driver.quirks.shrinking import CHECKPOINT_PAGES, Shape, how_to_rule_out_lag
+from ...driver.quirks.write_lock import when_unlocked
+from ...driver.routing.cluster_cache import Databases
+from ...driver.routing.database_names import names_at, which_databases
+from ...driver.routing.databases import apply_log, found_by, may_confuse
+from ...driver.routing.stale_reads import Voters
+from ...errors import (
+    Abandoned,
+    Busy,
+    DatabaseClosed,
+    DatabaseError,
+    EndangersServer,
+    Error,
+    Interrupted,
+    LeadershipLost,
+    NoAnswer,
+    NotLeader,
+    OutcomeUnknown,
+    ProgrammingError,
+    ReadCutOff,
+)
+from ...system import clock
+from ...system.atomic_file import AtomicFile, cannot, explained
+from ...system.deadline import Deadline
+from ...system.log import Logger
+from ...system.progress import FIRST_BYTE_WAIT_SECONDS, ReportProgress, Throttle
+from ...system.shell_command import shell_command
+from ...wire.messages import Failure, QuerySql
+from ...wording import readable_size
+from .by_sql import copy_pages, copy_pages_if_idle, copy_rows, sends_pages
+from .followers import Followers, leader_for
+
+_log = Logger(__name__)
+
+_VOTER_POLL_SECONDS = 0.1
+_SQLITE_BUSY = 5
+_NO_DATABASE_CODE = 1002  # dqlite's code
+_NEEDS_MEMORY = "A node needs as much free memory as the database has."
+_OTHER_WAYS = "On its machine, backup --directory DIR copies it without asking the node. dump --unsafe risks the crash."
+
+
+@dataclass
+class CopyOptions:
+    """What the copies of one command share.
+
+    listener   hears what was not checked, and that the write lock will be taken
+    readonly   the write lock must not be taken
+    databases  the names that need no check, for which some nodes would make a second copy
+    preparing  the seconds that a node has for its first byte, if not the usual ones
+    may_lock   False if a copy of only the leader is of no use, and so is not worth the write lock
+    """
+
+    listener: Listener = field(default_factory=Listener)
+    readonly: bool = False
+    databases: Databases | None = None
+    preparing: float | None = None
+    may_lock: bool = True
+
+    def __post_init__(self) -> None:
+        self.followers = Followers(self.listener)
+        self.sizes: dict[str, int] = {}  # the bytes of each database, as far as a node has told them
+
+
+def dump(
+    connection: Connection,
+    database: str,
+    directory: str,
+    progress: ReportProgress,
+    leader_of: Target | None = None,
+    replace: bool = False,
+    unsafe: bool = False,
+    options: CopyOptions | None = None,
+) -> list[tuple[str, int]]:
+    """Copy the database's files into `directory`, as DATABASE and DATABASE-wal. Returns their paths and sizes in bytes.
+
+    Creates the directory if necessary, and leaves no file unless both are complete. `leader_of`: the cluster that the
+    node must lead when the copy begins, so that it contains everything committed before. `replace`: overwrite existing
+    files; otherwise they raise Refused. `unsafe`: ask also if that may crash the node; otherwise that raises
+    EndangersServer. Also raises ReadCutOff, NotLeader, ProgrammingError if the database does not exist, and Error if a
+    file cannot be written.
+    """
+    check_database(database)
+    path = os.path.join(directory, database.replace("/", "%2F"))
+    with explained("make", directory):
+        os.makedirs(directory or ".", exist_ok=True)
+    with AtomicFile(path, replace) as main, AtomicFile(path + "-wal", replace) as wal:
+        sizes = fetch(connection, database, main.file, wal.file, progress, leader_of, unsafe=unsafe, options=options)
+        main.sync()
+        wal.publish()  # first, because the main file alone looks complete, but lacks the latest changes
+        main.publish()
+    return list(zip((path, path + "-wal"), sizes, strict=True))
+
+
+def fetch(
+    connection: Connection,
+    database: str,
+    main: BinaryIO,
+    wal: BinaryIO,
+    progress: ReportProgress,
+    leader_of: Target | None = None,
+    begun: Callable[[], object] = bool,
+    *,
+    unsafe: bool = False,
+    rows_to: str = "",
+    has_it: bool = False,
+    options: CopyOptions | None = None,
+) -> tuple[int, int]:
+    """Write the node's copy of the database into two files. Returns their sizes. Memory use does not depend on them.
+
+    `begun`: called as soon as possible after the moment of the copy. `rows_to`: the path of `main`, if a new file
+    with the same rows will do where nothing else is safe. `has_it`: the node has sent this database before, so
+    the name need not be checked again. Raises as `dump` does.
+    """
+    check_database(database)
+    if leader_of is not None:
+        _confirm_leader(connection, leader_of, progress)
+    try:
+        copy = _Copy(connection, database, (main, wal), progress, begun, options or CopyOptions())
+        sizes = copy.run(leader_of is not None, unsafe, rows_to, has_it)
+    except OutcomeUnknown as error:
+        incomplete = error.amended(detail="the copy was incomplete, and was deleted")
+        if not may_ask_another(error):
+            crash = suspected("the request for it", incomplete)
+            raise crash.amended(advice=f"{crash.advice} {_NEEDS_MEMORY}") from None
+        raise ReadCutOff(incomplete.message, node=connection.address, advice="Run it again.") from error
+    except ProgrammingError as error:
+        if error.code != _NO_DATABASE_CODE:
+            raise
+        raise no_database(connection, database) from None
+    _log.debug("received %d bytes of the main file and %d of the WAL from %s", *sizes, connection.address)
+    if not any(sizes):
+        raise no_database(connection, database)
+    main.seek(0)
+    if main.read(len(MAGIC)) != MAGIC:
+        raise Error(f"what {connection.address} sent is not an SQLite database")
+    return sizes
+
+
+def _confirm_leader(connection: Connection, cluster: Target, progress: ReportProgress) -> None:
+    """Make sure that the node leads, so that its log has everything committed before.
+
+    Voters may need a moment to answer. Raises NotLeader after `cluster.wait` seconds, or when the leadership is lost.
+    """
+    deadline = Deadline(cluster.wait)
+    while doubt := _why_not_leader(connection, cluster):
+        if connection.closed or deadline.has_passed:
+            raise _not_leading(connection, doubt)
+        progress(f"waiting for a majority to confirm the leader: {doubt}")
+        clock.sleep(_VOTER_POLL_SECONDS)
+
+
+def _why_not_leader(connection: Connection, cluster: Target) -> str:
+    """Why the node may not be the leader; "" if a majority confirms it. Closes the connection if another node leads."""
+    try:
+        leader = connection.leader()
+        if leader.address != connection.address:
+            connection.close()
+            return "it does not lead any more"
+        members = connection.cluster()
+    except DatabaseError as error:
+        return error.message
+    with closing(Voters(leader, members, cluster.network)) as voters:
+        return voters.ask().doubt()
+
+
+def _not_leading(connection: Connection, doubt: str) -> NotLeader:
+    return NotLeader(
+        f"a copy might lack the latest changes, so none was made: {doubt}",
+        node=connection.address,
+        advice="Run it again, or name the node to copy from:\n  "
+        + shell_command("dqshell", "backup", "DATABASE", "FILE", "--node", "NODE"),
+    )
+
+
+class NotSafe(EndangersServer):
+    """DUMP may crash the node, so it was not sent."""
+
+    is_passing = False  # whether that is so only for this node, and only for now
+
+
+class NotSafeNow(NotSafe):
+    """Another node may be safe to ask, or this one later."""
+
+    is_passing = True
+
+
+class Lags(NotSafeNow):
+    """A follower has lost its leader, and may lack what makes DUMP safe."""
+
+
+class _Copy:
+    """Chooses a safe way to copy one database from one node, and copies it. See the table at the top."""
+
+    def __init__(
+        self,
+        connection: Connection,
+        database: str,
+        files: tuple[BinaryIO, BinaryIO],
+        progress: ReportProgress,
+        begun: Callable[[], object],
+        options: CopyOptions,
+    ) -> None:
+        self._connection = connection
+        self._network = Network(connection.timeout, connection.dial)
+        self._database = database
+        self._files = files
+        self._progress = progress
+        self._begun = begun
+        self._options = options
+        self._throttle = Throttle()
+        self._preparing = options.preparing or max(connection.timeout, FIRST_BYTE_WAIT_SECONDS)
+        self._silence = 3 * connection.timeout + 10  # seconds during a copy; enough to tell whether it is the network
+
+    def run(self, must_lead: bool, unsafe: bool, rows_to: str, has_it: bool) -> tuple[int, int]:
+        """Make the copy, and return the sizes of both files.
+
+        With `must_lead`, a node that runs no query is refused. That its log has everything is not enough: its database
+        must have it, too. For the other arguments, see `fetch`.
+        """
+        connection = self._connection
+        database = self._database
+        releases = identify(connection)
+        connection.timeout = self._preparing
+        self._progress(f"{connection.address} prepares the files of {database!r}")
+        try:
+            with _before_the_copy():
+                exists = apply_log(database, connection, releases, self._options.databases, self._options.listener)
+            if not exists:
+                raise no_database(connection, database)
+            # A leader refuses DUMP during a checkpoint. A VACUUM may come next, so each attempt chooses the way anew.
+            return when_unlocked(connection, lambda: self._attempt(must_lead, unsafe, rows_to, has_it))
+        except NoAnswer as error:
+            raise during_copy(error, self._options.sizes.get(database)) from None
+        except OSError as error:
+            raise cannot("write", str(self._files[0].name), error) from None
+        finally:
+            connection.timeout = self._network.timeout
+
+    def _attempt(self, must_lead: bool, unsafe: bool, rows_to: str, has_it: bool) -> tuple[int, int]:
+        """Copy the database in the way that is safe now. Raises Busy."""
+        connection = self._connection
+        releases = identify(connection)
+        refusal = self._refusal_of_sql()
+        leads = refusal is None
+        if must_lead and refusal is not None:
+            raise _not_leading(connection, refusal.message)
+        if releases.may(CRASHES_ON_DUMP) and not unsafe:
+            if not leads:
+                self._check_follower()
+            elif sizes := self._copy_by_sql(rows_to):
+                return sizes
+        if not (leads or has_it) and releases.may(COMPARES_BEGINNINGS) and self._is_confused():
+            raise no_database(connection, self._database)
+        _log.debug("copying %s from %s with a DUMP request", self._database, connection.address)
+        return self._copy_by_dump()
+
+    def _is_confused(self) -> bool:
+        """Whether the node would answer with another database, whose name begins in the same way."""
+        question = self._database, self._connection.address, self._network
+        if not may_confuse(*question, self._preparing):
+            return False
+        return found_by(*question, preparing=self._preparing) != self._database
+
+    def _refusal_of_sql(self) -> Failure | None:
+        """Why the node runs no query; None if it does, and so leads. Raises Busy."""
+        with _before_the_copy():
+            answer = self._connection.ask(QuerySql(0, "SELECT 1"))
+        if not isinstance(answer, Failure):
+            return None
+        if answer.code == _SQLITE_BUSY:
+            raise Busy(answer.message, code=answer.code, node=self._connection.address)
+        return answer
+
+    def _refuse_if_unsafe(self, shape: Shape) -> None:
+        """Refuse a DUMP that is not known to be safe."""
+        if shape.danger:
+            advice = shape.cure(self._database)
+            if self._options.may_lock:  # otherwise, a copy of only the leader is of no use
+                advice = f"A backup from the leader is safe. {how_to_rule_out_lag()}. {advice}"
+            raise self._refusal(shape.danger, advice)
+
+    def _refusal(self, reason: str, advice: str, kind: type[NotSafe] = NotSafe) -> NotSafe:
+        return kind(
+            f"{self._connection.address} was not asked for a copy of {self._database!r}: dqlite 1.18.3 and later crash "
+            f"when they copy a database that has just shrunk, and {reason}",
+            advice=advice,
+        )
+
+    def _check_follower(self) -> None:
+        """Refuse a DUMP from a follower, unless its leader shows that it is safe.
+
+        Only a leader runs SQL. Its answer holds for the nodes that follow it, and have caught up.
+        """
+        follower = self._connection
+        _, mark = split_weight(follower.describe().weight)
+        if mark in (RestartMark.COMMITTING, RestartMark.LOST_COMMIT):  # the lost commit may have been a VACUUM
+            reason = "this node may have kept a commit that the others do not have"
+            raise self._refusal(reason, "Restart it first.", NotSafeNow)
+        reason = "this node follows no leader that could rule that out"
+        try:
+            if address := leader_for(follower):
+                with self._network.connect(address) as leader:
+                    spares = [member.address for member in leader.cluster() if member.role not in (VOTER, STANDBY)]
+                    if follower.address not in spares:  # a spare gets no entries, so it may be at any moment
+                        leader.open(self._database)
+                        self._check_with(leader)
+                        return
+        except (ProgrammingError, Interrupted, Abandoned):
+            raise
+        except DatabaseError as error:
+            if not may_ask_another(error):
+                raise
+            raise self._refusal(f"{reason} ({error.message})", _OTHER_WAYS, NotSafeNow) from None
+        raise self._refusal(reason, _OTHER_WAYS, Lags)
+
+    def _check_with(self, leader: Connection) -> None:
+        """Ask the leader whether DUMP is safe, and give the follower time to catch up if that matters."""
+        shape = Shape.of(leader)
+        if shape.is_blank:
+            raise no_database(self._connection, self._database)
+        self._refuse_if_unsafe(shape)
+        if shape.was_never_vacuumed:
+            return
+        if not self._options.followers.keeps_up(self._connection, self._database, shape):
+            advice = f"Run it again when the node follows the leader. {_OTHER_WAYS}"
+            raise self._refusal("this node has not caught up with the leader", advice, Lags)
+        self._refuse_if_unsafe(Shape.of(leader))  # somebody may have run VACUUM while we waited
+
+    def _copy_by_sql(self, rows_to: str) -> tuple[int, int] | None:
+        """Copy the leader's database with queries. Returns None if DUMP is to be used instead."""
+        leader = self._connection
+        main = self._files[0]
+        with _reading(leader):
+            with _before_the_copy():
+                shape = Shape.of(leader)
+            self._options.sizes[self._database] = shape.pages * shape.page_size
+            if shape.is_large and not shape.may_await_checkpoint:
+                return None
+            with _before_the_copy():
+                has_pages = sends_pages(leader)
+            if has_pages and shape.pages >= CHECKPOINT_PAGES:
+                if copy_pages_if_idle(leader, main, self._tell):
+                    return self._sizes_after_sql()
+                shape = Shape.of(leader)  # that commit may have been a VACUUM
+            if shape.is_large or not (has_pages or (shape.danger and rows_to)):
+                self._refuse_if_unsafe(shape)
+                return None
+            with_lock = shape.pages >= CHECKPOINT_PAGES
+            if with_lock:
+                self._announce_lock(shape)
+                leader.timeout = self._preparing
+            _log.debug("copying the %s of %s with SQL", "pages" if has_pages else "rows", self._database)
+            if has_pages:
+                copy_pages(leader, main, self._tell, with_lock=with_lock)
+            else:
+                copy_rows(leader, rows_to, self._progress, with_lock=with_lock)
+        if with_lock:
+            leader.close()  # so that the node drops what it has stored
+        return self._sizes_after_sql()
+
+    def _announce_lock(self, shape: Shape) -> None:
+        """Raises NotSafe if it must not be taken."""
+        if not self._options.may_lock:
+            self._refuse_if_unsafe(shape)
+        why = f"{self._database!r} has auto_vacuum, so this server can copy it safely only under the write lock"
+        if self._options.readonly:
+            advice = "--no-readonly allows that. On a node's machine, backup --directory DIR needs no lock."
+            raise NotSafe(f"{why}, and this session is read-only", advice=advice)
+        size = readable_size(shape.pages * shape.page_size)
+        self._options.listener.warning(f"{why}; other writers wait or fail while it stores {size}")
+
+    def _sizes_after_sql(self) -> tuple[int, int]:
+        main = self._files[0]
+        main.flush()
+        self._begun()
+        return os.fstat(main.fileno()).st_size, 0
+
+    def _copy_by_dump(self) -> tuple[int, int]:
+        """Ask for the files. The answer has the size of the main file, its bytes, and then the same for the WAL."""
+        connection = self._connection
+        files = self._files
+        sizes: list[int] = []
+        done = 0
+        file = files[0]
+        connection.timeout = self._preparing
+        for event in connection.dump(self._database):
+            connection.timeout = self._silence  # only the first byte may take FIRST_BYTE_WAIT_SECONDS
+            if isinstance(event, bytes):
+                try:
+                    done += file.write(event)
+                except OSError as error:
+                    raise cannot("write", str(file.name), error) from None
+                self._tell(done, sizes[-1])
+            elif hasattr(event, "size"):  # the next file begins
+                if len(sizes) == len(files):
+                    raise Error(f"{connection.address} sent more files than a database has")
+                self._options.sizes[self._database] = sum(sizes) + event.size
+                if not sizes:
+                    self._begun()
+                file = files[len(sizes)]
+                sizes.append(event.size)
+                done = 0
+        for file in files:
+            with explained("write", str(file.name)):
+                file.flush()
+        if len(sizes) != len(files):
+            raise Error(f"{connection.address} sent {len(sizes)} files, where a database has {len(files)}")
+        return sizes[0], sizes[1]
+
+    def _tell(self, done: int, size: int) -> None:
+        """Report the progress, but not too often."""
+        self._connection.timeout = self._silence
+        if self._throttle.is_due():
+            self._progress(f"copying from {self._connection.address}: {readable_size(done)} of {readable_size(size)}")
+
+
+def _before_the_copy() -> AbstractContextManager[None]:
+    return suspecting("a request that prepares the copy", is_routine=True)
+
+
+@contextmanager
+def _reading(leader: Connection) -> Iterator[None]:
+    """Close the connection after a failure, so that the node keeps no transaction open. Raises NotLeader."""
+    try:
+        yield
+    except (NotLeader, DatabaseClosed, LeadershipLost) as error:
+        leader.close()
+        raise _not_leading(leader, error.message) from None
+    except BaseException:
+        leader.close()
+        raise
+
+
+def no_database(connection: Connection, database: str) -> ProgrammingError:
+    """The error for a database that does not exist."""
+    advice = which_databases(names_at([connection.address]), database)
+    return ProgrammingError(f"{connection.address} has no database {database!r}, or nothing in it", advice=advice)

@@ -1,0 +1,121 @@
+"""Copy the rows of a file into the tables of a database."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
+from itertools import chain, islice
+
+from ...driver.bulk.batch import MAX_PARAMS, Row
+from ...driver.bulk.insert import MAX_BATCH_BYTES, MAX_BATCH_ROWS, Bulk
+from ...driver.bulk.pack import size_of
+from ...sqltext.statement import Statement
+from ...system.progress import Throttle
+from .contents import Contents
+from .restoring_session import RestoringSession
+from .sqlite_file import StoredTable
+
+_WIDE_ROWS_PER_BATCH = 50  # in a batch, if each has more than MAX_PARAMS values
+_PAGE_BYTES = 4096  # bytes that even the smallest table or index adds to a commit
+
+
+class SharedBatch:
+    """Collects small pieces of work, and commits as many together as fit into a batch. Methods raise Error."""
+
+    def __init__(self, session: RestoringSession) -> None:
+        self._session = session
+        self._pieces: list[Callable[[], None]] = []
+        self._size = 0
+
+    def add(self, piece: Callable[[], None], size: int) -> None:
+        """Add work that writes about so many bytes. It is repeated if its transaction is lost."""
+        if self._size + size > MAX_BATCH_BYTES:
+            self.flush()
+        self._pieces.append(piece)
+        self._size += size
+
+    def flush(self) -> None:
+        if self._pieces:
+            self._session.commit(self._run, again=True)
+        self._pieces, self._size = [], 0
+
+    def _run(self) -> None:
+        for piece in self._pieces:
+            piece()
+
+
+class Filling:
+    """Copies tables: in the open transaction, or else in batches. `encoding` is that of the database.
+
+    It counts the rows that were `read` from the file.
+    """
+
+    def __init__(self, session: RestoringSession, contents: Contents, encoding: str, total: int) -> None:
+        self.read = 0
+        self.total = total
+        self._session = session
+        self._contents = contents
+        self._encoding = encoding
+        self._throttle = Throttle()
+
+    def copy(self, table: str, columns: Sequence[str]) -> None:
+        """Add the rows of a table. Raises Error."""
+        self._insert(table, columns, "", self._rows(table, columns))
+
+    def stage(self, table: StoredTable, prefix: str, shared: SharedBatch) -> int:
+        """Add the rows of a table whose name has this `prefix`: with the `shared` batch if they fit. Raises Error.
+
+        Returns how many bytes of a batch they count for, at most a whole one.
+        """
+        insert = partial(self._insert, table.name, table.columns, prefix)
+        rows = self._rows(table.name, table.columns)
+        first, size = [], _PAGE_BYTES
+        for row in rows:
+            first.append(row)
+            size += max(size_of(row), MAX_BATCH_BYTES // MAX_BATCH_ROWS)  # which also limits the number of rows
+            if size >= MAX_BATCH_BYTES:
+                insert(chain(first, rows))
+                return MAX_BATCH_BYTES
+        if first:
+            shared.add(partial(insert, first), size)
+        return size
+
+    def _insert(self, table: str, columns: Sequence[str], prefix: str, rows: Iterable[Row]) -> None:
+        around = self._contents.insert(table, columns, self._encoding, prefix)
+        if len(columns) > MAX_PARAMS:
+            self._copy_wide(Statement(f"{around[0]}({','.join('?' * len(columns))}){around[1]}"), iter(rows))
+            return
+        bulk = Bulk(self._session, columns=columns, around=around, careless=True)  # type: ignore[arg-type]
+        for row in rows:
+            bulk.add(row)
+        bulk.flush()
+
+    def replace(self, table: str, columns: Sequence[str]) -> None:
+        """Replace the content of one of SQLite's own tables. Raises Error."""
+        # These rows are not part of the total, so they must not show in the count.
+        before = self.read
+        try:
+            self._session.run(f"DELETE FROM {table}")
+            self.copy(table, columns)
+        finally:
+            self.read = before
+
+    def _copy_wide(self, insert: Statement, rows: Iterator[Row]) -> None:
+        """Insert rows of more than MAX_PARAMS values. A session gets any number of them to any server."""
+
+        def send(batch: Sequence[Row]) -> None:
+            for row in batch:
+                self._session.run(insert, row)
+
+        while batch := list(islice(rows, _WIDE_ROWS_PER_BATCH)):
+            if self._session.transaction.in_progress:
+                send(batch)
+            else:
+                self._session.commit(partial(send, batch), again=True)
+
+    def _rows(self, table: str, columns: Sequence[str]) -> Iterator[Row]:
+        for rows in self._contents.rows(table, columns, self._encoding):
+            yield from rows
+            self.read += len(rows)
+            if not table.startswith("sqlite_") and self._throttle.is_due():
+                self._session.progress(f"restoring {table}: {self.read} of {self.total} rows")

@@ -1,0 +1,76 @@
+"""Wait for a follower to catch up after a VACUUM, because a DUMP before that could crash it.
+
+The leader tells whether DUMP is safe now (see driver/quirks/shrinking.py). A follower that lags may still be at a
+moment when it was not, and only a copy could show how far it is. It would have to lack everything by which the database
+has grown beyond 1,000 pages. That is likely only if the database is not much larger, as after shrinking.GROW.
+
+A voter that gets no whole message from its leader stops naming it after the election timeout. So one that still names
+it after that time has received what was on its way. This is no proof: it may work through a long backlog. A
+stand-by gives no such sign, and is only given the time.
+"""
+
+from __future__ import annotations
+
+from ...driver import STANDBY, VOTER, Connection, Listener, Network
+from ...driver.quirks.shrinking import CHECKPOINT_PAGES, Shape, how_to_rule_out_lag
+from ...errors import Abandoned, DatabaseError, Interrupted
+from ...system import clock
+from ...system.deadline import Deadline
+
+ELECTION_TIMEOUT_SECONDS = 7.0  # dqlite's default is between 3 and 6, and is checked twice a second
+
+_FAR_BEYOND_CHECKPOINT_PAGES = 3 * CHECKPOINT_PAGES
+_POLL_SECONDS = 0.1
+_VOTER_ANSWER_SECONDS = 5.0
+
+
+def leader_for(follower: Connection) -> str:
+    """The address of the node's leader; "" if it has none. Raises DatabaseError.
+
+    Only voters name their leader. For a stand-by, the voters that it lists are asked.
+    """
+    if address := follower.leader().address:
+        return address
+    members = follower.cluster()
+    roles = {member.address: member.role for member in members}
+    if roles.get(follower.address) != STANDBY:
+        return ""
+    network = Network(min(follower.timeout, _VOTER_ANSWER_SECONDS), follower.dial)
+    for voter in (address for address, role in roles.items() if role == VOTER):
+        try:
+            with network.connect_to_member(voter, members) as connection:
+                if address := connection.leader().address:
+                    return address
+        except (Interrupted, Abandoned):
+            raise
+        except DatabaseError:
+            continue
+    return ""
+
+
+class Followers:
+    """Waits for followers, and remembers for one command since when each database is known to be safe on the leader."""
+
+    def __init__(self, listener: Listener | None = None) -> None:
+        self._listener = listener or Listener()
+        self._deadlines: dict[tuple[str, int], Deadline] = {}  # by database and schema version, which a VACUUM raises
+
+    def keeps_up(self, follower: Connection, database: str, shape: Shape) -> bool:
+        """False if the follower loses its leader while we wait. `shape` is the leader's. Raises DatabaseError."""
+        if not self._deadlines:
+            self._listener.danger(
+                f"not checked: whether a follower lags behind a VACUUM of {database!r}, which dqshell cannot tell from "
+                f"a change of its schema; a copy could crash such a node. {how_to_rule_out_lag()}"
+            )
+        deadline = self._deadlines.setdefault((database, shape.schema_version), Deadline(ELECTION_TIMEOUT_SECONDS))
+        if shape.pages >= _FAR_BEYOND_CHECKPOINT_PAGES:
+            return True
+        try:
+            while leader_for(follower):
+                if deadline.has_passed:
+                    return True
+                self._listener.waiting(f"giving {follower.address} {deadline.left:.0f} s to catch up")
+                clock.sleep(_POLL_SECONDS)
+            return False
+        finally:
+            self._listener.waiting("")

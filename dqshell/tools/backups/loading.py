@@ -1,0 +1,113 @@
+"""The steps that every restore takes: create the objects of a file, copy its rows, and check the result."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from ...errors import Error, ProgrammingError, Refused
+from ...sqltext.quoting import quoted
+from ...system.log import Logger
+from .contents import Contents
+from .filling import Filling
+from .restoring_session import RestoringSession
+from .sqlite_file import SqliteFile, StoredTable
+from .staging import Staging
+from .trial import not_made
+from .unfinished import restore_command
+
+_log = Logger(__name__)
+
+
+class Loading:
+    """Loads `source` into a database with this `encoding`. Each method needs a transaction, and raises Error."""
+
+    def __init__(self, session: RestoringSession, source: SqliteFile, contents: Contents, encoding: str) -> None:
+        self.session = session
+        self.source = source
+        self.filling = Filling(session, contents, encoding, sum(table.count for table in source.tables))
+        self.changed: list[str] = []  # afterwards: the columns in which the server has stored texts as numbers
+        self.contents = contents
+        self.encoding = encoding
+
+    def command(self) -> str:
+        """The command that starts this restore again."""
+        return restore_command(self.source.origin, self.session.database)
+
+    def check_unchanged(self, planned: Sequence[str]) -> None:
+        """Check that the database still has the tables and views of the plan, now that nobody else can write."""
+        self._check_tables(planned)
+        if self.session.value("PRAGMA encoding") != self.encoding:
+            raise Refused(f"the encoding of {self.session.database} has changed in the meantime", advice="Try again.")
+
+    def _check_tables(self, planned: Sequence[str]) -> None:
+        if self.session.content() != planned:
+            advice = "Look at them, then try again."
+            raise Refused(f"the tables of {self.session.database} have changed in the meantime", advice=advice)
+
+    def replace_at_once(self) -> None:
+        """Drop the old content, and load the new one."""
+        self.session.drop(self.session.objects())
+        self.filling.read = 0
+        self.make_all(self.source.definitions)
+        for table in self.source.stored_tables:
+            if table.is_shadow:  # its virtual table has created it, unless that happens on first use
+                self.session.run(table.sql.replace("CREATE TABLE", "CREATE TABLE IF NOT EXISTS", 1))
+            self.filling.copy(table.name, table.columns)
+        self.make_all(index.sql for index in self.source.indexes)
+        self.finish()
+
+    def swap(self, staging: Staging) -> None:
+        """Drop the old content, and put the staged tables in its place."""
+        self.session.drop([item for item in self.session.objects() if not staging.owns(item.name)])
+        staging.rename([table.definition for table in self.source.tables] + self.source.indexes)
+        self.make_all(self.source.views)
+        self.finish()
+
+    def make_all(self, statements: Iterable[str]) -> None:
+        for sql in statements:
+            self.make(sql)
+
+    def make(self, sql: str, staged: str = "") -> None:
+        """Run a CREATE statement of the file, or its `staged` form."""
+        self.session.progress(f"creating {' '.join(sql.split())[:60]}")
+        try:
+            self.session.run(staged or sql)
+        except ProgrammingError as error:
+            raise not_made(error, sql, self.source.name, self.session.database) from None
+
+    def finish(self) -> None:
+        """Check the number of rows in each table, and then restore the counters, triggers and settings."""
+        _log.debug("checking the row counts, then creating %d triggers", len(self.source.triggers))
+        self._check_rows()
+        self._fill_internal_tables()
+        # Triggers come after the rows, or they would fire for each restored row.
+        self.make_all(self.source.triggers)
+        for name, value in self.source.settings.items():
+            self.session.run(f"PRAGMA {name}={value}")
+
+    def _check_rows(self) -> None:
+        self.changed = []
+        for table in self.source.stored_tables:
+            self._compare(table)
+            self.changed += self.contents.changed_columns(table.name, self.session.value)
+
+    def _compare(self, table: StoredTable) -> None:
+        self.session.progress(f"counting the rows of {table.name}")
+        count = self.session.value(f"SELECT count(*) FROM {quoted(table.name)}")
+        if count != table.count:
+            raise Error(f"table {table.name} would have {count!r} rows, and has {table.count} in {self.source.name}")
+
+    def _fill_internal_tables(self) -> None:
+        run = self.session.run
+        if self.source.has_statistics:
+            run("ANALYZE sqlite_schema")  # creates the table
+            self.filling.replace("sqlite_stat1", ["rowid", "tbl", "idx", "stat"])
+        if not self.source.has_sequence:
+            return
+        if self.session.schema.find("sqlite_sequence", "table") is None:
+            # It has outlived the tables that used it, and only such a table creates it.
+            run("CREATE TABLE dqshell_sequence (id INTEGER PRIMARY KEY AUTOINCREMENT)")
+            run("DROP TABLE dqshell_sequence")
+        self.filling.replace("sqlite_sequence", ["rowid", "name", "seq"])
+        for name in self.source.staged:
+            run("DELETE FROM sqlite_sequence WHERE name = ?", [name])

@@ -1,0 +1,43 @@
+"""Store the results of queries on the leader, under the write lock. This is the last resort of a copy (see dump.py).
+
+One request stores them in temporary tables. Nobody can write meanwhile, so the WAL cannot grow, and the node finishes
+the request without waiting for us. Reading those tables then locks nothing. They end with the connection.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ...driver import Connection
+from ...driver.quirks.write_lock import take_write_lock
+from ...errors import Busy, DatabaseError, Error
+from ...sqltext.subquery import Subquery
+
+_LOCK_WAIT_SECONDS = 30.0
+_FILE_ERROR_CODES = (10, 13, 14)  # SQLite's codes IOERR, FULL and CANTOPEN
+
+
+def store(leader: Connection, queries: Sequence[Subquery]) -> list[str]:
+    """Returns a table for each result, with the columns c0, c1, ..., and rowids from 1 on. Raises Error."""
+    tables = [f"temp.dqshell_stored_{number}" for number in range(len(queries))]
+    # Never in memory, because a node's allocator keeps what is freed.
+    leader.exec("PRAGMA temp_store=FILE")
+    try:
+        take_write_lock(leader, _LOCK_WAIT_SECONDS, then=[*map(_statement_to_store, tables, queries), "COMMIT"])
+    except Busy as error:
+        advice = f"Others have kept the write lock for {_LOCK_WAIT_SECONDS:g} s, and nothing was read. Run it again."
+        raise error.amended(advice=advice, statement=None) from None
+    except DatabaseError as error:
+        if (error.code or 0) & 0xFF not in _FILE_ERROR_CODES:
+            raise
+        raise Error(
+            f"{leader.address} cannot store a copy of the database in its temporary directory: {error.reason}",
+            advice="Make room there. On a node's machine, backup --directory DIR needs none.",
+        ) from None
+    return tables
+
+
+def _statement_to_store(table: str, query: Subquery) -> str:
+    """Columns of expressions have no type, so all values stay as they are."""
+    selected = ", ".join(f"+{name} AS {name}" for name in query.columns)
+    return f"CREATE TABLE {table} AS {query.select(selected)}"

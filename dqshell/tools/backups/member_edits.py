@@ -1,0 +1,58 @@
+"""Make the statements that give the members in a copy of a backup the identities that they have now.
+
+A member finds its row by its address when it starts, and remembers the id. Its node in dqlite has the same id.
+The others let it in only if the database has its certificate (see certificate_edits.py). All else about it, such as its
+roles, its groups and its instances, is data, and stays as the backup has it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from ...applications.facts import Identities
+from ...driver import Value
+from ...sqltext.quoting import quoted
+from ...sqltext.schema import SchemaReader
+from .roster import Pair, Roster
+
+Edit = tuple[str, Sequence[Value]]
+
+
+def set_column(table: str, column: str, pairs: Sequence[Pair]) -> Iterator[Edit]:
+    """For `name` and `address`."""
+    changed = [(old, new) for old, new in pairs if getattr(old, column) != getattr(new, column)]
+    for old, _ in changed:  # the values are unique, and two members may have swapped theirs
+        yield f"UPDATE {table} SET {column} = randomblob(16) WHERE id = ?", [old.row]
+    for old, new in changed:
+        yield f"UPDATE {table} SET {column} = ? WHERE id = ?", [getattr(new, column), old.row]
+
+
+def lower_versions(table: str, pairs: Sequence[Pair]) -> Iterator[Edit]:
+    """A member does not start while another one is listed with a higher version than its own."""
+    for old, new in pairs:
+        for column, number in new.version.items():
+            if old.version.get(column, 0) > number:
+                yield f"UPDATE {table} SET {column} = ? WHERE id = ?", [number, old.row]
+
+
+def renumber(identities: Identities, saved: Roster, pairs: Sequence[Pair], schema: SchemaReader) -> Iterator[Edit]:
+    """Change the ids, also in all rows that refer to them. Edits that go by the old ids must come first."""
+    ids = {old.row: new.row for old, new in pairs if old.row != new.row}
+    if not ids:
+        return
+    highest = max(*ids.values(), *(member.row for member in saved.members))
+    for member in saved.members:
+        if member.row not in ids and member.row in ids.values():  # it has left, and another one has its id
+            highest += 1
+            ids[member.row] = highest
+    places = [(identities.table, "id", "true")]
+    places += [(key.table, key.columns[0], "true") for key in schema.foreign_keys_to(identities.table)]
+    places += [place for place in identities.references if place[0] in saved.tables]
+    # By way of negative numbers, so that no two rows have the same id in between.
+    moves = [(old, -1 - new) for old, new in ids.items()] + [(-1 - new, new) for new in ids.values()]
+    for table, column, condition in dict.fromkeys(places):
+        update = f"UPDATE {quoted(table)} SET {quoted(column)} = ? WHERE {quoted(column)} = ? AND {condition}"
+        for before, after in moves:
+            yield update, [after, before]
+    if "sqlite_sequence" in saved.tables:
+        yield "UPDATE sqlite_sequence SET seq = max(seq, ?) WHERE name = ?", [highest, identities.table]

@@ -1,0 +1,86 @@
+"""Edit the members in a copy of a backup, and read them back to see whether the edits have had their effect.
+
+The edits are made for the releases that we know. Another one may have further tables, constraints or triggers, so
+statements that succeed prove nothing. Only what the application would find in the copy counts.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from contextlib import suppress
+
+from ...applications import Application
+from ...driver import Value
+from ...errors import Error
+from ...sqltext.quoting import quoted
+from ...wording import listed
+from .certificate_edits import missing_certificates
+from .member_edits import Edit
+from .roster import Roster, read_roster
+from .sqlite_file import EditRejected, SqliteFile
+
+
+def edit_and_check(
+    source: SqliteFile, edits: Sequence[Edit], application: Application, saved: Roster, live: Roster
+) -> str:
+    """Returns why the `live` members could not run with the edited `source`; "" if they can. Raises Error."""
+    if fault := _uncopyable_certificates(source, saved, live):
+        return fault
+    if not edits:
+        return _lacking_identity(saved, saved, live)
+    dangled = {}
+    for table in source.stored_tables:
+        with suppress(Error):  # SQLite cannot check a key whose parent has no unique index, so that one never worked
+            dangled[table.name] = _dangling_rows(source, table.name)
+    try:
+        source.amend(edits)
+    except EditRejected as error:
+        return f"its schema rejects the members' present rows ({error.message})"
+    restored = read_roster(source.query, application)
+    if restored is None:
+        return "its list of members could not be read afterwards"
+    if fault := _lacking_identity(restored, saved, live):
+        return fault
+    if tables := [name for name, before in dangled.items() if _dangling_rows(source, name) - before]:
+        return f"foreign keys in {listed(tables)} would refer to rows that are gone"
+    return ""
+
+
+def _uncopyable_certificates(source: SqliteFile, saved: Roster, live: Roster) -> str:
+    """Whether the members have certificates that the backup lacks, in a place from which we cannot copy them."""
+    missing = missing_certificates(saved, live)
+    without_pem = [str(entry.name) for entry in missing.values() if not entry.pem]
+    if without_pem and not all(member.certificate for member in live.members):  # otherwise, they are of nobody
+        return f"no certificate was found for the present identity of {listed(without_pem)}"
+    if live.has_certificates and not missing:  # the backup is of these members
+        return ""
+    tables = {
+        stray.table
+        for stray in live.strays
+        if not stray.is_in(source.query) and not any(map(saved.pem, stray.values.values()))
+    }
+    if tables:
+        return f"it lacks the members' certificates in {listed(sorted(tables))}, whose form dqshell does not know"
+    return ""
+
+
+def _lacking_identity(restored: Roster, saved: Roster, live: Roster) -> str:
+    found = {(member.row, member.name, member.address) for member in restored.members}
+    if names := [member.name for member in live.members if (member.row, member.name, member.address) not in found]:
+        return f"{listed(names)} would not have the present id, name and address"
+    # The application goes by the fingerprint. If the backup has that, its certificate stands: the live one may be
+    # the damage that is to be undone.
+    locked_out = [
+        str(entry.name)
+        for key, entry in live.certificates.items()
+        if entry.pem and restored.pem(key) != (saved.pem(key) or entry.pem)
+    ]
+    if locked_out:
+        return f"the present certificate of {listed(locked_out)} would be missing"
+    return ""
+
+
+def _dangling_rows(source: SqliteFile, table: str) -> Counter[tuple[Value, Value]]:
+    """How many rows break each foreign key of a table, by its parent and number. The edits may change their rowids."""
+    return Counter((parent, key) for _, _, parent, key in source.query(f"PRAGMA foreign_key_check({quoted(table)})"))

@@ -1,0 +1,271 @@
+"""Keep a restore from locking an application's members out of their own cluster.
+
+Such an application lists its members in its database, and a backup has the list of its time. A running member relies on
+what it has read earlier, so the harm may show only at its next start.
+
+    a member ...                          LXD and Incus           microcluster and Juju
+    is unchanged                          the file's rows         the file's rows
+    has another name, address or key      it keeps its identity   refused
+    is only in the cluster                refused                 refused
+    is only in the file                   a warning               a warning
+
+A member that the file lacks cannot simply be kept: it would have no settings for the file's storage pools and networks.
+Whatever is kept is read back from the edited copy before anything is loaded (see member_readback.py).
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from functools import partial
+
+from ... import applications
+from ...applications.facts import Identities, Listed
+from ...driver import Session
+from ...driver.routing.cluster_identity import FIRST_IDS
+from ...errors import Refused
+from ...system.shell_command import shell_command
+from ...wording import listed
+from . import member_edits
+from .certificate_edits import CertificateEdits
+from .member_readback import edit_and_check
+from .obstacles import refusal
+from .reloading import Reloading
+from .restore import content_of
+from .restoring_session import ask
+from .roster import Pair, Roster, have_same_address, identity, pair_up, read_roster
+from .sqlite_file import SqliteFile
+from .unfinished import UNFINISHED
+
+
+class MemberCheck:
+    """Compares the members in the file `source` with those in the database of a session. Its methods raise Error."""
+
+    def __init__(self, session: Session, source: SqliteFile, warn: Callable[[str], None]) -> None:
+        self._session = session
+        self._source = source
+        self._warn = warn
+        self._application = applications.PLAIN
+        self._nodes: dict[int, str] = {}  # the addresses of dqlite's members, by id
+        self._compared: list[Listed] = []
+        self._reloading: Reloading | None = None
+
+    def reconcile(self) -> None:
+        """Make `source` read as if it had today's members, or raise Refused. Changes neither file nor database."""
+        database, known = self._session.database, self._session.network.application
+        if database not in applications.DATABASES:
+            return
+        tables = content_of(self._session)
+        application = applications.by_tables(tables, known) or applications.by_tables(self._source.content, known)
+        if application is None or application.database != database or not application.member_tables:
+            return
+        self._application = application
+        if live := self._read_live():
+            self._compared = live.members
+            self._compare(live)
+        elif known:
+            self._warn(
+                f"not checked: whether {self._source.name} has the present members of {application.title}, because "
+                f"{database} does not say who they are. If it has others, they will refuse each other"
+            )
+
+    def warn_of_restart(self) -> None:
+        """Say what the application needs after the restore. A copy in a sandbox needs nothing."""
+        database, known = self._session.database, self._session.network.application
+        reloading = self._reloading
+        if reloading is None:
+            application = known or applications.by_tables(self._source.content)
+            # Only the application's own database lists the members, by which a copy is recognised.
+            if (
+                application is None
+                or not application.uses(database)
+                or (database == application.database and not known)
+            ):
+                return
+            reloading = Reloading(application)
+        for warning in reloading.warnings(self._source.name):
+            self._warn(warning)
+
+    def check_unchanged(self) -> None:
+        """Call this after the question, which may have waited for long."""
+        if not self._compared:
+            return
+        live = self._read_live()
+        if live is None or list(map(identity, live.members)) != list(map(identity, self._compared)):
+            raise refusal(f"the members of {self._application.title} have changed in the meantime", "Try again.")
+
+    def _read_live(self) -> Roster | None:
+        """Only the members that run this cluster's nodes. So a copy in a sandbox has none, and gives None."""
+        session = self._session
+        if session.is_missing():
+            return None
+        live = read_roster(partial(ask, session), self._application)
+        if live is None and UNFINISHED in content_of(session):  # an earlier restore has saved and dropped the list
+            _, *saved = next(iter(ask(session, f"SELECT * FROM {UNFINISHED}")), [""])
+            if saved and os.path.isfile(str(saved[0])):
+                with SqliteFile(str(saved[0]), str) as old:
+                    live = read_roster(old.query, self._application)
+        if live is None:
+            return None
+        with session.network.connect(session.node or session.addresses[0]) as leader:
+            self._nodes = {node.id: node.address for node in leader.cluster()}
+        members = list(filter(self._has_node, live.members))
+        # The first node of most clusters has the same id, so that alone does not tell the cluster from a sandbox.
+        if session.network.application is None and all(one.id in FIRST_IDS and not one.address for one in members):
+            return None
+        return replace(live, members=members) if members else None
+
+    def _has_node(self, member: Listed) -> bool:
+        if member.id is None:
+            return member.address in self._nodes.values()
+        if member.id not in self._nodes:
+            return False
+        host = self._nodes[member.id].rpartition(":")[0].strip("[]")
+        return member.id not in FIRST_IDS or member.address in ("", host)  # Juju keeps no port, or no address
+
+    def _compare(self, live: Roster) -> None:
+        application, file = self._application, self._source.name
+        saved = read_roster(self._source.query, application)
+        if saved is None or not saved.members:
+            raise refusal(
+                f"{file} has no list of the members of {application.title}, which could not start with it",
+                f"Name a backup of {application.database}.{self._how_to_look()}",
+            )
+        self._refuse_newer(saved, live)
+        pairs = pair_up(saved, live, application)
+        unpaired = [member for member in saved.members if all(member is not old for old, _ in pairs)]
+        joined = [member for member in live.members if all(member is not new for _, new in pairs)]
+        if joined:
+            raise self._lacks(joined, saved, unpaired)
+        for member in unpaired:
+            if taken := [one for one in live.members if member.name == one.name or have_same_address(member, one)]:
+                raise refusal(
+                    f"the member {_named(taken)} has the name or the address that another one has in {file}",
+                    self._how_to_rebuild(saved),
+                )
+        if application.identities:
+            self._keep_identities(application.identities, saved, live, pairs)
+        else:
+            self._refuse_changed(pairs)
+        self._warn_of_missing([member for member in unpaired if not member.is_pending and not self._has_node(member)])
+        self._reloading = Reloading.after_comparing(application, self._source, saved, live)
+
+    def _warn_of_missing(self, members: Sequence[Listed]) -> None:
+        application = self._application
+        for member in members:
+            remove = application.how_to_remove_missing(member, len(self._nodes))
+            warning = (
+                f"{self._source.name} has the member {_named([member])}, which is not in this cluster. "
+                f"{application.title} {application.missing_effect}. To remove it with all its objects after the "
+                f"restore, {remove}"
+            )
+            if len(members) > 1 and member is members[-1]:
+                warning += f"\n{application.about_several_removals}"
+            self._warn(warning.rstrip())
+
+    def _refuse_newer(self, saved: Roster, live: Roster) -> None:
+        ours, theirs = live.release, saved.release
+        if self._application.identities:  # the API's version comes last, and can be put right
+            ours, theirs = ours[:-1], theirs[:-1]
+        if saved.schema:  # in the middle of an upgrade, some members are ahead of the data
+            theirs = max((saved.schema,), saved.oldest_release[:1])
+        if ours and theirs > ours:
+            title = self._application.title
+            raise refusal(
+                f"{self._source.name} is from a newer release of {title}, so these members could not start with it",
+                f"Upgrade {title} on all members, and run the restore again.",
+            )
+
+    def _keep_identities(self, identities: Identities, saved: Roster, live: Roster, pairs: Sequence[Pair]) -> None:
+        title, file = self._application.title, self._source.name
+        edits = {
+            "names": list(member_edits.set_column(identities.table, "name", pairs)),
+            "addresses": list(member_edits.set_column(identities.table, "address", pairs)),
+            "API versions": list(member_edits.lower_versions(identities.table, pairs)),
+            "ids": list(member_edits.renumber(identities, saved, pairs, self._source.schema)),
+        }
+        if live.trust and live.trust == saved.trust:
+            certificates = CertificateEdits(identities, live.trust, self._source, saved)
+            edits["certificates"] = list(certificates.replace(live, pairs))
+        elif not live.certificates.keys() <= saved.certificates.keys():
+            raise refusal(
+                f"{file} lacks the members' certificates, and its release of {title} keeps them in another form",
+                "Build the cluster with the release that made the backup, restore it there, and upgrade afterwards.",
+            )
+        all_edits = [edit for statements in edits.values() for edit in statements]
+        if fault := edit_and_check(self._source, all_edits, self._application, saved, live):
+            raise self._cannot_keep(fault, saved, pairs)
+        # If the members are otherwise unchanged, their certificates were deleted, and the backup brings them back.
+        brings_them_back = live.trust == saved.trust and saved.has_certificates and not all_edits
+        if not live.has_certificates and not brings_them_back:
+            self._warn(
+                f"not checked: whether {file} has the members' certificates, since they were not found in "
+                f"{self._application.database}. If it has others, the members will refuse each other"
+            )
+        kept = [what for what, statements in edits.items() if statements]
+        if not kept:
+            return
+        text = f"the members of {title} keep their present {listed(kept)}, which differ from those in {file}"
+        for old, new in pairs:
+            if old.name != new.name:
+                text += f". What belonged to {old.name} will belong to {new.name}"
+        self._warn(text)
+
+    def _cannot_keep(self, fault: str, saved: Roster, pairs: Sequence[Pair]) -> Refused:
+        advice = (
+            "Use a backup that was made with the present members, or bring back the old cluster from an archive or "
+            f"from the files of one of its members: see `{shell_command('dqshell', 'recover', '--help')}`."
+        )
+        if any(old.name != new.name for old, new in pairs):  # LXD refuses a member with the name of a client
+            names = listed([member.name for member in saved.members if not member.is_pending])
+            advice += f" If a name is in the way, build the cluster again with the members {names}."
+        what = f"the members of {self._application.title} cannot keep their identities with {self._source.name}"
+        return refusal(f"{what}: {fault}", advice + self._how_to_look())
+
+    def _refuse_changed(self, pairs: Sequence[Pair]) -> None:
+        if changed := [new for old, new in pairs if identity(old) != identity(new)]:
+            raise refusal(
+                f"{self._source.name} has another name, address, id or certificate for {_named(changed)}, so the "
+                f"members of {self._application.title} may refuse each other",
+                self._without_identities(),
+            )
+
+    def _lacks(self, joined: Sequence[Listed], saved: Roster, unpaired: Sequence[Listed]) -> Refused:
+        application = self._application
+        what = f"{self._source.name} does not list {_named(joined)} among the members of {application.title}"
+        if not application.identities:
+            return refusal(f"{what}. Such a member may never start again", self._without_identities())
+        what += ". Such a member would never start again"
+        if unpaired == saved.members:
+            return refusal(what, self._how_to_rebuild(saved))
+        advice = (
+            "Use a newer backup, or remove each such member, restore, and let it join again. To remove it, export "
+            "and delete its instances, go to another member, and run:"
+        )
+        advice += "".join(f"\n  {application.remove_command(one.name, one.address, is_lost=False)}" for one in joined)
+        if gone := [member.name for member in unpaired if not member.is_pending]:
+            advice += f"\nIf it has taken the place of {' or '.join(gone)}, rename it to that instead."
+        return refusal(what, advice)
+
+    def _how_to_rebuild(self, saved: Roster) -> str:
+        if not self._application.identities:
+            return self._without_identities()
+        names = listed([member.name for member in saved.members if not member.is_pending])
+        return f"If this is the right backup, rename or add members until the cluster has {names}, and try again."
+
+    def _without_identities(self) -> str:
+        return (
+            "Use a backup that was made with the present members, or recover the old cluster from an archive. "
+            f"Restoring into other members was not tested with {self._application.title}.{self._how_to_look()}"
+        )
+
+    def _how_to_look(self) -> str:
+        if self._source.origin == "-":
+            return ""
+        look = shell_command("dqshell", "--directory", self._source.name)
+        return f" To read the file without restoring it, run:\n  {look}"
+
+
+def _named(members: Sequence[Listed]) -> str:
+    return listed([f"{member.name} ({member.address})" if member.address else member.name for member in members])

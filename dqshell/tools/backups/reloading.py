@@ -1,0 +1,60 @@
+"""Say what an application needs after a restore, because it keeps some things in its memory or in its own files."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from ...applications import Application
+from ...applications.facts import Patch
+from ...cluster.readiness.upgrade import not_upgraded
+from .roster import Roster
+from .sqlite_file import SqliteFile
+
+
+@dataclass(frozen=True)
+class Reloading:
+    """How an application takes in a restored database."""
+
+    application: Application
+    is_older: bool = False  # the file is from before the end of an upgrade
+    patches: Sequence[Patch] = ()  # those that the members have applied, and that the file lacks
+    is_half_upgraded: bool = False  # the cluster, not the file
+
+    @classmethod
+    def after_comparing(cls, application: Application, source: SqliteFile, saved: Roster, live: Roster) -> Reloading:
+        """`saved` was read from the file `source`, and `live` from the cluster. Raises Error."""
+        is_older = saved.oldest_release < live.oldest_release or saved.schema < live.schema
+        noted = application.patches_here()  # after an earlier restore, the tables no longer tell
+        applied = [patch for patch in application.patches if live.schema >= patch.since_schema or patch.name in noted]
+        lacking = [patch for patch in applied if _lacks(source, patch)]
+        return cls(application, is_older, lacking, is_half_upgraded=bool(not_upgraded(live.members)))
+
+    def warnings(self, file: str) -> Iterator[str]:
+        """What to do after the restore, in that order."""
+        application, title = self.application, self.application.title
+        if self.is_older:
+            text = f"{file} is from an older release of {title}. Requests may fail until a restart upgrades its tables"
+            if application.has_one_time_patches:
+                text += (
+                    f". But {title} does not repeat its one-time patches of the data, so some features may stay broken"
+                )
+            yield text
+        if self.patches:
+            abilities = " or ".join(patch.needed_to for patch in self.patches)
+            yield (
+                f"{file} lacks patches that newer releases of {title} need to {abilities}. Other patches were not "
+                "checked. Run this on each member between the restore and the restart, also if you go back to the "
+                f"older release:\n  {application.repeat_patches_command(self.patches)}"
+            )
+        if self.is_half_upgraded:
+            yield f"an upgrade of {title} is half done, so give all members the same release before you restart them"
+        restart = application.how_to_restart_all(at_once=self.is_older or self.is_half_upgraded or bool(self.patches))
+        if application.in_memory:
+            yield f"{title} {application.in_memory}. Right after the restore, {restart}"
+        elif self.is_older or self.is_half_upgraded:
+            yield f"right after the restore, {restart}"
+
+
+def _lacks(source: SqliteFile, patch: Patch) -> bool:
+    return set(patch.tables).issubset(source.content) and bool(source.query(patch.is_missing_sql, [])[0][0])

@@ -1,0 +1,355 @@
+"""Restore an SQLite file into a database of a running cluster: in one transaction if it fits, otherwise in batches.
+
+The leader keeps everything that a transaction has written in memory until its COMMIT, which becomes one entry in the
+log of every node. If that is too large, the leader loses the leadership. So large files are restored in batches (see
+batches.py).
+
+If the session has commit tokens (exactly_once), they settle a COMMIT without an answer, and a transaction that was lost
+with its leader is repeated. Batches need them. The table of tokens is never restored or dropped, because old tokens
+would give wrong answers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from functools import partial
+
+from ...driver import Session
+from ...driver.quirks.releases import CANNOT_SHRINK, COMPARES_BEGINNINGS
+from ...driver.routing.databases import find, may_confuse
+from ...driver.routing.member_releases import risk_of_another_database
+from ...driver.sessions.exactly_once.token import TABLE_EXISTS
+from ...errors import Interrupted, Outcome, OutcomeUnknown, Refused, TransactionLost
+from ...system.log import Logger
+from ...system.progress import ReportProgress, ignore
+from ...system.shell_command import shell_command
+from ...wording import counted, listed, plural, readable_size
+from .batches import Batches
+from .contents import UTF8, Contents
+from .loading import Loading
+from .restoring_session import RestoringSession, ask
+from .sqlite_file import SqliteFile
+from .staging import drop_leftovers
+from .trial import try_schema
+from .unfinished import UNFINISHED, is_marker
+
+_log = Logger(__name__)
+
+MAX_ONE_TRANSACTION_BYTES = 16 << 20
+"""The largest size in bytes that is restored in one transaction."""
+
+MAX_OLD_AND_NEW_BYTES = 450 << 20
+"""The size in bytes beyond which old and new content together must not make a database grow.
+
+It never shrinks by itself, every node keeps it in memory, and from 1.18.7 on, no node can be sent more than 500 MiB.
+"""
+
+CLEANING_UP = "drop the tables of unfinished restores"
+
+_AUTO_VACUUM = {0: "NONE", 1: "FULL", 2: "INCREMENTAL"}
+_AUTO_VACUUM_FULL = 1
+_SERVER_PAGE_BYTES = 4096  # servers use no other
+_RESTORED_INTERNALS = ("sqlite_sequence", "sqlite_stat1")
+_NOTABLE_SIZE_RATIO = 1.1  # how many times larger a swap must leave the database for us to name the other way
+_MAX_LISTED_NAMES = 10
+
+
+def plan(
+    session: Session, source: SqliteFile, force: bool, is_backup: bool = False, progress: ReportProgress = ignore
+) -> Restore:
+    """Compare the file with the database. Raises Refused if something must not be replaced.
+
+    For `is_backup`, see Contents.
+    """
+    present = content_of(session)
+    check_name(session)
+    if present and not force:
+        # No other name is suggested, because some servers do not survive a second database.
+        advice = "--force replaces its whole content, and --table chooses single tables."
+        if not source.is_piped:
+            look = shell_command("dqshell", "--directory", source.path)
+            advice += f" To look into the file without restoring it, run:\n  {look}"
+        raise Refused(
+            f"database {session.database!r} is not empty: it has {listed(present, _MAX_LISTED_NAMES)}", advice=advice
+        )
+    return Restore(source, Contents(source, is_backup, progress), session, present, force)
+
+
+def content_of(session: Session) -> list[str]:
+    """The names of the user's tables and views. Raises Error."""
+    if session.is_missing():
+        return []
+    return RestoringSession(session).content()
+
+
+def unfinished_restores(session: Session) -> list[str]:
+    """The markers of the restores that are running in the database, or have stopped. Raises Error."""
+    if session.is_missing():
+        return []
+    return [item.name for item in RestoringSession(session).objects() if is_marker(item.name)]
+
+
+def clean_up(session: Session, markers: Sequence[str]) -> None:
+    """Drop what these restores have loaded. One that still runs then fails, and changes nothing. Raises Error."""
+    restoring = RestoringSession(session)
+    restoring.commit(partial(drop_leftovers, restoring, markers), again=True)
+
+
+def check_name(session: Session) -> None:
+    """Refuse a name for which the server has opened another database."""
+    leader = session.node or session.addresses[0]
+    if not session.kind.may(COMPARES_BEGINNINGS) or not may_confuse(session.database, leader, session.network):
+        return
+    opened = find(session.database, leader, session.members, session.network)
+    if opened not in ("", session.database):
+        raise Refused(
+            f"this server would confuse a database {session.database!r} with {opened!r}",
+            advice="Choose another name. Servers since 1.15.0 compare whole names.",
+        )
+
+
+class Restore:
+    """A planned restore of the file `source` into the database of a session.
+
+    replaces    the tables and views that are dropped
+    unfinished  the markers of other restores, whose tables are dropped, too
+    no_swap     why the old content must be dropped first; "" if it stays until the new one is whole
+    must_save   the caller must make a backup before that, because the content is more than the part of a restore
+    """
+
+    restored = "the whole file"  # for messages
+
+    def __init__(
+        self, source: SqliteFile, contents: Contents, session: Session, replaces: Sequence[str], force: bool
+    ) -> None:
+        self.source = source
+        self.contents = contents
+        self.database = session.database
+        self.replaces = list(replaces)
+        self.in_batches = source.size > MAX_ONE_TRANSACTION_BYTES
+        self.unfinished = unfinished_restores(session)
+        self._force = force
+        self._plain = session
+        self._session = RestoringSession(session)
+        self._encoding, self._auto_vacuum = contents.encoding, 0  # of the database
+        self._size = self._old_size = 0  # in bytes: of the database, and of its content
+        self._makes_tokens = False
+        if not session.is_missing() and not session.is_new():
+            self._measure()
+        self.no_swap = self._why_no_swap()
+        self.must_save = bool(self.no_swap) and UNFINISHED not in replaces
+        self.loading = Loading(self._session, source, contents, self._encoding)
+
+    def _measure(self) -> None:
+        [(encoding, *numbers)] = ask(
+            self._plain,
+            """SELECT encoding, auto_vacuum, page_count * page_size, (page_count - freelist_count) * page_size
+            FROM pragma_encoding, pragma_auto_vacuum, pragma_page_count, pragma_page_size, pragma_freelist_count""",
+        )
+        self._encoding = str(encoding)
+        self._auto_vacuum, self._size, self._old_size = (int(str(number)) for number in numbers)
+        if self.unfinished:  # its tables are dropped first, and do not count
+            self._old_size = int(str(self._session.value(f"SELECT old_size FROM {self.unfinished[0]}") or 0))
+
+    def _replaced_size(self) -> int:
+        return self._old_size
+
+    def _why_no_swap(self) -> str:
+        if not self.in_batches or not self.replaces or self._replaced_size() <= MAX_ONE_TRANSACTION_BYTES:
+            return ""
+        if self._auto_vacuum == _AUTO_VACUUM_FULL:
+            return f"{self.database} has auto_vacuum, which would move all new pages in one commit"
+        both = self._old_size + self.source.size
+        if both > max(MAX_OLD_AND_NEW_BYTES, self._size):
+            return f"the old and the new content together would make {self.database} grow to {both >> 20} MiB"
+        return ""
+
+    def save_first(self) -> None:
+        """Save the old content, and let the new one have its pages, even if there is room for both."""
+        self.must_save = bool(self.replaces) and UNFINISHED not in self.replaces
+        if self.in_batches and self.must_save and not self.no_swap:
+            self.no_swap = f"you have chosen --save-first for {self.database}"
+
+    def growth(self, will: str = "will") -> Iterator[str]:
+        """How large a restore in batches leaves the database, and what stays of the old content."""
+        if not self.in_batches or not self.replaces or self._auto_vacuum == _AUTO_VACUUM_FULL:
+            return
+        # Free pages are used first. The file's rows may need fewer pages than they have there.
+        least = max(self._size, self.source.size)
+        after = least if self.no_swap else max(self._size, self._old_size + self.source.size)
+        now, where = readable_size(self._size), "in the memory of every node and in later backups"
+        if readable_size(after) == now:
+            yield f"{self.database} {will} keep its size of about {now}, {where}"
+        else:
+            lasting = "It does not shrink by itself"
+            if self._plain.kind.may(CANNOT_SHRINK):
+                lasting = "Up to dqlite 1.18.1, nothing makes it smaller again"
+            yield f"{self.database} {will} grow from {now} to as much as {readable_size(after)}, {where}. {lasting}"
+        rows = "some of the replaced rows may" if self.no_swap else "the replaced rows"
+        yield f"{rows} stay readable in its free pages, also in backups, until new rows overwrite them"
+        if after > least * _NOTABLE_SIZE_RATIO:
+            yield from self._smaller_way(least)
+
+    def _smaller_way(self, size: int) -> Iterator[str]:
+        yield (
+            f"with --save-first, it would have about {readable_size(size)}. That saves the old content to a file "
+            "and drops it first, so programs find no tables until the end"
+        )
+
+    def summary(self, will: str = "will") -> str:
+        """What is restored, and what is dropped. A dry run gives "would" as `will`, also for the other messages."""
+        tables = [table for table in self.source.tables if not table.is_shadow]
+        # The total includes the rows of shadow tables, because those are the rows of a virtual table.
+        total = self.loading.filling.total
+        content = f"{counted(len(tables), 'table')}, {total} {plural(total, 'row')}"
+        manner = "in batches" if self.in_batches else "in one transaction"
+        text = f"{self.source.name} ({content}) {will} be restored into {self.database}, {manner}"
+        if self.replaces:
+            text += f"; everything in {self.database} {will} be dropped: {listed(self.replaces, _MAX_LISTED_NAMES)}"
+        return text
+
+    def steps(self) -> Iterator[str]:
+        if self.unfinished:
+            yield CLEANING_UP
+        if self.must_save:
+            yield "save the old content to a file"
+        if not self.in_batches:
+            yield "replace the content in one transaction"
+            return
+        if self.no_swap:
+            yield "drop the old content"
+        yield "load the tables in batches, under other names"
+        yield "swap the tables in one transaction"
+
+    def warnings(self, will: str = "will") -> Iterator[str]:
+        """What the user risks with it."""
+        if self.contents.harmful:
+            yield (
+                f"some values in {listed(self.contents.harmful, _MAX_LISTED_NAMES)} do not fit the declared type. "
+                "They are restored as they are, and dqshell can read them. "
+                "But a server crashes when another client selects "
+                "them: BOOLEAN takes only integers, and DATE, DATETIME and TIMESTAMP only integers and text"
+            )
+        if self.source.may_miss_its_wal:
+            yield (
+                f"{self.source.name} is in WAL mode, and no WAL came with it. If a program has the original open, its "
+                "latest changes are not restored"
+            )
+        if self.no_swap:
+            fate = "saved to a file, and dropped first" if self.must_save else "dropped first"
+            yield f"{self.no_swap}. So its old content {will} be {fate}. Programs {will} find no tables until the end"
+        if warning := self._plain.load.take_warning(self.source.size):
+            yield warning
+
+    def notices(self, will: str = "will") -> Iterator[str]:
+        """What else happens, and in what the database will differ from the file. Raises Error."""
+        yield from self.source.unchecked
+        if self.unfinished:
+            yield (
+                f"{self.database} has an unfinished restore, whose tables {will} be dropped. If it still runs, it "
+                f"{will} fail"
+            )
+        yield from _conversions(self.contents, self.database, self._encoding)
+        yield from self._left_out()
+
+    def _left_out(self) -> Iterator[str]:
+        if self.source.staged:
+            yield f"{self.source.name} has the tables of an unfinished restore, which are left out"
+        yield from _settings_left_out(self.contents, self.database, self._auto_vacuum)
+
+    def try_out(self) -> str:
+        """Find out whether the server can make the tables, views and indexes. Changes nothing. Raises Error.
+
+        Any open database will do for that. Returns what was not checked, and why; or "".
+        """
+        plain = self._plain
+        database: str | None = self.database
+        if plain.is_missing() and (
+            plain.readonly or risk_of_another_database(plain.kind, plain.members, plain.network)
+        ):
+            known = plain.databases.surely_there(plain.members) if plain.databases else []
+            database = next(iter(known), None)
+        if database is None:
+            return "the tables, because that would create the database"
+        statements = self.source.definitions + [index.sql for index in self.source.indexes]
+        with plain.network.connect(plain.node or plain.addresses[0]) as leader:
+            leader.open(database)
+            leader.timeout = max(leader.timeout, plain.limits.busy)
+            if try_schema(leader, statements, self.source.name, self.database, plain.readonly):
+                return ""
+        return "the virtual tables and the indexes with expressions, because this session is read-only"
+
+    def prepare(self) -> None:
+        """Clean up after other restores. Call it before commit tokens are turned on for the batches. Raises Error."""
+        if self.unfinished:
+            clean_up(self._plain, self.unfinished)
+        if self.in_batches and not self._plain.exactly_once:
+            self._makes_tokens = self._plain.is_missing() or not self._session.value(TABLE_EXISTS)
+
+    def carry_out(self, progress: ReportProgress, saved: str = "") -> int:
+        """Restore the file, and return the number of rows. With `must_save`, `saved` is the path of the backup.
+
+        Raises Error, whose outcome is that of the whole restore.
+        """
+        filling = self.loading.filling
+        manner = "in batches" if self.in_batches else "in one transaction"
+        _log.info("restoring %d rows into %s %s", filling.total, self.database, manner)
+        self._session.progress = progress
+        if self._plain.is_new():
+            self._plain.creation.create()
+            if self._encoding != UTF8:  # it can be chosen only before the first table is created
+                self._plain.run(f"PRAGMA encoding='{self._encoding}'")
+        if self.in_batches:
+            self.try_out()  # the batches create no virtual table, so they would not notice a missing module
+        self._load(saved)
+        _log.info("restored %d rows into %s", filling.read, self.database)
+        return filling.read
+
+    def _load(self, saved: str) -> None:
+        try:
+            if self.in_batches:
+                batches = Batches(self.loading, self.replaces, self._force, bool(self.no_swap), saved)
+                batches.run(self._old_size, self._makes_tokens)
+            else:
+                self._session.commit(self._replace_at_once, again=self._session.exactly_once)
+        except (TransactionLost, Interrupted) as error:
+            advice = f"{self.database} is as it was. It is safe to run the restore again."
+            if error.outcome is Outcome.APPLIED:
+                advice = f"{self.restored.capitalize()} was restored into {self.database}."
+            raise error.amended(advice=advice) from None
+        except OutcomeUnknown as error:
+            advice = error.advice  # with commit tokens, it says how to settle the transaction
+            if not self._session.exactly_once:
+                advice = (
+                    f"Wait until another write to {self.database} has succeeded, and then check its tables before you "
+                    "run the restore again."
+                )
+            raise error.amended(advice=f"Either {self.restored} was restored, or nothing was. {advice}") from None
+
+    def _replace_at_once(self) -> None:
+        self.loading.check_unchanged(self.replaces)
+        self.loading.replace_at_once()
+
+
+def _conversions(contents: Contents, database: str, encoding: str) -> Iterator[str]:
+    """A notice for each way in which the values in a database with this encoding will differ from the file's."""
+    if contents.converted:
+        yield (
+            f"words such as 'true' in {listed(contents.converted, _MAX_LISTED_NAMES)} become 1, 0 or NULL, "
+            "as BOOLEAN requires"
+        )
+    if encoding != contents.encoding:
+        yield f"the texts are converted from {contents.encoding} to {encoding}: {database} cannot change its encoding"
+
+
+def _settings_left_out(contents: Contents, database: str, auto_vacuum: int) -> Iterator[str]:
+    """A notice for each setting and internal table of the file that the database does not get. Raises Error."""
+    wanted = int(str(contents.setting("auto_vacuum")))
+    if wanted != auto_vacuum:
+        # See CANNOT_SHRINK and CRASHES_ON_DUMP.
+        why = ". Most releases of dqlite can fail after a database has shrunk" if wanted else ""
+        yield f"auto_vacuum={_AUTO_VACUUM[wanted]} is not restored: {database} has {_AUTO_VACUUM[auto_vacuum]}{why}"
+    if (page_size := contents.setting("page_size")) != _SERVER_PAGE_BYTES:
+        yield f"page_size={page_size!r} is not restored: servers use only {_SERVER_PAGE_BYTES}"
+    if others := [name for name in contents.internal_tables() if name not in _RESTORED_INTERNALS]:
+        yield f"of SQLite's own tables, these are not restored: {listed(others)}"

@@ -1,0 +1,135 @@
+"""Run the transactions of a restore, with settings under which the server stores the file's rows unchanged."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from functools import partial
+from typing import Any
+
+from ...driver import Result, Session, Value
+from ...driver.node.crashes import with_one_more_leader
+from ...driver.quirks.declared_types import SchemaQuery
+from ...driver.sessions.atomic import Atomic
+from ...driver.sessions.exactly_once.token import TABLE
+from ...driver.sessions.retry_rule import Attempts
+from ...driver.sessions.schema_changes import keeping_copies_safe
+from ...driver.sessions.transaction import Transaction
+from ...errors import TransactionLost
+from ...sqltext.quoting import quoted
+from ...sqltext.schema import SchemaObject, SchemaReader
+from ...sqltext.statement import Statement
+from ...system.log import Logger
+from ...system.progress import ReportProgress, ignore
+from .unfinished import staged_among
+
+_log = Logger(__name__)
+
+# Foreign keys come first: if they are still off after BEGIN, the connection has both settings.
+_SETTINGS = ("PRAGMA foreign_keys=OFF", "PRAGMA ignore_check_constraints=ON")
+# Some builds of SQLite overwrite each freed page, which would make a commit as large as the old data.
+_KEEP_FREED_PAGES = "PRAGMA secure_delete=FAST"
+
+
+def ask(session: Session, sql: str | Statement, params: Sequence[Value] = ()) -> Sequence[Sequence[Value]]:
+    """All rows of a query of the restore. Outside a transaction, it outlasts a leader, as the batches do."""
+    return with_one_more_leader(lambda: session.run(sql, params).fetchall())
+
+
+class RestoringSession:
+    """A session whose transactions enforce neither foreign keys nor CHECK constraints, and accept any value.
+
+    The settings belong to the connection, and that of foreign keys cannot be changed inside a transaction.
+    """
+
+    def __init__(self, session: Session) -> None:
+        self.progress: ReportProgress = ignore
+        self.database = session.database
+        self.schema = SchemaReader(self.query)
+        self.retry_rule, self.load = session.retry_rule, session.load
+        self._session = session
+        session.declared.unguarded = True
+
+    @property
+    def exactly_once(self) -> bool:
+        return self._session.exactly_once
+
+    @property
+    def transaction(self) -> Transaction:
+        return self._session.transaction
+
+    def run(self, sql: str | Statement, params: Sequence[Value] = (), **options: Any) -> Result:
+        return self._session.run(sql, params, **options)
+
+    def set(self, pragma: str) -> None:
+        """Change a setting of the connection for one transaction, so that nobody is told of its loss later."""
+        setting = Statement(pragma)
+        setting.is_local = False
+        self._session.run(setting)
+
+    def hurry(self, seconds: float) -> None:
+        """From now on, wait no longer than this for a leader, a lock or an answer."""
+        limits = self._session.limits
+        limits.wait = limits.busy = limits.statement = seconds
+
+    @contextmanager
+    def atomic(self, **options: Any) -> Iterator[Atomic]:
+        """As Session.atomic, on a connection that has the settings."""
+        while True:
+            for setting in _SETTINGS:
+                with_one_more_leader(partial(self.set, setting))
+            with self._session.atomic(**options) as block:
+                if not self.value("PRAGMA foreign_keys"):
+                    yield block
+                    return
+                block.discard()  # it was begun on a new connection
+
+    def commit(self, work: Callable[[], None], again: bool) -> None:
+        """Do the work in a transaction. If that is certainly lost, repeat it once if `again` allows it."""
+        # A restore runs no query of the user's and no trigger, and sizes its own statements so that none takes long.
+        attempts = Attempts(self.retry_rule, most=2 if again else 1, is_short=True)
+        while True:
+            try:
+                with self.atomic(write=True):
+                    with keeping_copies_safe(self._session):
+                        work()
+                    self.progress("waiting for a majority to confirm it")
+            except TransactionLost as error:
+                attempts.failed(error)
+                _log.info("a transaction of the restore was lost, and is repeated")
+                self.progress(f"starting the transaction again: {error.message}")
+            else:
+                return
+
+    def query(self, sql: str, params: Sequence[str]) -> Sequence[Sequence[Any]]:
+        """All rows of a query of our own, none of whose columns has a declared type that servers convert."""
+        return ask(self._session, SchemaQuery(sql), params)
+
+    def value(self, sql: str) -> Value:
+        """The first value in the first row."""
+        rows = ask(self._session, sql)
+        return rows[0][0] if rows else None
+
+    def objects(self) -> list[SchemaObject]:
+        """The tables and views of the database, except SQLite's own and that of the commit tokens."""
+        return [item for item in self.schema.objects("table", "view") if not item.is_internal and item.name != TABLE]
+
+    def content(self) -> list[str]:
+        """The names of those that no restore has staged."""
+        names = [item.name for item in self.objects()]
+        staged = set(staged_among(names))
+        return [name for name in names if name not in staged]
+
+    def empty(self, table: str, triggers: Sequence[SchemaObject]) -> None:
+        """Drop the triggers of a table, and then delete its rows."""
+        self.value(_KEEP_FREED_PAGES)
+        for trigger in triggers:
+            self.run(f"DROP TRIGGER {quoted(trigger.name)}")
+        self.run(f"DELETE FROM {quoted(table)}")
+
+    def drop(self, objects: Sequence[SchemaObject]) -> None:
+        _log.info("dropping %d tables and views", len(objects))
+        self.value(_KEEP_FREED_PAGES)
+        # A virtual table cannot be dropped after its shadow tables, or after the table that it indexes.
+        for item in sorted(objects, key=lambda item: not item.is_virtual):
+            self.run(f"DROP {item.kind} IF EXISTS {quoted(item.name)}")

@@ -1,0 +1,150 @@
+"""Read an application's list of members from a backup or a running database, and match the members of two lists."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+
+from ...applications import Application
+from ...applications.application import has_columns
+from ...applications.facts import Listed, Tables, TrustTable
+from ...cluster.status.application_members import tables_of, tables_sql
+from ...driver import Value
+from ...sqltext.quoting import quoted
+from ...sqltext.schema import Query
+from .stray_certificates import Stray, find_strays
+
+Pair = tuple[Listed, Listed]
+"""A member as a backup has it, and as it is now."""
+
+
+Row = Mapping[str, Value]
+"""The values of a row by column, without its id."""
+
+
+@dataclass(frozen=True)
+class Trusted:
+    """A member's entry in the table of those whom the application trusts."""
+
+    row: Row
+    pem: str  # the certificate that the application accepts for it; "" if there is none
+    linked: Sequence[Row] = ()  # its rows in a separate table of certificates, the oldest first
+
+    @property
+    def name(self) -> Value:
+        """That of the member when it joined. Renaming the member does not change it."""
+        return self.row["name"]
+
+
+@dataclass
+class Roster:
+    """What one database says about the members."""
+
+    tables: Tables
+    members: list[Listed]
+    schema: int = 0  # its version; 0 if unknown
+    trust: TrustTable | None = None
+    certificates: dict[Value, Trusted] = field(default_factory=dict)  # by fingerprint
+    strays: Sequence[Stray] = ()  # what looks like the members' certificates in other places
+
+    @property
+    def has_certificates(self) -> bool:
+        """Whether any certificate of a member was found in a form that we know."""
+        return any(entry.pem for entry in self.certificates.values())
+
+    @property
+    def release(self) -> tuple[int, ...]:
+        """Numbers that grow with the release of the newest member: those of the schema, and last that of the API."""
+        newest = max(tuple(member.version.values()) for member in self.members)
+        return (max(self.schema, newest[0]), *newest[1:]) if newest else ()
+
+    @property
+    def oldest_release(self) -> tuple[int, ...]:
+        """The same for the oldest member. The data is upgraded only when the last one is."""
+        return min((tuple(one.version.values()) for one in self.members if not one.is_pending), default=())
+
+    def pem(self, fingerprint: Value) -> str:
+        """The certificate with which a member of this fingerprint is let in; "" if it is not."""
+        return self.certificates[fingerprint].pem if fingerprint in self.certificates else ""
+
+
+def identity(member: Listed) -> tuple[object, ...]:
+    """What the member itself, or the others, would not accept to be different."""
+    return member.name, member.address, member.id, member.certificate
+
+
+def have_same_address(one: Listed, other: Listed) -> bool:
+    """Some releases of Juju keep no addresses."""
+    return bool(one.address) and one.address == other.address
+
+
+def read_roster(query: Query, application: Application) -> Roster | None:
+    """None if the list of members is missing, or not as we know it. Raises what `query` raises."""
+    migrations = application.identities.migrations if application.identities else ""
+    tables = tables_of(query(tables_sql([*application.member_tables, migrations]), []))
+    sql = application.members_sql(tables)
+    if not sql:
+        return None
+    try:
+        roster = Roster(tables, [application.member(row) for row in query(sql, [])])
+    except (ValueError, TypeError, AttributeError):
+        return None
+    if application.identities is None:
+        return roster
+    if has_columns(tables, migrations, "version"):
+        [(roster.schema,)] = query(f"SELECT CAST(ifnull(max(version), 0) AS INTEGER) FROM {migrations}", [])
+    trust = application.identities.trust_in(tables)
+    if trust and has_columns(tables, trust.name, f"id {trust.fingerprint}"):
+        roster.trust, roster.certificates = trust, _read_trusted(query, tables, trust)
+    roster.strays = find_strays(query, application.identities.table, roster.members, roster.certificates)
+    if roster.trust and roster.has_certificates:
+        roster.strays = [stray for stray in roster.strays if stray.table not in roster.trust.columns]
+    return roster
+
+
+def _read_trusted(query: Query, tables: Tables, trust: TrustTable) -> dict[Value, Trusted]:
+    def rows(table: str, first: str, rest: str) -> list[tuple[Value, Row]]:
+        """The value of the expression `first`, with each row of the table, whose alias is `r`."""
+        columns = [column for column in tables[table] if column != "id"]
+        selected = ", ".join(f"+r.{quoted(column)}" for column in columns)  # servers convert by a declared type
+        found = query(f"SELECT +{first}, {selected} FROM {table} AS r {rest} ORDER BY r.id", [])
+        return [(value, dict(zip(columns, values, strict=True))) for value, *values in found]
+
+    linked: list[tuple[Value, Row]] = []
+    if link := trust.link:
+        joins = (
+            f"JOIN {link.name} AS link ON link.{link.certificate_id} = r.id "
+            f"JOIN {trust.name} AS t ON t.id = link.{link.identity_id} WHERE t.type = {trust.member_type}"
+        )
+        linked = rows(link.certificates, f"t.{trust.fingerprint}", joins)
+    trusted = {}
+    for stored, row in rows(trust.name, trust.certificate_sql("r"), f"WHERE r.type = {trust.member_type}"):
+        fingerprint, pem = row[trust.fingerprint], ""
+        with suppress(ValueError):
+            pem = trust.pem_in(stored)
+        trusted[fingerprint] = Trusted(row, pem, [one for owner, one in linked if owner == fingerprint])
+    return trusted
+
+
+def pair_up(saved: Roster, live: Roster, application: Application) -> list[Pair]:
+    """The members that are in both. What belonged to the first of a pair will belong to the second."""
+    is_same_cluster = not saved.certificates.keys().isdisjoint(live.certificates)
+    unclustered = application.identities.unclustered if application.identities else None
+    rules: list[Callable[[Listed, Listed], bool]] = [
+        # This comes first, because a member may have been given the former name of another.
+        lambda old, new: is_same_cluster and (old.row, old.address) == (new.row, new.address),
+        lambda old, new: old.name == new.name,
+        lambda old, new: have_same_address(old, new) or old.address == unclustered,
+    ]
+    olds, news = list(saved.members), list(live.members)
+    pairs = []
+    for is_same in rules:
+        for new in list(news):
+            # A member that was still joining at the time of the backup lacks most of its rows there.
+            old = next((old for old in olds if is_same(old, new) and (new.is_pending or not old.is_pending)), None)
+            if old is not None:
+                pairs.append((old, new))
+                olds.remove(old)
+                news.remove(new)
+    return pairs

@@ -1,0 +1,148 @@
+"""Copy a node's database into a temporary file without a name, and query it with SQLite on this machine."""
+
+from __future__ import annotations
+
+import marshal
+import sqlite3
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager
+from io import FileIO
+from itertools import islice
+from typing import Any
+
+from ...data_directory.damage import Damaged
+from ...data_directory.header import JOURNAL_MODE_OFFSET
+from ...data_directory.pages import read_wal
+from ...data_directory.source import ByteSource
+from ...driver import Connection, Result
+from ...errors import Error
+from ...system.atomic_file import scratch_file, scratch_space
+from ...system.interrupts import raise_if_interrupted
+from ...system.progress import ReportProgress
+from ...wire.rows import Form, Page, compiled
+from ..recovery.page_file import PageFile, scratch_database
+from ..recovery.unknown_schema import THIS_SQLITE, skip_unknown
+from .dump import CopyOptions, fetch
+
+_RESULT_PAGE_BYTES = 1 << 16
+_RESULT_PAGE_ROWS = 1000
+
+
+class Unreadable(Error):
+    """SQLite on this machine cannot read the copy. It may be older than the server's, or lack a module."""
+
+
+class ScratchWriter(FileIO):
+    """An open temporary file that writes all bytes, or raises MachineError. A disk that fills up takes only a part."""
+
+    def __init__(self, descriptor: int) -> None:
+        super().__init__(descriptor, "r+", closefd=False)
+
+    def write(self, data: Any) -> int:
+        rest = memoryview(data)
+        with scratch_space():
+            while rest:
+                rest = rest[super().write(rest) :]
+        return len(data)
+
+
+@contextmanager
+def scratch_copy(
+    node: Connection, database: str, progress: ReportProgress, options: CopyOptions
+) -> Iterator[CopyReader]:
+    """Closes `node`, which makes it free its own copy. Raises Unreadable, MachineError, and as `fetch` does."""
+    file, connection = scratch_database()
+    with file, closing(connection):
+        with scratch_space():
+            wal = scratch_file()
+        with node, wal, ScratchWriter(file.fileno()) as to_main, ScratchWriter(wal.fileno()) as to_wal:
+            fetch(node, database, to_main, to_wal, progress, options=options)
+            _merge(ByteSource(wal), PageFile(file))
+        with _reading():
+            skip_unknown(connection)
+        yield CopyReader(connection)
+
+
+def _merge(wal: ByteSource, main: PageFile) -> None:
+    try:
+        for number, page in read_wal(wal.pieces(0, wal.size), wal.size):
+            main.write(number, page)
+    except Damaged as error:
+        raise Error(f"the copy of the database cannot be read: {error.what}") from None
+    main.flush()
+    main.put(b"\1\1", JOURNAL_MODE_OFFSET)  # there is no WAL any more
+
+
+def _as_a_server_sends_it(text: bytes) -> str:
+    return text.partition(b"\0")[0].decode("utf-8", "surrogateescape")
+
+
+class CopyReader:
+    """Answers queries with the same values as a session would. Raises Unreadable."""
+
+    def __init__(self, connection: sqlite3.Connection) -> None:
+        self._connection = connection
+        self._module = compiled()
+        connection.text_factory = bytearray if self._module else _as_a_server_sends_it
+
+    def run(self, sql: str, params: Any = ()) -> Result:
+        with _reading():
+            cursor = self._connection.execute(sql, params)
+        if self._module:
+            result: Result = _CompiledResult(cursor, self._module)
+        else:
+            result = Result(None)
+            result.pages = _pages(cursor)
+        result.columns = [name for name, *_ in cursor.description or ()]
+        return result
+
+
+class _CompiledResult(Result):
+    """The compiled module encodes the rows as a server would, and then decodes or writes them as it does a server's."""
+
+    def __init__(self, cursor: sqlite3.Cursor, module: Any) -> None:
+        super().__init__(None)
+        self._cursor = cursor
+        self._module = module
+        self._width = len(cursor.description or ())
+        self.pages = map(self._decode, iter(self._next_body, None))
+
+    def pages_made_by(self, form: Callable[[], Form | None]) -> Iterator[Page | str]:
+        yield from islice(self.pages, 1)  # the first row of a file has rules of its own
+        while body := self._next_body():
+            shape = form()
+            text = self._module.write(body, 0, self._width, shape) if shape else None
+            yield self._decode(body) if text is None else text
+
+    def _next_body(self) -> bytes | None:
+        raise_if_interrupted()
+        with _reading():
+            body: bytes | None = self._module.encode(self._cursor, _RESULT_PAGE_BYTES)
+        return body
+
+    def _decode(self, body: bytes) -> Page:
+        page: Page = self._module.decode(body, 0, self._width)
+        return page
+
+
+def _pages(cursor: sqlite3.Cursor) -> Iterator[Page]:
+    page: Page = []
+    size = 0
+    with _reading():
+        for row in cursor:
+            page.append(row)
+            size += len(marshal.dumps(row))  # the quickest way to measure values of any type
+            if size >= _RESULT_PAGE_BYTES or len(page) == _RESULT_PAGE_ROWS:
+                raise_if_interrupted()
+                yield page
+                page, size = [], 0
+    if page:
+        yield page
+
+
+@contextmanager
+def _reading() -> Iterator[None]:
+    try:
+        yield
+    except (sqlite3.Error, UnicodeError) as error:  # the latter for a name that is not UTF-8
+        raise Unreadable(f"{THIS_SQLITE} cannot read the copy of the database: {error}") from None

@@ -1,0 +1,32 @@
+"""Recognise SQL text that was given in place of a backup, and say how to load it."""
+
+from __future__ import annotations
+
+import codecs
+
+from ...errors import Error
+from ...sqltext.tokens import tokens
+from ...system.compression import ending_of
+from ...system.shell_command import shell_command
+
+_FIRST_WORDS = ("PRAGMA", "BEGIN", "CREATE", "INSERT", "DROP", "SET")
+_UNPACKERS = {"gz": "zcat", "zip": "zcat", "bz2": "bzcat", "xz": "xzcat"}
+
+
+def refuse_sql_dump(beginning: bytes, name: str, database: str, *, is_piped: bool) -> None:
+    """Raise Error if the content of the file or pipe with this `name` begins as SQL text does."""
+    is_utf16 = beginning.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+    text = beginning.decode("utf-16" if is_utf16 else "utf-8-sig", "replace")
+    if next((word for word in tokens(text) if word != ";"), "") not in _FIRST_WORDS:
+        return
+    how, command = "run", shell_command("dqshell", "sql", "--", database)
+    if is_piped:
+        how = "pipe the text into"
+    elif unpacker := _UNPACKERS.get(ending_of(name)):
+        command = f"{shell_command(unpacker, '--', name)} | {command}"
+    else:
+        command = shell_command("dqshell", "sql", "--read", name, "--", database)
+    raise Error(
+        f"{name} is not an SQLite database, but SQL text",
+        advice=f"Nothing was restored. To load all of it into a database that lacks its tables, {how}:\n  {command}",
+    )

@@ -1,0 +1,232 @@
+"""Read an SQLite file on this machine, in order to restore it."""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+from collections.abc import Callable, Iterator, Sequence
+from typing import TypeVar
+
+from ...data_directory.header import HEADER_SIZE, JOURNAL_MODE_OFFSET, MAGIC, page_count, page_size
+from ...driver import Value
+from ...driver.sessions.exactly_once.token import TABLE
+from ...errors import Error
+from ...sqltext.quoting import fold, quoted
+from ...sqltext.schema import SchemaObject, SchemaReader, Table
+from ...system.atomic_file import explained
+from ...system.progress import ReportProgress
+from ..recovery.page_file import open_database
+from ..recovery.soundness import check
+from .companions import beside, check_logs_are_found, check_logs_are_readable, logs_of, reading_options
+from .unfinished import staged_among
+
+Result = TypeVar("Result")
+
+_SIZE = ("page_count", "freelist_count", "page_size")
+_SETTINGS = ("user_version", "application_id")
+_MIN_SQLITE_VERSION = (3, 37, 0)  # the first version with PRAGMA table_list
+
+
+class EditRejected(Error):
+    """A constraint or a trigger has refused a row in a private copy of the file or of one of its tables."""
+
+
+class StoredTable:
+    """A table of the file, with what is needed to restore it."""
+
+    def __init__(self, definition: SchemaObject, is_shadow: bool, columns: Sequence[str] = (), count: int = 0) -> None:
+        self.definition = definition
+        self.name = definition.name
+        self.sql = definition.sql  # the statement that creates it
+        self.is_shadow = is_shadow  # it belongs to a virtual table, which creates it
+        self.is_virtual = definition.is_virtual  # it has no data of its own
+        self.columns = list(columns)  # in SQL: those with their own data, after the rowid if no column represents it
+        self.count = count  # of its rows
+
+
+class SqliteFile:
+    """An open file.
+
+        name       what messages call it
+        origin     the argument with which `restore` reads it again, from any directory
+        size       bytes of the pages in use
+        tables     all except SQLite's own, that of the commit tokens, and the `staged` ones of an unfinished restore
+        content    the names of those, and of the views
+        indexes    those that a statement has created, in that order
+        views      the SQL of each, in the order of creation
+        triggers   the same
+        schema     answers other questions about it
+        settings   PRAGMAs that belong to the database, with their values
+        unchecked  notices about what this machine's SQLite could not check
+
+    `piped_from`: the name of a pipe or a compressed file, if `path` is only a copy of what came out of it.
+
+    It is read as of one moment, and never written. Use it as a context manager. Raises Error.
+    """
+
+    def __init__(self, path: str, progress: ReportProgress, piped_from: str = "", origin: str = "-") -> None:
+        self.path = path
+        self.name = name = piped_from or path
+        self.is_piped = bool(piped_from)
+        self.origin = origin if piped_from else os.path.realpath(path)
+        self._connection = _open(path, name)
+        self.size = 0
+        # Its WAL may lie where we cannot look: before the pipe, or beside another hard link.
+        self.may_miss_its_wal = _lacks_wal(path) and (self.is_piped or os.stat(path).st_nlink > 1)
+        try:
+            self._read("BEGIN")
+            verdict = check(self._connection, name, progress)
+            verdict.refuse_damage(name)
+            self.unchecked = verdict.notices(name)
+            self._read_schema()
+            if not self.tables and _lacks_wal(path):
+                wal = "a WAL" if piped_from else beside(path, "-wal")
+                raise Error(
+                    f"{name} is empty; its data may be in {wal}, which is missing",
+                    advice="Copy both files, or close the program that has it open, and copy it again.",
+                )
+        except BaseException:
+            self._connection.close()
+            raise
+
+    def __enter__(self) -> SqliteFile:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._connection.close()
+
+    @property
+    def stored_tables(self) -> list[StoredTable]:
+        return [table for table in self.tables if not table.is_virtual]
+
+    @property
+    def definitions(self) -> list[str]:
+        """The SQL of the tables and views. Virtual tables come last, because they may look at the others."""
+        stored = [table.sql for table in self.stored_tables if not table.is_shadow]
+        return stored + self.views + [table.sql for table in self.tables if table.is_virtual]
+
+    def count(self, table: str) -> int:
+        """The rows of a table that are restored."""
+        return self._counts.get(fold(table), 0)
+
+    def rows(self, table: str, columns: Sequence[str], most: int) -> Iterator[list[tuple[Value, ...]]]:
+        """Yield all rows of a table `most` at a time. The `columns` are SQL."""
+        cursor = self._read(f"SELECT {', '.join(columns)} FROM {quoted(table)}")
+        while rows := _ask_sqlite(lambda: cursor.fetchmany(most), self.name):
+            yield rows
+
+    def query(self, sql: str, params: Sequence[str] = ()) -> list[tuple[Value, ...]]:
+        return _ask_sqlite(self._read(sql, params).fetchall, self.name)
+
+    def amend(self, statements: Sequence[tuple[str, Sequence[Value]]]) -> None:
+        """Run these statements on a private copy, and read from that from now on. The file stays as it is."""
+        original, self._connection = self._connection, sqlite3.connect("", isolation_level=None)
+        self._connection.text_factory = original.text_factory
+        try:
+            original.backup(self._connection)
+            for sql, params in statements:
+                self._connection.execute(sql, params)
+        except sqlite3.IntegrityError as error:
+            raise EditRejected(str(error)) from None
+        except sqlite3.Error as error:
+            raise Error(
+                f"cannot change a temporary copy of {self.name}: {error}", advice="Nothing was restored."
+            ) from None
+        finally:
+            original.close()
+        self._read_schema()
+
+    def narrow(self, tables: Sequence[StoredTable], objects: Sequence[SchemaObject], size: int) -> None:
+        """From now on, restore only these tables of so many bytes, with the indexes and triggers among `objects`."""
+        self.tables = list(tables)
+        self.content = [table.name for table in tables]
+        self.indexes = [item for item in objects if item.kind == "index"]
+        self.triggers = [item.sql for item in objects if item.kind == "trigger"]
+        self.views: list[str] = []
+        self.size = size
+
+    def bytes_in_use(self, schema: str) -> int:
+        pages, free, length = (self._read(f"PRAGMA {schema}.{name}").fetchone()[0] for name in _SIZE)
+        return int(pages - free) * int(length)
+
+    def _read_schema(self) -> None:
+        """Read the size, the settings and the schema into the attributes."""
+        self.size = self.bytes_in_use("main")
+        self.settings = {name: int(self._read(f"PRAGMA {name}").fetchone()[0]) for name in _SETTINGS}
+        self.schema = schema = SchemaReader(self.query)
+        everything = schema.objects()
+        self.staged = staged_among([item.name for item in everything if item.kind == "table"])
+        ours = {TABLE, *self.staged}
+        # SQLite makes its own objects again.
+        objects = [item for item in everything if item.sql and not item.is_internal and item.table not in ours]
+        tables = self._read_tables([item for item in objects if item.kind == "table"], schema)
+        self.tables = sorted(tables, key=lambda table: (table.is_shadow, table.is_virtual))
+        self._counts = {fold(table.name): table.count for table in tables}
+        self.indexes = [item for item in objects if item.kind == "index"]
+        self.content = [item.name for item in objects if item.kind in ("table", "view")]
+        self.views = [item.sql for item in objects if item.kind == "view"]
+        self.triggers = [item.sql for item in objects if item.kind == "trigger"]
+        names = {item.name for item in everything}
+        self.has_sequence = "sqlite_sequence" in names
+        self.has_statistics = "sqlite_stat1" in names
+
+    def _read_tables(self, objects: Sequence[SchemaObject], schema: SchemaReader) -> list[StoredTable]:
+        shadows = {name for _, name, kind, *_ in self._read("PRAGMA main.table_list") if kind == "shadow"}
+        stored = {table.name: table for table in schema.stored_tables()}
+        tables = []
+        for definition in objects:
+            if definition.is_virtual:
+                tables.append(StoredTable(definition, is_shadow=False))
+                continue
+            columns = _restored_columns(stored[definition.name])
+            [(count,)] = self._read(f"SELECT count(*) FROM {quoted(definition.name)}").fetchall()
+            tables.append(StoredTable(definition, definition.name in shadows, columns, count))
+        return tables
+
+    def _read(self, sql: str, params: Sequence[str] = ()) -> sqlite3.Cursor:
+        return _ask_sqlite(lambda: self._connection.execute(sql, params), self.name)
+
+
+def _restored_columns(table: Table) -> list[str]:
+    """The columns of a table that are restored, in SQL, with its rowid."""
+    own = [quoted(column.name) for column in table.writable_columns]
+    rowid = table.hidden_rowid
+    if rowid and "_rowid_" in table.rowid_names:
+        rowid = "_rowid_"  # in a message, nobody takes this name for that of a column
+    return [rowid, *own] if rowid else own
+
+
+def _lacks_wal(path: str) -> bool:
+    """Whether the file needs a WAL beside it while it is open, and has none."""
+    with open(path, "rb") as file:
+        return os.pread(file.fileno(), 2, JOURNAL_MODE_OFFSET) == b"\2\2" and not os.path.lexists(beside(path, "-wal"))
+
+
+def _open(path: str, name: str) -> sqlite3.Connection:
+    """Open an SQLite file for reading, without creating any file beside it if it has no log. Raises Error."""
+    if sqlite3.sqlite_version_info < _MIN_SQLITE_VERSION:
+        raise Error(f"Python's SQLite is {sqlite3.sqlite_version}, and this needs 3.37 or newer")
+    with explained("read", path), open(path, "rb") as file:
+        header = file.read(HEADER_SIZE)
+        size = os.fstat(file.fileno()).st_size
+    if not header.startswith(MAGIC):
+        raise Error(f"{name} is not an SQLite database")
+    check_logs_are_found(path)
+    check_logs_are_readable(path)
+    # SQLite fills the rest of a last page with zeros, and its check cannot tell those from a value.
+    expected = page_count(header) * page_size(header)
+    if size < expected and size % page_size(header) and not logs_of(path):
+        raise Error(f"{name} is damaged: it ends after {size} of {expected} bytes")
+    return _ask_sqlite(lambda: open_database(path, reading_options(path)), name)
+
+
+def _ask_sqlite(read: Callable[[], Result], path: str) -> Result:
+    """Call SQLite, and turn its errors into ours."""
+    try:
+        return read()
+    except sqlite3.IntegrityError as error:
+        raise EditRejected(str(error)) from None
+    except sqlite3.Error as error:
+        raise Error(f"{path} cannot be read: {error}") from None
+    except UnicodeEncodeError:
+        raise Error(f"{path} holds a name that is not UTF-8") from None

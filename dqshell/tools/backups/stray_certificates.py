@@ -1,0 +1,64 @@
+"""Find what looks like the members' certificates in a release whose tables we do not know.
+
+We cannot put such certificates into a backup. But we can tell a backup of the same members, which has them already,
+from one of other members, which would lock the present ones out.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple
+
+from ...applications.facts import Listed
+from ...driver import Value
+from ...sqltext.quoting import quoted, text_literal
+from ...sqltext.schema import Query, SchemaReader
+
+_CERTIFICATE_COLUMN = re.compile(r"(^|_)(cert|certificate|fingerprint|identifier|pem|public_key)$", re.IGNORECASE)
+_TABLES_OF_IMAGES = ("images", "images_source")  # their fingerprints and certificates are no member's
+
+
+class Stray(NamedTuple):
+    """The certificates and fingerprints in one row that belongs to a member."""
+
+    table: str
+    values: dict[str, str]  # by column
+
+    def is_in(self, query: Query) -> bool:
+        """Whether another database has these values in a row of the same table."""
+        columns = {name for (name,) in query("SELECT name FROM pragma_table_info(?)", [self.table])}
+        if not columns.issuperset(self.values):
+            return False
+        condition = " AND ".join(f"{quoted(column)} = ?" for column in self.values)
+        return bool(query(f"SELECT 1 FROM {quoted(self.table)} WHERE {condition}", list(self.values.values())))
+
+
+def find_strays(
+    query: Query, members_table: str, members: Sequence[Listed], fingerprints: Iterable[Value]
+) -> list[Stray]:
+    """A row belongs to a member if it is the member's own, refers to that, or has its name or its fingerprint."""
+    schema = SchemaReader(query)
+    ids = ", ".join(str(member.row) for member in members)
+    names = ", ".join(text_literal(str(name)) for name in [*(member.name for member in members), *fingerprints])
+    references = {
+        (members_table, "id"),
+        *((key.table, key.columns[0]) for key in schema.foreign_keys_to(members_table)),
+    }
+    strays = []
+    for table in schema.stored_tables():
+        columns = [column.name for column in table.writable_columns]
+        wanted = list(filter(_CERTIFICATE_COLUMN.search, columns))
+        if not wanted or table.name in _TABLES_OF_IMAGES:
+            continue
+        selected = ", ".join(f"+{quoted(column)}" for column in wanted)  # servers convert by a declared type
+        belongs = " OR ".join(  # without the plus, the name "1" would equal the number 1
+            f"+{quoted(column)} IN ({ids if (table.name, column) in references else names})" for column in columns
+        )
+        for row in query(f"SELECT {selected} FROM {quoted(table.name)} WHERE {belongs}", []):
+            texts = {
+                column: value for column, value in zip(wanted, row, strict=True) if value and isinstance(value, str)
+            }
+            if texts:
+                strays.append(Stray(table.name, texts))
+    return strays

@@ -1,0 +1,85 @@
+"""Test whether a server can create the tables and indexes of a file, without changing a database.
+
+Its SQLite may lack a module, a function or a collation, or be too old for the syntax.
+
+A server lets nobody else write while it creates even a temporary object. So tables and views are only compiled, and an
+index of plain columns needs no trial. Virtual tables and other indexes must be made, with the tables that they name.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+
+from ...driver import Connection
+from ...driver.quirks.write_lock import when_unlocked
+from ...errors import Error, ProgrammingError
+from ...sqltext.definition import Definition
+from ...sqltext.quoting import fold, folded_name
+from ...sqltext.target import target_of
+from ...sqltext.tokens import read_tokens
+from ...system.shell_command import shell_command
+
+
+def try_schema(leader: Connection, statements: Sequence[str], path: str, database: str, readonly: bool) -> bool:
+    """Returns False if `readonly` has prevented a part. Temporary objects end with the connection. Raises Error."""
+    special = [sql for sql in statements if _must_be_made(sql)]
+    needed = _with_all_they_name(special, statements)
+    leader.exec("PRAGMA temp_store=MEMORY")
+    for sql in statements:
+        try:
+            temporary = as_temporary(sql)
+            if sql in needed and not readonly:
+                when_unlocked(leader, partial(leader.exec, temporary))
+            elif not _is_index(sql):
+                leader.finalize(when_unlocked(leader, partial(leader.prepare, temporary)))
+        except ProgrammingError as error:
+            raise not_made(error, sql, path, database) from None
+    return not (readonly and special)
+
+
+def _with_all_they_name(special: Sequence[str], statements: Sequence[str]) -> set[str]:
+    """A full-text table may name a view, which names more."""
+    targets = {sql: target_of(sql, "CREATE") for sql in statements if not _is_index(sql)}
+    by_name = {fold(target.name): sql for sql, target in targets.items() if target}
+    needed = list(special)
+    for sql in needed:  # which grows meanwhile
+        named = set(map(folded_name, read_tokens(sql))) & by_name.keys()
+        needed += [by_name.pop(name) for name in named]
+    return set(needed)
+
+
+def _is_index(sql: str) -> bool:
+    target = target_of(sql, "CREATE")
+    return target is not None and target.kind == "index"
+
+
+def _must_be_made(sql: str) -> bool:
+    definition = Definition(sql)
+    if not _is_index(sql):
+        return definition.is_virtual
+    after_columns = {token.upper() for _, *rest in definition.parts for token in rest}
+    return definition.is_partial or not after_columns <= {"ASC", "DESC"}
+
+
+def as_temporary(sql: str) -> str:
+    """Turn a CREATE statement into one for a temporary object. Raises ProgrammingError."""
+    target = target_of(sql, "CREATE")
+    if target is None:
+        raise ProgrammingError("its definition is not a CREATE statement", statement=sql)
+    # SQLite stores the statement without the name of its schema, so "temp." can be put before the name.
+    return f"{sql[: target.begin]}temp.{sql[target.begin :]}"
+
+
+def not_made(error: Error, sql: str, path: str, database: str) -> Error:
+    """The error, with the object of the file `path` that the statement makes, and what to do."""
+    target = target_of(sql, "CREATE")
+    if target is None:
+        return error
+    advice = "Drop or change it in a copy of the file, and restore that."
+    if Definition(sql).is_virtual:
+        dump = shell_command("sqlite3", "--", path, ".dump")
+        load = shell_command("dqshell", "sql", "--", database)
+        advice = f"This loads all data, but the server will not be able to use that table:\n  {dump} | {load}"
+    name = sql[target.begin : target.end]
+    return error.amended(context=f"the server cannot create the {target.kind} {name} of {path}", advice=advice)

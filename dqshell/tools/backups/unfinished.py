@@ -1,0 +1,79 @@
+"""Recognise, by the names of its tables, a database in which a large restore is running or has stopped.
+
+dqshell_restore_ID          the marker of one restore. ID is random, so that two restores never share a table
+dqshell_restore_ID_NAME     a staged table or index, which the swap renames to NAME (see staging.py)
+dqshell_restore_unfinished  the old content was dropped before the new one was whole
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Collection, Sequence
+
+from ...driver.sessions.exactly_once.token import TABLE
+from ...sqltext.schema import Query
+from ...system.shell_command import shell_command
+
+UNFINISHED = "dqshell_restore_unfinished"
+_MARKER = "dqshell_restore_[0-9a-f]{8}"
+
+
+def new_marker() -> str:
+    return f"dqshell_restore_{os.urandom(4).hex()}"
+
+
+def is_marker(name: str) -> bool:
+    return re.fullmatch(_MARKER, name) is not None
+
+
+def staged_among(tables: Collection[str]) -> list[str]:
+    """The markers and their staged tables. A table that merely has such a name belongs to the user."""
+    markers = [name for name in tables if is_marker(name)]
+    prefixes = tuple(f"{marker}_" for marker in markers)
+    return [name for name in tables if name.startswith(prefixes)] + markers
+
+
+def own_name(staged: str) -> str:
+    """The name that the swap gives to a staged table."""
+    return re.sub(f"^{_MARKER}_", "", staged)
+
+
+def has_begun(tables: Collection[str]) -> bool:
+    """Whether a restore is running, or has stopped before its end."""
+    return any(is_marker(name) or name == UNFINISHED for name in tables)
+
+
+def is_incomplete(tables: Collection[str]) -> bool:
+    """Whether the part of a restore is all that the database has."""
+    staged = set(staged_among(tables))
+    own = [name for name in tables if name not in staged and name != TABLE and not name.startswith("sqlite_")]
+    return UNFINISHED in tables or bool(staged and not own)
+
+
+def describe(query: Query, tables: Collection[str], database: str) -> str:
+    """What an operator must know about an unfinished restore; "" if there is none. Raises what `query` raises."""
+    notes = sorted(name for name in tables if is_marker(name) or name == UNFINISHED)
+    if not notes:
+        return ""
+    # UNFINISHED sorts last. dqshell 0.2.0 gave it only its first column.
+    file, *rest = next(iter(query(f"SELECT * FROM {notes[-1]}", [])), ["FILE"])
+    text = f"{database} has an unfinished restore, which is still running or has stopped"
+    if not is_incomplete(tables):
+        return f"{text}. Its old content is whole. If the restore has stopped, {how_to_clean_up(database)}"
+    again = restore_command(str(file), database)
+    text += f". Its content is incomplete. If the restore has stopped, go to its machine, and run:\n  {again}"
+    if UNFINISHED in tables and any(rest):
+        back = restore_command(str(rest[0]), database)
+        text += f"\nTo bring the old content back instead, run this on the machine of the restore:\n  {back}"
+    return text
+
+
+def restore_command(file: str, database: str, tables: Sequence[str] = ()) -> str:
+    options = [word for table in tables for word in ("--table", table)]
+    return shell_command("dqshell", "restore", "--force", *options, "--", file, database)
+
+
+def how_to_clean_up(database: str) -> str:
+    command = shell_command("dqshell", "restore", "--clean-up", "--", database)
+    return f"the next restore drops what it has loaded, and so does:\n  {command}"

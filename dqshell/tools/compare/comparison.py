@@ -1,0 +1,300 @@
+"""Find out whether running nodes have the same data as their leader, while others write.
+
+Each node is copied again and again, until the copies allow a verdict: evidence.py explains how it is reached.
+"""
+
+from __future__ import annotations
+
+import os
+from array import array
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager, suppress
+
+from ...cluster.readiness.catch_up import NoTestWrite, about_test_write, wait_until_caught_up
+from ...cluster.status.target import Target
+from ...data_directory.damage import Damaged
+from ...data_directory.header import page_count, page_size
+from ...data_directory.pages import read_wal
+from ...data_directory.source import ByteSource
+from ...driver import STANDBY, VOTER, Connection, ServerInfo
+from ...driver.node.crashes import may_ask_another
+from ...errors import Abandoned, DatabaseError, Error, Interrupted, NoLeader, ProgrammingError, TimedOut
+from ...system import clock
+from ...system.atomic_file import MachineError, scratch_file, scratch_space
+from ...system.deadline import Deadline
+from ...system.progress import ReportProgress
+from ..backups.dump import CopyOptions, Lags, NotSafe, fetch
+from ..backups.followers import leader_for
+from ..backups.scratch_copy import ScratchWriter
+from ..history.btree import free_pages
+from ..history.changes import RowChanges
+from ..history.moment import Pages
+from .evidence import MISSING_PAGE_HASH, Evidence, Mark, Verdict
+from .results import BEHIND, DIFFERS, SAME, UNKNOWN, Compared, describe_difference
+
+_COPY_PAUSE_SECONDS = 0.1
+_COPIES_PER_LOOK = 3  # of the node for each of the leader, whose time is worth more
+
+
+class _NodeCopy(Pages):
+    """A node's copy of a database, in a temporary file, with a hash of each page."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.hashes = array("q")  # from page 1 on; empty before the first `take`, and if there is no such database
+
+    def take(
+        self,
+        connection: Connection,
+        database: str,
+        progress: ReportProgress,
+        leader_of: Target | None = None,
+        begun: Callable[[], object] = bool,
+        options: CopyOptions | None = None,
+    ) -> None:
+        """Make a new copy. The arguments are those of `fetch`, and it raises the same."""
+        has_it = bool(self.hashes)
+        self.hashes = array("q")
+        self.clear()
+        self.file.seek(0)
+        with scratch_space():
+            wal = scratch_file()
+        with wal, ScratchWriter(self.file.fileno()) as to_main, ScratchWriter(wal.fileno()) as to_wal:
+            fetch(connection, database, to_main, to_wal, progress, leader_of, begun, has_it=has_it, options=options)
+            try:
+                self._read(ByteSource(self.file), ByteSource(wal))
+            except Damaged as error:
+                raise Error(f"the copy of the database cannot be read: {error.what}") from None
+
+    def _read(self, main: ByteSource, wal: ByteSource) -> None:
+        """Hash the pages of the main file, and then write those of the WAL over them."""
+        self.page_size = size = page_size(main.read(0, 512))
+        for piece in main.pieces(0, main.size):
+            self.hashes.extend([hash(piece[start : start + size]) for start in range(0, len(piece), size)])
+        for number, page in read_wal(wal.pieces(0, wal.size), wal.size):
+            self.hashes.extend([MISSING_PAGE_HASH] * (number - len(self.hashes)))
+            self.hashes[number - 1] = hash(page)
+            self.put(page, (number - 1) * size)
+        # The database may have shrunk in the WAL. Only the header of its newest first page has the real size.
+        del self.hashes[page_count(os.pread(self.file.fileno(), size, 0)) :]
+        self._learn(1, len(self.hashes))
+
+
+class Comparison:
+    """Compares a database on running nodes with the leader's.
+
+    `connect` makes a connection to the leader. If the `options` are read-only, no mark (a test write) is written.
+    """
+
+    def __init__(
+        self,
+        target: Target,
+        database: str,
+        connect: Callable[[], Connection],
+        progress: ReportProgress,
+        options: CopyOptions,
+    ) -> None:
+        self._listener = options.listener
+        self._options = options
+        self._target = target
+        self._database = database
+        self._connect = connect
+        self._progress = progress
+        self._leader = connect()
+        self._first_leader = self._leader.address
+        self._members: list[ServerInfo] = []
+
+    def close(self) -> None:
+        self._leader.close()
+
+    def others(self) -> list[str]:
+        """The addresses of all other nodes that have data."""
+        self._members = self._leader.cluster()
+        with_data = [member.address for member in self._members if member.role in (VOTER, STANDBY)]
+        return [address for address in with_data if address != self._first_leader]
+
+    def compare(self, address: str) -> Compared:
+        """Compare one of the others with the leader. If it leads by now, compare the first leader with it.
+
+        A node that lags behind has `wait` seconds to catch up. Raises Error if the leader cannot be asked, or has no
+        such database.
+        """
+        deadline = Deadline(self._target.patience)
+        while True:
+            if not self._leader.is_valid():
+                self._leader.close()
+                self._leader = self._connect()
+            result = Compared(self._database, address, self._leader.address)
+            if address == self._leader.address:
+                result.node = self._first_leader
+            try:
+                with closing(_NodeCopy()) as node, closing(_NodeCopy()) as leader:
+                    was_ready = self._compare(result, node, leader, deadline)
+                if was_ready or result.state != SAME:
+                    return result
+                # A node that has just started writes pages from its own log, which may be damaged, and that has cleared
+                # them. So it is compared again, now that it has applied that log.
+                if deadline.has_passed:
+                    result.state, result.problem = BEHIND, "it was still catching up"
+                    return result
+            except _NotCopied as error:
+                result.state, result.problem = error.state, str(error)
+                return result
+            except (Interrupted, NoLeader, ProgrammingError):
+                raise
+            except DatabaseError as error:  # of the leader, which may have lost the leadership
+                if deadline.has_passed or not may_ask_another(error):
+                    raise
+            clock.sleep(_COPY_PAUSE_SECONDS)
+
+    def _compare(self, result: Compared, node: _NodeCopy, leader: _NodeCopy, deadline: Deadline) -> bool:
+        """Fill in the result. Returns whether the node had a leader and the database from the beginning."""
+        address = result.node
+        has_leader = self._copy_node(address, node, leader)
+        was_ready = has_leader and bool(node.hashes)
+        evidence = Evidence(node.hashes, leader.hashes, has_leader, lambda: free_pages(leader.read))
+        pause = _COPY_PAUSE_SECONDS
+        why_no_mark = ""
+        while not evidence.is_same:
+            self._look(address, node, leader, evidence, pause)
+            time_left = deadline.left
+            verdict = evidence.verdict(is_time_over=time_left <= 0)
+            if verdict is Verdict.NEEDS_MARK:
+                mark, why_no_mark = self._write_mark(address, node, _may_overwrite_first_page(evidence, node, leader))
+                evidence.add_mark(mark)
+                verdict = evidence.verdict(is_time_over=time_left <= 0)
+            if verdict is not Verdict.LOOK_AGAIN:
+                _record_verdict(result, verdict, evidence, node, leader, why_no_mark)
+                break
+            if evidence.is_up_to_date:
+                pause = _COPY_PAUSE_SECONDS
+            else:
+                pause = _longer_pause(pause, time_left)
+        return was_ready
+
+    def _look(self, address: str, node: _NodeCopy, leader: _NodeCopy, evidence: Evidence, pause: float) -> None:
+        """Copy the node several times, and with the last of these the leader. Stop as soon as it is the same."""
+        for number in range(1, _COPIES_PER_LOOK + 1):
+            clock.sleep(pause)
+            also_leader = leader if number == _COPIES_PER_LOOK else None
+            has_leader = self._copy_node(address, node, also_leader)
+            evidence.add_copy(node.hashes, has_leader)
+            if evidence.is_same:
+                return
+        evidence.add_look(node.hashes, leader.hashes)
+
+    def _write_mark(self, address: str, node: _NodeCopy, may_overwrite: bool) -> tuple[Mark, str]:
+        """Write a mark, and give the node --timeout seconds to apply it. Raises _NotCopied.
+
+        Returns what became of the mark, and the reason if it was impossible.
+        """
+
+        def first_page() -> bytes:
+            self._copy_node(address, node, None)
+            return node.read(1) or b""
+
+        if self._options.readonly:
+            return Mark.IMPOSSIBLE, "this session is read-only, and makes no test write"
+        if not may_overwrite:
+            return Mark.IMPOSSIBLE, "a test write would overwrite the first page, which differs"
+        self._listener.notice(f"to tell whether {address} differs or only lags, {about_test_write(self._database)}")
+        target = self._target.reached_through(self._target.addresses)
+        target.wait = target.network.timeout
+        try:
+            wait_until_caught_up(address, self._database, target, self._listener, first_page)
+        except NoTestWrite as error:
+            return Mark.IMPOSSIBLE, error.message
+        except TimedOut:
+            return Mark.MISSED, ""
+        except Error as error:
+            if isinstance(error, (Interrupted, Abandoned)) or not may_ask_another(error):
+                raise
+            return Mark.IMPOSSIBLE, error.message
+        return Mark.APPLIED, ""
+
+    def _copy_node(self, address: str, node: _NodeCopy, leader: _NodeCopy | None) -> bool:
+        """Copy the database from a node, and if `leader` is given, from the leader at almost the same moment.
+
+        Returns whether the node knows a leader. Raises _NotCopied.
+        """
+        with _errors_of_node():
+            connection = self._target.network.connect_to_member(address, self._members)
+        with connection:
+            with _errors_of_node():
+                has_leader = bool(leader_for(connection))
+
+            def take() -> None:
+                with _errors_of_node(), suppress(ProgrammingError):  # the node has no such database
+                    try:
+                        node.take(connection, self._database, self._progress, options=self._options)
+                    except NotSafe as error:
+                        if has_leader or not error.is_passing:
+                            raise
+
+            if leader is None:
+                take()
+            else:
+                # `take` runs as soon as the leader has made its copy, before that has arrived.
+                leader.take(self._leader, self._database, self._progress, self._target, take, self._options)
+        return has_leader
+
+
+class _NotCopied(Exception):
+    """A node did not send its copy."""
+
+    state = UNKNOWN
+
+
+class _Behind(_NotCopied):
+    """A node lags too far behind to be asked for a copy."""
+
+    state = BEHIND
+
+
+def _may_overwrite_first_page(evidence: Evidence, node: _NodeCopy, leader: _NodeCopy) -> bool:
+    """A mark replaces the node's first page. That must leave other evidence, and not tell the node a wrong size."""
+    if 1 not in evidence.odd:
+        return True
+    return evidence.lasting != [1] and len(node.hashes) == len(leader.hashes)
+
+
+def _longer_pause(pause: float, time_left: float) -> float:
+    """The next pause for a node that lags: each copy keeps it busy. The next look must still end near the deadline."""
+    longest = max(time_left / _COPIES_PER_LOOK, _COPY_PAUSE_SECONDS)
+    return min(2 * pause, longest)
+
+
+def _record_verdict(
+    result: Compared, verdict: Verdict, evidence: Evidence, node: _NodeCopy, leader: _NodeCopy, why_no_mark: str
+) -> None:
+    """Put a final verdict into the result."""
+    if verdict is Verdict.SAME:
+        return
+    if verdict is Verdict.LAGS:
+        result.state = BEHIND
+        result.problem = "it lacks recent transactions" if evidence.has_leader else "it knows no leader"
+        return
+    if node.hashes:
+        describe_difference(result, evidence.lasting, node, RowChanges(leader))
+    else:
+        result.state, result.problem = DIFFERS, "it has no such database"
+    if verdict is Verdict.DIFFERS_OR_LAGS:
+        where = f" in {', '.join(result.places)}" if result.places else ""
+        result.state = UNKNOWN
+        result.changes = ()
+        result.problem = f"it has other data{where}, but may only lag: {why_no_mark}. Compare again while others write"
+
+
+@contextmanager
+def _errors_of_node() -> Iterator[None]:
+    """Turn errors of the compared node into _NotCopied, to tell them apart from those of the leader."""
+    try:
+        yield
+    except (Interrupted, ProgrammingError, MachineError):
+        raise
+    except Lags:
+        raise _Behind("it lacks recent transactions") from None
+    except Error as error:
+        if not may_ask_another(error) or (isinstance(error, NotSafe) and not error.is_passing):
+            raise  # it holds for all nodes
+        raise _NotCopied(error.message) from None

@@ -1,0 +1,81 @@
+"""Find out whether stopped nodes have the same data. They are compared at the same log entry, so lag plays no part."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, closing
+
+from ...data_directory.directory import read_directory
+from ...errors import ProgrammingError
+from ...system.progress import ReportProgress
+from ..history.btree import free_pages
+from ..history.changes import rows_at
+from ..history.log import Log, open_log
+from ..history.moment import Moment
+from ..recovery.data_places import DataPlace
+from ..recovery.parting import find_parting
+from .results import DIFFERS, PARTED, UNKNOWN, Compared, describe_difference
+
+
+def compare_directories(
+    places: Sequence[DataPlace], database: str | None, progress: ReportProgress
+) -> Iterator[Compared]:
+    """Compare the databases of stopped nodes as of the last entry that both have.
+
+    Yields the result for each directory except the newest, with which they are compared. Raises Error.
+    """
+    with ExitStack() as stack:
+        logs = [stack.enter_context(open_log(place)) for place in places]
+        newest = max(logs, key=lambda log: (log.term, log.last))
+        with closing(Moment(newest, newest.last)) as moment:
+            names = sorted(name for name, pages in moment.databases.items() if pages.last)
+        if database is not None and database not in names:
+            advice = f"Its databases: {', '.join(names) or 'none'}."
+            raise ProgrammingError(f"{newest.place.shown} has no database {database!r}", advice=advice)
+        if database is not None:
+            names = [database]
+        for name in names:
+            for log in logs:
+                if log is not newest:
+                    progress(f"comparing {name} in {log.place.shown}")
+                    result = _compare_logs(log, newest, name)
+                    is_suspect = result.state == DIFFERS or _last_common(log, newest) < log.last
+                    if is_suspect and _have_parted(log, newest):
+                        result.state, result.problem = DIFFERS, PARTED
+                    yield result
+
+
+def _have_parted(log: Log, other: Log) -> bool:
+    """Whether they are two clusters since a recovery, so that their last common entry says nothing about their data."""
+    parting = find_parting(read_directory(log.place.files), read_directory(other.place.files))
+    return parting is not None and parting.is_certain
+
+
+def _compare_logs(log: Log, newest: Log, database: str) -> Compared:
+    result = Compared(database, log.place.shown, newest.place.shown)
+    index = _last_common(log, newest)
+    with closing(Moment(log, index, database)) as own_moment, closing(Moment(newest, index, database)) as other_moment:
+        if not (index and own_moment.is_complete and other_moment.is_complete):
+            result.state, result.problem = UNKNOWN, "the two have no entry in common at which both are complete"
+            for one in (log, newest):
+                if damaged := next((finding.file for finding in one.damage if finding.file.startswith("snapshot")), ""):
+                    result.problem = f"{damaged} in {one.place.shown} is damaged"
+            return result
+        own, other = own_moment.of(database), other_moment.of(database)
+        numbers = range(1, max(own.last, other.last) + 1)
+        differing = [number for number in numbers if own.read(number) != other.read(number)]
+        if not differing:
+            return result
+        free = set(free_pages(other.read))  # nothing reads these, so their content does not matter
+        if used := [number for number in differing if number not in free]:
+            describe_difference(result, used, own, rows_at(other_moment, database))
+    return result
+
+
+def _last_common(log: Log, other: Log) -> int:
+    """The last entry that both logs have. Up to one with the same index and term, two logs are equal."""
+    if log.term == other.term:  # both end with entries of the same leader, so the shorter is a part of the longer
+        return min(log.last, other.last)
+    terms = {event.index: event.term for event in other.events}
+    same = [event.index for event in log.events if terms.get(event.index) == event.term]
+    return max(same, default=0)

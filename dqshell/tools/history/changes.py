@@ -1,0 +1,390 @@
+"""Find the rows that each transaction has changed, with their old and new values.
+
+A transaction in the log consists of whole pages. Its rows are those on the leaves that it has written, before and
+after, taken together: a row that only moved to another page is on both sides. To these belong the pages that it has
+removed from their tree, because SQLite does not write a page that it frees.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping
+from dataclasses import dataclass
+
+from ...data_directory.header import ENCODING_OFFSET, page_count
+from ...driver import Value
+from ...sqltext.schema import SchemaObject
+from ...system.interrupts import raise_if_interrupted
+from .btree import LEAVES, OffsetPair, Read, cells, chain, differing_offsets, free_pages, type_of
+from .moment import Moment, Pages, earlier_places
+from .schema import OBJECTS, SCHEMA_ROOT_PAGE, Schema, TableDecoder, Unreadable, read_table, version
+from .touched import Side, TouchedRows, identity_of
+from .trees import OverflowOwners, Trees
+
+Key = Value | tuple[Value, ...]
+Fields = Mapping[str, Value]
+_DecodedRow = tuple[Key, Fields | None, int | None]  # its key, its values and its rowid
+
+INSERT, UPDATE, DELETE, SCHEMA, UNKNOWN = "insert", "update", "delete", "schema", "unknown"
+UNREADABLE = "unreadable"
+
+_MAX_DECODERS = 200  # that are kept; each has open files, and a restore can change thousands of tables
+
+
+def rows_at(moment: Moment, database: str) -> RowChanges:
+    """Return a RowChanges that begins with the state of a database at this moment."""
+    pages = moment.of(database)
+    if moment.is_complete:
+        return RowChanges(pages)
+    return RowChanges(pages, earlier_places(moment, database))
+
+
+@dataclass(frozen=True)
+class Change:
+    """One row that a transaction has inserted, updated or deleted, or one changed definition in the schema.
+
+    Two kinds say what the log does not tell:
+
+    UNKNOWN: the row is there now, but the log does not tell whether it was before, and with which values. Without a
+    key, it means that other rows may have been deleted; without a table as well, from unknown tables.
+
+    UNREADABLE: the changes of this table cannot be read; without a table, those of the whole entry.
+    """
+
+    table: str
+    change: str  # its kind, such as INSERT
+    key: Key  # the value of the primary key, or a tuple of them, or else the rowid
+    before: Fields | None  # the whole row, by column; None if it did not exist
+    after: Fields | None
+    rowid: int | None = None  # None in a table WITHOUT ROWID
+    why: str = ""  # the reason for UNREADABLE
+
+
+Sift = Callable[["RowChanges", TouchedRows, Read], list[Change] | None]
+
+
+class RowChanges:
+    """Finds the changed rows of one database, transaction by transaction, beginning with the state in `pages`.
+
+    `places` is given if some pages are unknown. It has the parents that were found in another way (`earlier_places`).
+    """
+
+    def __init__(self, pages: Pages, places: Mapping[int, int] | None = None) -> None:
+        self.pages = pages
+        self.tables: dict[str, TableDecoder] = {}  # by their SQL
+        self.is_complete = places is None
+        self._format = pages.page_size, 1  # the size of pages, and the number of the encoding
+        self.schema = self.read_schema(pages.read)
+        self.trees = Trees(places)
+        self.trees.add(self.schema.roots, pages.read)
+        self.overflow_owners = OverflowOwners(self.trees)
+
+    @property
+    def is_utf_8(self) -> bool:
+        """Whether the database stores its texts in this encoding."""
+        return self._format[1] == 1
+
+    def close(self) -> None:
+        for table in self.tables.values():
+            table.close()
+        self.tables.clear()
+
+    def read_schema(self, read: Read) -> Schema:
+        """Read the definitions of tables, indexes, views and triggers."""
+        first_page = read(SCHEMA_ROOT_PAGE)
+        if first_page is None or version(first_page) is None:
+            return Schema()
+        page_format = len(first_page), first_page[ENCODING_OFFSET] or 1
+        if page_format != self._format:
+            self.close()
+            self._format = page_format
+        return Schema(*read_table(read, SCHEMA_ROOT_PAGE, self.table("objects", OBJECTS)))
+
+    def take(self, written: dict[int, bytes], sift: Sift | None = None) -> list[Change]:
+        """Return the rows that a transaction changes by writing these pages, and move `pages` to the state after it.
+
+        If `sift` returns a list, that takes the place of the rows, which are not decoded then (see sieve.py).
+        """
+        before = self.pages.read
+
+        def after(number: int) -> bytes | None:
+            return written.get(number) or before(number)
+
+        touched = self._begin_transaction(written, after)
+        self._collect_rows(touched, written, after)
+        old, new = touched.old, touched.new
+        changes = list(_changed_definitions(old, new, touched.renamed))
+        if old is not new and not old.is_whole:  # what seems new may only have been unknown
+            changes = [change for change in changes if change.before]
+            touched.unknown.update(touched.after.keys() - touched.before.keys())
+            touched.has_unknown_table = True
+            self.trees.add(new.roots - old.roots, after)
+        sifted = sift(self, touched, after) if sift else None
+        if sifted is not None:
+            changes += sifted
+        else:
+            for name in dict.fromkeys([*touched.before, *touched.after, *touched.unknown, *touched.swapped]):
+                changes += self._changes_of(name, touched, before, after)
+                if len(self.tables) > _MAX_DECODERS:
+                    self.close()
+        if touched.has_unknown_table:
+            changes.append(Change("", UNKNOWN, None, None, None))
+        # This comes last, because `before` reads these pages.
+        self.pages.keep(written)
+        self.schema = new
+        return changes
+
+    def _begin_transaction(self, written: Mapping[int, bytes], after: Read) -> TouchedRows:
+        """Return an empty collection for the rows of a transaction, with the schemas before and after it."""
+        before = self.pages.read
+        # SQLite counts the version in the first page up whenever the schema changes.
+        if SCHEMA_ROOT_PAGE not in written or version(written[SCHEMA_ROOT_PAGE]) == version(before(SCHEMA_ROOT_PAGE)):
+            return TouchedRows(self.schema, self.schema, written)
+        new = self.read_schema(after)
+        if self.is_complete or before(SCHEMA_ROOT_PAGE) is not None:
+            return TouchedRows(self.schema, new, written)
+        # The first page appears in the log for the first time. The schema is not new, only unknown so far.
+        self.trees.add(new.roots, before)
+        touched = TouchedRows(new, new, written)
+        touched.has_unknown_table = True
+        return touched
+
+    def _collect_rows(self, touched: TouchedRows, written: Mapping[int, bytes], after: Read) -> None:
+        """Add the rows of all pages that a transaction concerns to `touched`, and update `trees`."""
+        before = self.pages.read
+        reassigned = self._pages_under(touched.exchanged())
+        # The former owner of each page must be noted before the trees change.
+        old_roots = {number: self.trees.root_of(number) for number in [*written, *reassigned]}
+        removed = self.trees.change(written, touched.old.roots, touched.new.roots, before)
+        new_roots = {number: self.trees.root_of(number) for number in written}
+        # These are in no tree: overflow pages, and free ones.
+        loose = {number: written[number] for number, root in new_roots.items() if not root}
+        in_tables = [number for number, root in new_roots.items() if root in touched.new.with_rows]
+
+        # A row can keep its bytes and yet change: on an overflow page, or with the definition of its table.
+        if not loose and touched.old is touched.new:
+            touched.differing = {
+                number: differing_offsets(before(number), written[number], number)
+                for number in in_tables
+                if new_roots[number] == old_roots[number]
+            }
+
+        for number, root in {**old_roots, **removed}.items():
+            if root in touched.old.with_rows:
+                touched.add_before(root, before(number), number)
+
+        self._collect_reassigned(touched, set(reassigned).difference(written))
+
+        for number in in_tables:
+            touched.add_after(new_roots[number], written[number], number)
+            if not (self.is_complete or old_roots[number] or self._is_known_or_new(number)):
+                touched.add_before(new_roots[number], None, number)  # new in this table, or unknown so far
+        if loose:
+            self.overflow_owners.wrote(loose)
+            staged = [number for number, root in new_roots.items() if root in touched.new.staged_roots]
+            for number in _overflow_pages(staged, after):  # so that their rows are not searched for
+                loose.pop(number, None)
+            self._find_continued(touched, loose, {*written, *reassigned}, after)
+
+    def _collect_reassigned(self, touched: TouchedRows, numbers: Iterable[int]) -> None:
+        """Add the rows of pages that have the same content as before, but belong to another table now."""
+        for number in numbers:
+            if page := self.pages.read(number):
+                touched.add_after(self.trees.root_of(number), page, number)
+            else:
+                touched.has_unknown_table = True
+
+    def _is_known_or_new(self, number: int) -> bool:
+        """Whether the content of a page is known, or the database ends before it."""
+        first = self.pages.read(SCHEMA_ROOT_PAGE)
+        return self.pages.knows(number) or (first is not None and number > page_count(first))
+
+    def _pages_under(self, roots: set[int]) -> list[int]:
+        """All pages of the trees with these roots."""
+        if not roots:  # the usual case, in which the whole database need not be searched
+            return []
+        return [number for number in self.trees.pages() if self.trees.root_of(number) in roots]
+
+    def compare(
+        self,
+        table: SchemaObject,
+        old: Iterable[int],
+        new: Iterable[int],
+        written: Mapping[int, bytes],
+        differing: Mapping[int, OffsetPair | None] | None = None,
+    ) -> list[Change]:
+        """Return the changed rows of one table, which were on the pages `old`, and are on the pages `new`.
+
+        Of the pages in `differing`, only those cells count. Unlike `take`, this leaves `pages` and `trees` as they are.
+        """
+        before = self.pages.read
+
+        def after(number: int) -> bytes | None:
+            return written.get(number) or before(number)
+
+        touched = TouchedRows(self.schema, self.schema, written)
+        touched.differing = differing or {}
+        for number in old:
+            touched.add_before(table.root, before(number), number)
+        for number in new:
+            touched.add_after(table.root, after(number) or b"", number)
+        if touched.after:
+            for key, cell in touched.after[table.name].cells.items():
+                if cell.overflow and not written.keys().isdisjoint(chain(cell, after)):
+                    touched.continued.add((table.name, key))
+        return self._changes_of(table.name, touched, before, after)
+
+    def _find_continued(
+        self, touched: TouchedRows, loose: Mapping[int, bytes], seen: Container[int], after: Read
+    ) -> None:
+        """Find the rows of which only overflow pages were written.
+
+        `loose` are the written pages that are in no tree. `seen` are the pages that `touched` has already; only any
+        other has the same content and the same owner as before.
+        """
+        # Most belong to rows on the written leaves, or are free. Only for the rest do we search the whole database.
+        unexplained = touched.note_continued(loose, after)
+        if unexplained:
+            for number in free_pages(after):  # the list may be long, and mostly changes at its beginning
+                unexplained.discard(number)
+                if not unexplained:
+                    return
+            first_page = after(SCHEMA_ROOT_PAGE)
+            unexplained = {number for number in unexplained if not first_page or number <= page_count(first_page)}
+        # A leaf that is in no known tree belongs to a table whose inner pages are unknown.
+        if not self.is_complete and any(type_of(loose[number], number) in LEAVES for number in unexplained):
+            touched.has_unknown_table = True
+        while unexplained:
+            leaf = self.overflow_owners.find(unexplained.pop(), after, self.pages.last)
+            page = after(leaf) if leaf else None
+            if leaf is None or page is None:
+                touched.has_unknown_table = True
+                continue
+            root = self.trees.root_of(leaf)
+            if leaf not in seen:
+                touched.add_before(root, page, leaf)
+            name = touched.add_after(root, page, leaf)
+            for cell in cells(page, leaf):
+                if cell.overflow and (pages := loose.keys() & set(chain(cell, after))):
+                    unexplained -= pages
+                    touched.continued.add((name, identity_of(cell)))
+
+    def _changes_of(self, name: str, touched: TouchedRows, before: Read, after: Read) -> list[Change]:
+        """Return the changed rows of a table, or one UNREADABLE change if SQLite cannot decode them."""
+        try:
+            if name in touched.swapped:
+                touched.add_swapped(name, self.table, before, after)
+            return list(self._compare_table(name, touched, before, after))
+        except Unreadable as error:
+            return [Change(name, UNREADABLE, None, None, None, why=f"{error.message}. {error.advice}".strip())]
+
+    def _compare_table(self, name: str, touched: TouchedRows, before: Read, after: Read) -> Iterator[Change]:
+        """Yield the changed rows of a table. Raises Unreadable."""
+        old, new = touched.before.get(name), touched.after.get(name)
+        unchanged = touched.unchanged(name)  # these need not be decoded
+        old_rows, has_all_before = self._decode_rows(old, unchanged, before)
+        new_rows, has_all_after = self._decode_rows(new, unchanged, after)
+        has_all_before = has_all_before and name not in touched.unknown
+        has_all_after = has_all_after and name not in touched.unknown_after
+        for identity in _in_key_order({**old_rows, **new_rows}):
+            raise_if_interrupted()
+            key, row, rowid = old_rows.get(identity, _ABSENT)
+            later_key, later, later_rowid = new_rows.get(identity, _ABSENT)
+            if row and later and not changed_columns(row, later):
+                continue
+            # A row that is missing on one side may be on a page of that side which is unknown.
+            if row is None:
+                key = later_key
+                change = INSERT if has_all_before else UNKNOWN
+            elif later is None:
+                change = DELETE if has_all_after else UNKNOWN
+            else:
+                change = UPDATE
+            if later_rowid is not None:
+                rowid = later_rowid
+            yield Change(name, change, key, row, later, rowid)
+        if not (has_all_before and has_all_after):
+            yield Change(name, UNKNOWN, None, None, None)
+
+    def table(self, name: str, sql: str) -> TableDecoder:
+        """The decoder for a table with this CREATE statement."""
+        if sql not in self.tables:
+            self.tables[sql] = TableDecoder(name, sql, *self._format)
+        return self.tables[sql]
+
+    def _decode_rows(
+        self, side: Side | None, unchanged: set[int | bytes], read: Read
+    ) -> tuple[dict[Key, _DecodedRow], bool]:
+        """Decode the rows of a table, except the unchanged ones.
+
+        Returns them by what tells them apart, and whether these are all: a part of a long value may be unknown.
+        """
+        if side is None:
+            return {}, True
+        table = self.table(side.definition.name, side.definition.sql)
+        wanted = [cell for key, cell in side.cells.items() if key not in unchanged]
+        known = wanted
+        if not self.is_complete:
+            known = [cell for cell in wanted if None not in map(read, chain(cell, read))]
+        rows: dict[Key, _DecodedRow] = {}
+        for cell, row in zip(known, table.decode(known, read), strict=True):
+            key = table.key(cell, row)
+            has_null = key is None or (isinstance(key, tuple) and None in key)  # then other rows may have it, too
+            identity = (None, cell.rowid) if has_null else key
+            rows[identity] = key, dict(zip(table.columns, row, strict=True)), cell.rowid
+        return rows, len(known) == len(wanted)
+
+
+_ABSENT: _DecodedRow = None, None, None
+
+
+def _overflow_pages(numbers: Iterable[int], read: Read) -> Iterator[int]:
+    """The pages on which the rows of these pages continue."""
+    for number in numbers:
+        for cell in cells(read(number) or b"", number):
+            yield from chain(cell, read)
+
+
+def _in_key_order(keys: Iterable[Key]) -> Iterable[Key]:
+    """Sort keys as a table does. If they cannot be compared, they stay in the order of their pages."""
+    try:
+        return sorted(keys)  # type: ignore[type-var]
+    except TypeError:  # of several types
+        return keys
+
+
+def changed_columns(before: Fields, after: Fields) -> list[str]:
+    """The columns whose values differ, also in their types: 5 is not 5.0. A column that a row lacks is NULL."""
+    pairs = [(name, before.get(name), after.get(name)) for name in {**before, **after}]
+    return [name for name, old, new in pairs if old != new or repr(old) != repr(new)]
+
+
+def _changed_definitions(old: Schema, new: Schema, renamed: Mapping[str, str]) -> Iterator[Change]:
+    """Yield what a transaction has created, changed, renamed and dropped, except SQLite's own objects."""
+    if old is new:
+        return
+    kept = set()
+    for (kind, name), was in old.all.items():
+        new_name = renamed.get(name, name) if kind == "table" else name
+        now = new.all.get((kind, new_name))
+        if now:
+            kept.add((kind, now.name))
+        if was.is_internal:
+            continue
+        if now is None:
+            yield Change(was.table, SCHEMA, name, _schema_row(was), None)
+        elif now.sql != was.sql:
+            yield Change(now.table, SCHEMA, name, _schema_row(was), _schema_row(now))
+    for key, now in new.all.items():
+        if key not in kept and not now.is_internal:
+            yield Change(now.table, SCHEMA, now.name, None, _schema_row(now))
+
+
+def _schema_row(definition: SchemaObject) -> Fields:
+    """Return a definition as the row that it has in sqlite_schema."""
+    return {
+        "type": definition.kind,
+        "name": definition.name,
+        "tbl_name": definition.table,
+        "rootpage": definition.root,
+        "sql": definition.sql,
+    }

@@ -1,0 +1,167 @@
+"""Follow one table or one row through many entries, and read only those that write one of its pages.
+
+No row changes unless its transaction writes a page that leads to it or holds a part of it, or changes the schema.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from contextlib import suppress
+
+from ...sqltext.quoting import fold
+from ...sqltext.schema import SchemaObject
+from .btree import Cell, cells, chain, child_with, differing_offsets, is_inner
+from .changes import Change, RowChanges
+from .log import LogEvent
+from .moment import Moment
+from .schema import SCHEMA_ROOT_PAGE, Schema, Unreadable, has_rows, version
+from .trees import Trees
+
+_MAX_TREE_DEPTH = 64  # pages from a root to a leaf; a damaged tree may have no end
+
+
+class Follower:
+    """Finds the changes of the table `name`, or of its row with this `key`. It may return others, too.
+
+    It begins with the state in `rows`, all of whose pages must be known.
+    """
+
+    def __init__(self, moment: Moment, rows: RowChanges, name: str, key: str | None) -> None:
+        self._moment = moment
+        self._rows = rows
+        self._pages = rows.pages
+        self._name = fold(name)
+        self._key = key
+        self._choose_target()
+
+    @property
+    def schema(self) -> Schema:
+        return self._rows.schema
+
+    def close(self) -> None:
+        self._rows.close()
+
+    def _choose_target(self) -> None:
+        """Decide which pages to watch: those of one row, those of the table, or none if there is no such table."""
+        self._version = int.from_bytes(version(self._pages.read(SCHEMA_ROOT_PAGE)) or b"", "big")
+        self._target: _WatchedTable | _WatchedRow | None = None
+        table = next(filter(has_rows, self._definitions_in(self.schema)), None)
+        if table is None:
+            return
+        # A single row can be looked up only by its rowid. For any other key, the whole table is watched.
+        if self._key is not None and re.fullmatch("-?[0-9]{1,19}", self._key):
+            with suppress(Unreadable):
+                decoder = self._rows.table(table.name, table.sql)
+                if decoder.is_rowid or not decoder.keys:
+                    self._target = _WatchedRow(self._rows, table, int(self._key))
+                    return
+        self._target = _WatchedTable(self._rows, table)
+
+    def _definitions_in(self, schema: Schema) -> list[SchemaObject]:
+        """Return the definitions of the followed table, and of its indexes and triggers."""
+        return [definition for definition in schema.all.values() if fold(definition.table) == self._name]
+
+    def take(self, event: LogEvent) -> list[Change]:
+        """Return the changes of the next transaction. Its pages are read only if they may matter."""
+        assert event.frames
+        if event.version not in (None, self._version):
+            written = self._moment.new_pages(event)
+            schema = self._rows.read_schema(lambda number: written.get(number) or self._pages.read(number))
+            is_swapped = self._name in map(fold, self.schema.swapped(schema, written))
+            if is_swapped or self._definitions_in(schema) != self._definitions_in(self.schema):
+                # Our table has changed. The trees of the old RowChanges were not kept up to date, so begin anew.
+                self._rows.close()
+                self._rows = RowChanges(self._pages)
+                changes = self._rows.take(written)
+                self._choose_target()
+                return changes
+            self._rows.schema = schema
+            self._version = event.version or 0
+        if self._target is None or self._target.watched.keys().isdisjoint(event.frames.numbers):
+            self._pages.defer(event, self._moment.new_page)
+            return []
+        return self._target.take(self._moment.new_pages(event))
+
+
+class _WatchedTable:
+    """Watches all pages of a table, including the overflow pages of its rows."""
+
+    def __init__(self, rows: RowChanges, table: SchemaObject) -> None:
+        self._rows = rows
+        self._table = table
+        self._trees = Trees()
+        self._trees.add([table.root], rows.pages.read)
+        self.watched: dict[int, int] = {}  # for each page, the page of the tree that has its rows
+        self._chains: dict[int, list[int]] = {}  # for each page of the tree, the overflow pages of its rows
+        for number in self._trees.pages():
+            self._watch(number)
+
+    def _watch(self, number: int, offsets: Iterable[int] | None = None) -> None:
+        """Watch a page of the tree. With `offsets`, only these cells may have overflow pages."""
+        read = self._rows.pages.read
+        page_cells = cells(read(number) or b"", number, offsets)
+        self._chains[number] = [overflow for cell in page_cells if cell.overflow for overflow in chain(cell, read)]
+        self.watched.update(dict.fromkeys([number, *self._chains[number]], number))
+
+    def take(self, written: dict[int, bytes]) -> list[Change]:
+        pages = self._rows.pages
+        roots = {self._table.root}
+        old_pages = {self.watched[number] for number in written if number in self.watched}
+        old_pages.update(self._trees.change(written, roots, roots, pages.read))
+        new_pages = [number for number in {*old_pages, *written} if self._trees.root_of(number)]
+        # On a page without long values, a row that keeps its bytes has not changed.
+        differing = {
+            number: differing_offsets(pages.read(number), written[number], number)
+            for number in new_pages
+            if number in written and self._chains.get(number) == []
+        }
+        changes = self._rows.compare(self._table, old_pages, new_pages, written, differing)
+        pages.keep(written)
+        for number in old_pages:
+            for gone in [number, *self._chains.pop(number, ())]:
+                self.watched.pop(gone, None)
+        for number in new_pages:
+            _, offsets = differing.get(number) or (None, None)
+            self._watch(number, offsets)
+        return changes
+
+
+class _WatchedRow:
+    """Watches the pages on the way from the root to one rowid, and the overflow pages of that row."""
+
+    def __init__(self, rows: RowChanges, table: SchemaObject, rowid: int) -> None:
+        self._rows = rows
+        self._table = table
+        self._rowid = rowid
+        self._leaf, self._cell, self.watched = self._find({})
+
+    def _find(self, written: dict[int, bytes]) -> tuple[int, Cell | None, dict[int, bool]]:
+        """Look the row up as it is after these pages were written.
+
+        Returns its leaf, its cell if it exists, and for each page to watch whether it is an overflow page.
+        """
+
+        def read(number: int) -> bytes:
+            return written.get(number) or self._rows.pages.read(number) or b""
+
+        number, watched = self._table.root, {}
+        for _ in range(_MAX_TREE_DEPTH):
+            watched[number] = False
+            page = read(number)
+            if not is_inner(page, number):
+                break
+            number = child_with(page, number, self._rowid)
+        cell = next((row for row in cells(page, number) if row.rowid == self._rowid), None)
+        if cell:
+            watched.update(dict.fromkeys(chain(cell, read), True))
+        return number, cell, watched
+
+    def take(self, written: dict[int, bytes]) -> list[Change]:
+        leaf, cell, watched = self._find(written)
+        changes = []
+        if cell != self._cell or any(watched.get(number) for number in written):
+            changes = self._rows.compare(self._table, [self._leaf], [leaf], written)
+        self._rows.pages.keep(written)
+        self._leaf, self._cell, self.watched = leaf, cell, watched
+        return [change for change in changes if change.rowid == self._rowid or change.why]  # `why`: it is unreadable

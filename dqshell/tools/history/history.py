@@ -1,0 +1,285 @@
+"""What happened in a cluster, entry by entry, and about when: changed rows, elections, and changes of the members."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections import deque
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing
+from dataclasses import dataclass, replace
+from math import inf
+from struct import error as struct_error
+
+from ...data_directory.configuration import StoredMember
+from ...data_directory.damage import entries
+from ...driver import ROLE_NAMES, Value
+from ...sqltext.quoting import fold
+from ...system.interrupts import raise_if_interrupted
+from ...wording import plural
+from ..recovery.packed import PackedFolder
+from .changes import UNKNOWN, UNREADABLE, Change, RowChanges, Sift, rows_at
+from .clock import EntryClock
+from .following import Follower
+from .log import Log, LogEvent
+from .moment import DamagedSegment, Moment
+from .schema import Unreadable
+from .sieve import TIMES, Sieve
+
+ELECTION, MEMBERS = "election", "members"
+
+ReportEntry = Callable[[int, int, int], None]
+"""Is told each entry before it is read, with the first and the last of those to read."""
+
+_PAGES_PER_ENTRY = 20  # to look at this many pages of a table takes as long as to decode an entry
+_MAX_NODE_LOG_ENTRIES = 10_000
+_MAX_HELD_STEPS = 32  # steps that wait for the next exact time
+_LARGE_STEP_CHANGES = 1024  # to hold many steps with more would take too much memory
+_VAGUE_INTERVAL_SECONDS = 600.0  # known times that are further apart say too little about the entries between
+
+
+@dataclass(frozen=True)
+class HistoryEntry:
+    """One step of the history: what an entry of the log has changed, and about when."""
+
+    event: LogEvent
+    time: float  # about when it was written, in seconds since 1970
+    database: str  # "" for an election or a change of the members
+    changes: Sequence[Change]
+    is_exact: bool = False  # whether the time was read from a row or a file, rather than estimated
+    tables: frozenset[str] = frozenset()  # the names of all tables in the database
+
+    @property
+    def is_transaction(self) -> bool:
+        """False for an election, and for a change of the members."""
+        return any(change.change not in (ELECTION, MEMBERS) for change in self.changes)
+
+
+def history(
+    log: Log,
+    first: int,
+    last: int,
+    database: str | None = None,
+    table: str | None = None,
+    key: str | None = None,
+    *,
+    text: str | None = None,
+    progress: ReportEntry | None = None,
+) -> Iterator[HistoryEntry]:
+    """Yield what the entries from `first` to `last` have changed, in one database or in all.
+
+    With `table`, only its changes are yielded, and those that may be its. With `key`, its other rows may be left out.
+    With `text`, rows that do not contain it may be left out.
+    """
+    holds_steps = not isinstance(log.files, PackedFolder)
+    sift = None
+    # For a table, an entry without changes is no step. The sieve would make more of them, and so alter the times.
+    if text is not None and table is None:
+        sift = Sieve(text, most_rows=_LARGE_STEP_CHANGES if holds_steps else inf).sift  # a large step ends the holding
+    reader = _HistoryReader(log, last, database, table, key, sift, progress)
+    while first <= last:
+        try:
+            steps = reader.steps(first)
+            if holds_steps:
+                steps = _with_ordered_times(steps)
+            yield from steps
+            return
+        except DamagedSegment as error:  # the next snapshot has the result of its entries
+            first = reader.index
+            later = [snapshot.index for snapshot in log.snapshots if snapshot.index >= max(error.last, first)]
+            end = min([last, *later])
+            why = f"{entries(first, end)} {plural(end - first + 1, 'needs', 'need')} {error.message}"
+            change = Change("", UNREADABLE, None, None, None, why=why)
+            yield HistoryEntry(LogEvent(first, log.term), log.bounds(first)[1], database or "", [change])
+            first = end + 1
+
+
+def _with_ordered_times(steps: Iterator[HistoryEntry]) -> Iterator[HistoryEntry]:
+    """Hold a few steps with estimated times back, so that none is later than the next one whose time is known."""
+    held: deque[HistoryEntry] = deque()
+    for step in steps:
+        if step.is_exact:
+            held = deque(_no_later_than(step.time, earlier) for earlier in held)
+        held.append(step)
+        is_large = len(step.changes) > _LARGE_STEP_CHANGES
+        while held and (step.is_exact or is_large or len(held) > _MAX_HELD_STEPS):
+            yield held.popleft()
+    yield from held
+
+
+def _no_later_than(time: float, step: HistoryEntry) -> HistoryEntry:
+    if step.time > time:
+        return replace(step, time=time)
+    return step
+
+
+class _HistoryReader:
+    """Turns the entries of a log into steps, up to the entry `last`. The arguments are those of `history`."""
+
+    def __init__(
+        self,
+        log: Log,
+        last: int,
+        database: str | None,
+        table: str | None,
+        key: str | None,
+        sift: Sift | None,
+        progress: ReportEntry | None,
+    ) -> None:
+        self._log = log
+        self._last = last
+        self._database = database
+        self._table = table
+        self._key = key
+        self._sift = sift
+        self._progress = progress
+        self._clock = EntryClock(log)
+        self._rows: dict[str, RowChanges | Follower] = {}  # by database
+        self._unreadable: set[str] = set()  # databases
+        self._follow_from = _timed_from(log) if table is not None else last + 1
+        self.index = 0  # the entry that is being read
+
+    def steps(self, first: int) -> Iterator[HistoryEntry]:
+        """Yield the steps from this entry on. Raises DamagedSegment."""
+        self.index = first
+        with closing(Moment(self._log, first - 1, self._database)) as moment:
+            try:
+                yield from self._steps_after(moment, first)
+            finally:
+                while self._rows:
+                    self._rows.popitem()[1].close()
+
+    def _steps_after(self, moment: Moment, first: int) -> Iterator[HistoryEntry]:
+        events = self._log.events
+        begin = bisect_left(events, first, key=lambda event: event.index)
+        earlier_members = (event.members for event in reversed(events[:begin]) if event.members is not None)
+        members = next(earlier_members, self._log.members)
+        for event in events[begin:]:
+            if event.index > self._last:
+                break
+            raise_if_interrupted()
+            self.index = event.index
+            if self._progress:
+                self._progress(event.index, first, self._last)
+            if event.elected or event.members is not None:
+                # The steps are made even if they are not shown, because that sets the clock.
+                steps = list(_cluster_steps(event, members, self._clock))
+                if self._table is None:
+                    yield from steps
+                if event.members is not None:
+                    members = event.members
+            if event.frames and self._database in (None, event.frames.database):
+                step = self._step(moment, event, event.frames.database)
+                if step:
+                    yield step
+
+    def _step(self, moment: Moment, event: LogEvent, database: str) -> HistoryEntry | None:
+        """Decode one transaction. Returns None if a table was asked for, and no changes were found."""
+        try:
+            rows = self._change_finder(moment, event.index, database)
+            if isinstance(rows, Follower):
+                changes = rows.take(event)
+            else:
+                changes = rows.take(moment.new_pages(event), self._sift)
+            tables = rows.schema.tables
+        except (IndexError, ValueError, struct_error, Unreadable) as error:
+            why = error.message if isinstance(error, Unreadable) else f"the database {database!r} is damaged"
+            changes, tables = [Change("", UNREADABLE, None, None, None, why=why)], frozenset()
+            # Later entries may be readable again, so the pages must move on all the same.
+            for number, page in moment.new_pages(event).items():
+                moment.of(database).write(number, page)
+            self._unreadable.add(database)
+            if database in self._rows:
+                self._rows.pop(database).close()
+        if self._table is not None and not changes:
+            return None
+        # The clock gets the changes of all tables, because any of them may hold a time.
+        time = self._clock.time(event, changes)
+        if self._table is not None:
+            changes = _changes_in(fold(self._table), changes)
+        if self._sift:
+            changes = [change for change in changes if change.change != TIMES]
+        return HistoryEntry(event, time, database, changes, self._clock.is_exact, tables)
+
+    def _change_finder(self, moment: Moment, index: int, database: str) -> RowChanges | Follower:
+        """Return the object that finds the changes of this entry: the fastest that the known pages allow."""
+        rows = self._rows.get(database)
+        if isinstance(rows, Follower):
+            return rows
+        is_known = moment.is_complete or index > moment.known_from
+        if rows is None or (is_known and not rows.is_complete):  # from a snapshot on, all pages are known
+            if rows:
+                rows.close()
+            if is_known:
+                rows = RowChanges(moment.of(database))
+            elif database in self._unreadable:
+                rows = RowChanges(moment.of(database), places={})
+            else:
+                rows = rows_at(moment, database)
+            self._rows[database] = rows
+        if self._table is not None and is_known and index >= self._follow_from:
+            # A Follower skips most entries, but to follow a whole table, it first reads all of its pages.
+            is_worth_it = self._key is not None or rows.pages.last < _PAGES_PER_ENTRY * (self._last - index)
+            if is_worth_it:
+                self._rows[database] = Follower(moment, rows, self._table, self._key)
+        return self._rows[database]
+
+
+def _changes_in(table: str, changes: Sequence[Change]) -> list[Change]:
+    """Return the changes of the table with this folded name, and those whose table is not known."""
+    return [
+        change
+        for change in changes
+        if fold(change.table) == table or (change.change in (UNKNOWN, UNREADABLE) and not change.table)
+    ]
+
+
+def _timed_from(log: Log) -> int:
+    """The entry from which on the files tell the times. Before it, the rows of all tables are needed for that.
+
+    The files of a node never do. An archive has the time of each copy, but began with a node's files.
+    """
+    if not isinstance(log.files, PackedFolder):
+        return log.last + 1
+    run = next((run for run in log.files.runs() if run[-1].last >= log.last), None)
+    first = run[0].first if run else log.first
+    end = first + _MAX_NODE_LOG_ENTRIES  # of the entries that the first copy may have brought
+    spans = zip(log.ends[1:], log.times, log.times[1:], strict=False)
+    return max(
+        [index + 1 for index, begin, time in spans if index < end and time - begin > _VAGUE_INTERVAL_SECONDS], default=0
+    )
+
+
+def cluster_history(log: Log) -> Iterator[HistoryEntry]:
+    """Yield all elections and changes of the members. This reads no database."""
+    clock = EntryClock(log)
+    members = log.members
+    for event in log.events:
+        yield from _cluster_steps(event, members, clock)
+        if event.members is not None:
+            members = event.members
+
+
+def _cluster_steps(
+    event: LogEvent, members: Sequence[StoredMember] | None, clock: EntryClock
+) -> Iterator[HistoryEntry]:
+    """Yield the election and the change of members in an entry. `members` are those before it."""
+    if event.elected:
+        change = Change("", ELECTION, None, {"term": event.previous_term}, {"term": event.term})
+        yield HistoryEntry(event, clock.time(event), "", [change], clock.is_exact)
+    if event.members is not None and members is not None:
+        yield HistoryEntry(event, clock.time(event), "", list(_changed_members(members, event.members)))
+
+
+def _changed_members(old: Sequence[StoredMember], new: Sequence[StoredMember]) -> Iterator[Change]:
+    before = {member.id: member for member in old}
+    after = {member.id: member for member in new}
+    for id in dict.fromkeys([*before, *after]):
+        was, now = before.get(id), after.get(id)
+        if was != now:
+            yield Change("", MEMBERS, str(id), _member_fields(was), _member_fields(now))
+
+
+def _member_fields(member: StoredMember | None) -> dict[str, Value] | None:
+    if member is None:
+        return None
+    return {"id": str(member.id), "address": member.address, "role": ROLE_NAMES[member.role]}

@@ -1,0 +1,381 @@
+"""Read the log of a data directory: what each entry did, and between which times it was written."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
+from dataclasses import dataclass, replace
+from functools import cached_property
+
+from ...data_directory.chain import Chain, chain
+from ...data_directory.configuration import MAX_MEMBER_LIST_BYTES, StoredMember, decode_snapshot_meta
+from ...data_directory.damage import Damaged, Finding
+from ...data_directory.description import DataDirectory
+from ...data_directory.directory import read_directory
+from ...data_directory.files import Folder
+from ...data_directory.log import LogReader, Segment
+from ...data_directory.metadata import decode_metadata
+from ...data_directory.names import META, ClosedSegment, complete_snapshots, is_read_by_nodes, segment_in
+from ...data_directory.pages import SizeCollector, read_snapshot
+from ...data_directory.segments import Entry, Frames
+from ...data_directory.source import ByteSource
+from ...data_directory.stale import StaleWatch
+from ...driver import VOTER
+from ...errors import ConfigurationError, InterfaceError
+from ...system.atomic_file import explained
+from ...system.interrupts import raise_if_interrupted
+from ...system.shell_command import shell_command
+from ..recovery.data_owner import owner_of, steady
+from ..recovery.data_places import DataPlace
+from ..recovery.file_times import plausible
+from ..recovery.packed import PackedFolder
+from ..recovery.parting import find_parting
+from ..recovery.spares import caveats_if_left_behind, may_be_left_behind
+from .outline import EntryEffect, read_effect, read_outline
+
+_COPY_SECONDS = 5.0  # files whose times are all this close together may have got them from being copied
+
+
+@dataclass(slots=True)  # a log has one for each entry, and a frozen one takes much longer to make
+class LogEvent:
+    """An entry that has written pages, changed the members, or begun a term. A Log keeps no others."""
+
+    index: int
+    term: int
+    frames: Frames | None = None  # the pages that a transaction has written
+    members: tuple[StoredMember, ...] | None = None  # the members from this entry on
+    elected: bool = False  # whether it is the first entry of its term
+    version: int | None = None  # of the schema, if the transaction has written page 1
+    previous_term: int = 0  # that of the entry before it
+
+
+class _OutlineReader(LogReader):
+    """Passes the outline of an archive's segment to `take_effect`, instead of unpacking it."""
+
+    take_effect: Callable[[int, int, EntryEffect], None]
+
+    def read_closed(self, segment: ClosedSegment) -> None:
+        outline = b""
+        if isinstance(self.files, PackedFolder) and not self.ended:
+            with suppress(OSError):  # it is reported below
+                outline = self.files.head(segment.file).outline
+        if not outline:
+            super().read_closed(segment)
+            return
+        raise_if_interrupted()
+        for index, self.term, effect in read_outline(outline, segment.first):
+            self.take_effect(index, self.term, effect)
+        self.segments.append(Segment(segment.file, True, segment.first, segment.last, 0))
+        self.next = segment.last + 1
+
+
+class Log:
+    """The readable entries of a data directory, from `first` to `last`, without a gap.
+
+        term      the term of the last entry
+        events    the entries that did something
+        members   the members before the first entry, if they are known
+        damage    why the log ends early, or lacks older entries
+        loss      the entries after its end that damage makes unreadable
+        stale     open segments that are left from an older copy
+        rivals    the other directories that were named, and may have parted from this one
+
+    `segments`, `ends` and `times` are parallel lists: the file of each segment, its last entry, and the time of that
+    entry. A segment of an archive has a time for several entries, and is listed once for each.
+
+    With `is_lazy`, a segment of an archive is unpacked only when its pages are needed, and damage is found only then.
+    Raises OSError.
+    """
+
+    last: int
+    _stale_watch: StaleWatch
+    _reader: LogReader
+
+    def __init__(self, place: DataPlace, files: Folder, is_lazy: bool = False) -> None:
+        self.place = place
+        self.files = files
+        self.rivals: list[str] = []
+        names = files.names()
+        self.snapshots = complete_snapshots(names)
+        covered = self.snapshots[-1].index if self.snapshots else 0
+        chosen = chain(files, covered)
+        reader = self._read(chosen, is_lazy)
+        self.stale = self._stale_watch.stale()
+        if self.stale:  # this shows only after their entries were taken, so begin again without them
+            stale_files = {finding.file for finding in self.stale}
+            opened = [name for name in chosen.opened if name not in stale_files]
+            reader = self._read(replace(chosen, opened=opened), is_lazy)
+        if self.last < chosen.covered:  # the last entries are damaged, but the snapshot has their result
+            self.first, self.last = chosen.covered + 1, chosen.covered
+            self.term = self.snapshots[-1].term
+            self.events.clear()
+        elif self.snapshots and not self.term:  # the node has received a snapshot, and no entry after it
+            self.term = self.snapshots[-1].term
+        self.segments: list[str] = []
+        self.ends: list[int] = []
+        self.times: list[float] = []
+        for segment in reader.segments:
+            for end, time in self._known_times(segment):
+                self.segments.append(segment.file)
+                self.ends.append(end)
+                self.times.append(time)
+        self.times = plausible(self.times)
+        self.members = self._earlier_members()
+        self.loss = reader.loss(self.last, 0) if reader.ended else None
+
+    def _known_times(self, segment: Segment) -> list[tuple[int, float]]:
+        """The entries of a segment whose times its file tells: the last one, and in an archive that of each run."""
+        if segment.last < segment.first:
+            return []
+        times = {}
+        if isinstance(self.files, PackedFolder):
+            marks = self.files.marks(segment.file)
+            times = {mark.entry: mark.time for mark in marks if segment.first <= mark.entry < segment.last}
+        return [*times.items(), (segment.last, self.files.modified(segment.file))]
+
+    def _read(self, chosen: Chain, is_lazy: bool) -> LogReader:
+        """Read these segments, and forget what an earlier call has read."""
+        self.first, self.last, self.term = chosen.first, chosen.first - 1, 0
+        self.events: list[LogEvent] = []
+        self.damage: list[Finding] = []
+        self._stale_watch = StaleWatch(self.files, self.snapshots)
+        if is_lazy:
+            self._reader = outlines = _OutlineReader(self.files, chosen, self.damage.append, self._take_entry)
+            outlines.take_effect = self._add_event
+        else:
+            self._reader = LogReader(self.files, chosen, self.damage.append, self._take_entry)
+        self._reader.read()
+        return self._reader
+
+    def _take_entry(self, source: ByteSource, entry: Entry) -> None:
+        raise_if_interrupted()
+        if self.damage and self.damage[-1].first <= entry.index <= self.damage[-1].last:
+            return
+        effect = read_effect(source, entry)
+        self._stale_watch.see(self._reader.file, source, entry, effect[0])
+        self._add_event(entry.index, entry.term, effect)
+
+    def _add_event(self, index: int, term: int, effect: EntryEffect) -> None:
+        """Extend the log by one entry, and keep it as an event if it did something."""
+        if index != self.last + 1:  # older entries are damaged, so their successors do not tell everything
+            self.first, self.term = index, 0
+            self.events.clear()
+        frames, version, members = effect
+        elected = 0 < self.term < term
+        writes_pages = frames and frames.numbers
+        if writes_pages or members is not None or elected:
+            self.events.append(LogEvent(index, term, frames, members, elected, version, self.term))
+        self.term = term
+        self.last = index
+
+    def _earlier_members(self) -> tuple[StoredMember, ...] | None:
+        """The members before the first entry, as a snapshot has them."""
+        for snapshot in self.snapshots:
+            with suppress(Damaged, OSError), self.files.open(snapshot.file + META) as file:
+                configuration = decode_snapshot_meta(file.read(MAX_MEMBER_LIST_BYTES + 32))
+                if configuration.index < self.first:
+                    return configuration.members
+        return None
+
+    def check(self, index: int) -> int:
+        """Return an entry's index. Raises InterfaceError if the log does not have it."""
+        if self.last < self.first and not isinstance(self.files, PackedFolder):
+            raise InterfaceError("the log has no entries, only a snapshot")
+        if not self.first <= index <= self.last:
+            raise InterfaceError(f"the log does not have entry {index}", advice=f"It has {self.extent()}.")
+        return index
+
+    def extent(self) -> str:
+        """Say in words which entries there are. For an archive, this includes those that were not read."""
+        if self.loss or self.follows_damage:
+            return f"{self.first} to {self.last}; others are lost because of damage"
+        if isinstance(self.files, PackedFolder):
+            return ", and ".join(f"{min(run[0].first, run[0].last)} to {run[-1].last}" for run in self.files.runs())
+        return f"{self.first} to {self.last}"
+
+    def left_out(self) -> list[str]:
+        """A notice for each sign that there are other transactions than those of this log."""
+        reasons = {
+            finding.file: finding.what
+            for finding in (*self.stale, *self.damage)
+            if finding.kind in ("misplaced", "behind")
+        }
+        if not isinstance(self.files, PackedFolder):
+            for name in (*self.files.names(), *self.files.names_below()):
+                segment = segment_in(name)
+                if segment and segment.last > self.last and not is_read_by_nodes(name):
+                    reasons[name] = "no node reads it under this name"
+        reasons |= dict.fromkeys(self.rivals, f"it and {self.place.shown} may have parted at a recovery")
+        notices = [f"{name} is left out: {why}" for name, why in reasons.items()]
+        return notices + caveats_if_left_behind(self.place, self.last_members)
+
+    @property
+    def last_members(self) -> tuple[StoredMember, ...]:
+        """The members after the last entry; none if they are unknown."""
+        return next((event.members for event in reversed(self.events) if event.members), self.members) or ()
+
+    @property
+    def certain_from(self) -> int:
+        """The first entry whose old values are all known."""
+        if self.first == 1:
+            return 1
+        bases = [snapshot.index for snapshot in self.snapshots if snapshot.index >= self.first - 1]
+        return min(bases, default=self.last) + 1
+
+    @property
+    def follows_damage(self) -> bool:
+        """Whether there are damaged entries before the first one."""
+        return any(0 < finding.last < self.first for finding in self.damage)
+
+    def check_snapshots(self, context: str) -> None:
+        """Raise InterfaceError, whose message begins with `context`, if a needed snapshot turned out to be damaged."""
+        for finding in self.damage:
+            if finding.file.startswith("snapshot"):
+                advice = f"To see what can be done, run:\n  {shell_command('dqshell', 'inspect', self.place.shown)}"
+                if isinstance(self.files, PackedFolder):
+                    advice = "Move that file out of the archive. Then an older snapshot is used, if there is one."
+                raise InterfaceError(f"{context}: {finding.file} is damaged: {finding.what}", advice=advice)
+
+    def segment_of(self, index: int) -> int:
+        """Return the position in `segments`, `ends` and `times` of the segment with this entry."""
+        return min(bisect_left(self.ends, index), len(self.ends) - 1)
+
+    def bounds(self, index: int) -> tuple[float | None, float]:
+        """Return the earliest and the latest time at which an entry was written. The earliest may be unknown."""
+        segment = self.segment_of(index)
+        if segment == 0 or not self.has_times:
+            return None, self.times[segment]
+        return self.times[segment - 1], self.times[segment]
+
+    @cached_property
+    def has_times(self) -> bool:
+        """Whether the times are those of the node. A copy may have others, which are close together."""
+        return max(self.times) - min(self.times) > _COPY_SECONDS
+
+    @property
+    def committed(self) -> int:
+        """The last entry that was certainly committed. Nothing on disk tells it for the ones after it.
+
+        A leader writes a transaction only when the one before it, in the same database, is committed. So are all
+        entries before that.
+        """
+        if sum(member.role == VOTER for member in self.last_members) == 1:  # it is a majority by itself
+            return self.last
+        latest_write: dict[str, int] = {}  # the entry, by database
+        committed = max([snapshot.index for snapshot in self.snapshots], default=0)
+        for event in self.events:
+            if event.frames:
+                committed = max(committed, latest_write.get(event.frames.database, 0))
+                latest_write[event.frames.database] = event.index
+        return committed
+
+    def databases(self) -> Iterator[str]:
+        """Yield the name of each database.
+
+        Those that only the newest snapshot has come last, because it takes long to read it.
+        """
+        changed = dict.fromkeys(event.frames.database for event in self.events if event.frames)
+        yield from changed
+        sizes = SizeCollector()
+        for snapshot in self.snapshots[-1:]:
+            with suppress(Damaged, OSError), self.files.source(snapshot.file) as source:
+                read_snapshot(source, sizes)
+        yield from [name for name, size in sizes.bytes.items() if size and name not in changed]
+
+
+@contextmanager
+def open_log(place: DataPlace, is_lazy: bool = False) -> Iterator[Log]:
+    """Read the log of a directory, whether its node runs or not.
+
+    Its files stay readable inside the block. Raises Error.
+    """
+    with ExitStack() as stack:
+        with explained("read", place.shown, sudo=True):
+            files, _ = stack.enter_context(steady(place.files))
+            log = Log(place, files, is_lazy)
+        yield log
+
+
+@contextmanager
+def open_newest(places: Sequence[DataPlace], is_lazy: bool = False) -> Iterator[Log]:
+    """Open the newest of the logs in these directories, as `open_log` does.
+
+    Raises ConfigurationError if they have parted at a recovery, because neither side is newer then.
+    """
+    newest, rivals = places[0], []
+    if len(places) > 1:  # to compare, each log must be read once more
+        newest = max(places, key=_last_entry)
+        rivals = list(_rivals_of(newest, places))
+    with open_log(newest, is_lazy) as log:
+        log.rivals = rivals
+        yield log
+
+
+def _rivals_of(newest: DataPlace, places: Sequence[DataPlace]) -> Iterator[str]:
+    """Yield the directories that may have parted from the newest. Raises ConfigurationError if their entries differ."""
+    chosen = _describe(newest)
+    for place in places:
+        if place is newest or not (parting := find_parting(chosen, _describe(place))):
+            continue
+        if not parting.is_guess:
+            inspect = shell_command("dqshell", "inspect", *(one.shown for one in places))
+            raise ConfigurationError(
+                f"the logs in {place.shown} and {newest.shown} {parting}, so neither replaces the other",
+                advice=f"Name only one directory. To see what each side has on its own, run:\n  {inspect}",
+            )
+        yield place.shown
+
+
+def _describe(place: DataPlace) -> DataDirectory:
+    with explained("read", place.shown, sudo=True), steady(place.files) as (files, _):
+        return read_directory(files)
+
+
+def caveats_about(place: DataPlace) -> list[str]:
+    """The same as `caveats_if_left_behind`, for a caller that has not read the log. Raises Error."""
+    if not may_be_left_behind(owner_of(place.files)):
+        return []
+    with open_log(place) as log:
+        return caveats_if_left_behind(place, log.last_members)
+
+
+def open_rest(log: Log, first: int | None = None) -> AbstractContextManager[Log]:
+    """Open a log up to its real end, because only a part of an archive may have been read.
+
+    The result has the entries from `first` on, or by default only the state at the end.
+    """
+    files = log.files
+    if not isinstance(files, PackedFolder):
+        return nullcontext(log)
+    end = next(run[-1].last for run in files.runs() if run[-1].last >= log.last)
+    begin = end if first is None else first - 1
+    rest = files.during(begin, end)
+    return open_log(DataPlace(log.place.path, log.place.shown, rest), is_lazy=first is not None)
+
+
+def _last_entry(place: DataPlace) -> tuple[int, int]:
+    """Return the term and the index of a log's last entry. By these, Raft decides which log is newer."""
+    with open_log(place) as log:
+        return log.term, log.last
+
+
+def elections(files: Folder) -> dict[int, float]:
+    """The times of the last elections in which this node voted, by term."""
+    times = {}
+    # A node writes these two in turn, so they tell of two elections at most.
+    for name in ("metadata1", "metadata2"):
+        with suppress(OSError, Damaged), files.open(name) as file:
+            times[decode_metadata(file.read(64)).term] = files.modified(name)
+    return times
+
+
+def schema_changes(events: Sequence[LogEvent]) -> set[int]:
+    """The entries that may have counted the version of a schema up, as VACUUM does, too."""
+    entries = set()
+    versions: dict[str, int | None] = {}  # by database
+    for event in events:
+        if event.frames and event.version not in (None, versions.get(event.frames.database)):
+            entries.add(event.index)
+            versions[event.frames.database] = event.version
+    return entries

@@ -1,0 +1,104 @@
+"""Add a transaction to the log of a stopped node. When the nodes start, the others receive it like any other.
+
+It mends a cluster that does not start because of what is in its database. SQLite has changed a copy of the database;
+the pages that differ become the transaction. It follows an entry with the present members, and both have a higher term
+than all that was written before, so this log wins the election (see data_directory/recovery.py).
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Sequence
+from contextlib import closing
+from typing import BinaryIO
+
+from ...data_directory.directory import read_directory
+from ...data_directory.header import JOURNAL_MODE_OFFSET, page_size
+from ...data_directory.recovery import recover_log
+from ...data_directory.segments import encode_frames
+from ...driver import VOTER
+from ...errors import Refused
+from ...system.atomic_file import scratch_file
+from ...system.shell_command import shell_command
+from ..recovery.data_owner import owner_of, why_running
+from ..recovery.data_places import DataPlace
+from ..recovery.recover_directory import replace
+from ..recovery.recovery import Home
+from .changes import Change, rows_at
+from .log import Log
+from .moment import Moment
+from .opened import write_moment
+from .schema import SCHEMA_ROOT_PAGE
+
+_PIECE_BYTES = 1 << 20  # a multiple of each page size
+_MAX_ENTRY_BYTES = 1 << 28  # nodes pass an entry on in one message
+
+
+class Amendment:
+    """The transaction that turns a database into its changed copy in `file`, which must not have a journal."""
+
+    def __init__(self, log: Log, database: str, file: BinaryIO) -> None:
+        self._log = log
+        self._database = database
+        self.pages = self._differing_pages(file)
+
+    def _differing_pages(self, copy: BinaryIO) -> dict[int, bytes]:
+        """Return the pages of the copy that differ from the original, by number.
+
+        Raises Refused if they are too many or of another size, and OSError.
+        """
+        pages: dict[int, bytes] = {}
+        with scratch_file() as original:
+            write_moment(self._log, self._database, self._log.last, original)
+            header = os.pread(copy.fileno(), 512, 0)
+            size = page_size(header)
+            if size != page_size(os.pread(original.fileno(), 512, 0)):
+                raise Refused("not done: nodes cannot change the page size of a database")
+            self.shrinks = os.fstat(copy.fileno()).st_size < os.fstat(original.fileno()).st_size
+            for offset in range(0, os.fstat(copy.fileno()).st_size, _PIECE_BYTES):
+                now, before = (os.pread(file.fileno(), _PIECE_BYTES, offset) for file in (copy, original))
+                if now == before:
+                    continue
+                for start in range(0, len(now), size):
+                    page = now[start : start + size]
+                    if page != before[start : start + size]:
+                        pages[(offset + start) // size + 1] = page
+                if len(pages) * size > _MAX_ENTRY_BYTES:
+                    raise Refused(
+                        f"the change writes more than {_MAX_ENTRY_BYTES >> 20} MB",
+                        advice="Do it in several smaller steps.",
+                    )
+        if SCHEMA_ROOT_PAGE in pages:  # the copy was changed with a journal, but on a node the header must say WAL
+            pages[SCHEMA_ROOT_PAGE] = (
+                pages[SCHEMA_ROOT_PAGE][:JOURNAL_MODE_OFFSET]
+                + b"\2\2"
+                + pages[SCHEMA_ROOT_PAGE][JOURNAL_MODE_OFFSET + 2 :]
+            )
+        return pages
+
+    def changes(self) -> Sequence[Change]:
+        """Return the rows that the transaction changes."""
+        moment = Moment(self._log, self._log.last, self._database)
+        with closing(moment), closing(rows_at(moment, self._database)) as rows:
+            return rows.take(dict(self.pages))
+
+    def write(self, place: DataPlace, check: Callable[[Home], None]) -> tuple[str, int]:
+        """Add the transaction to the log in a stopped node's directory. `check` may raise Refused to prevent it.
+
+        Returns the path of the old directory, and the number of voters. Raises Refused if the node runs or its data is
+        damaged, and otherwise as `replace` does.
+        """
+        directory = read_directory(place.files)
+        members = directory.members
+        if not members:
+            raise Refused(f"{place.shown} does not say who the members are")
+        if why := why_running(place.path, [member.address for member in members]):
+            raise Refused(f"a node is still running: {why}", advice="Stop all nodes first.")
+        if directory.damage or directory.last.index != self._log.last:
+            reason = directory.damage[0].what if directory.damage else "its log changed in the meantime"
+            advice = f"To see what can be done, run:\n  {shell_command('dqshell', 'inspect', place.shown)}"
+            raise Refused(f"{place.shown} was not changed: {reason}", advice=advice)
+        check(Home(place.path, place.shown, directory, owner_of(place.files), 0))
+        log = recover_log(directory, members, encode_frames(self._database, self.pages))
+        voters = sum(member.role == VOTER for member in members)
+        return replace(place.path, place.files, log, {}), voters

@@ -1,0 +1,106 @@
+"""Write the SQL that undoes transactions, completely or not at all.
+
+    rows            what the transactions have changed, taken together
+    current_schema  the tables as they are at the end of the log: keys, references, and what triggers reach
+    timestamps      the columns that triggers set to the current time
+    signature       which entries are earlier undos
+    later           what the other entries have changed, up to the end of the log
+    identity        whether a key still means the same row
+    parents         the checks of the rows that are referred to
+    merges          the rows that a partial undo sets back although their other columns have changed
+    order           an order of the changes that suits triggers, foreign keys and unique values
+    terms           the SQL for one row: its name, its key, its values
+    checks          the conditions under which a row cannot be taken back
+    plan            puts these together
+    script          the statements
+    result          those of them that check the result, and commit or roll back
+    findings        how both note what they find
+    rehearsal       whether they would succeed, and what to advise if they fail
+
+The log decides which row is which. The cluster may have changed after the log's end, so the script also compares the
+rows itself, inside its transaction.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from contextlib import closing
+
+from ....system.log import Logger
+from ..log import Log, open_rest
+from ..selection import application_of
+from .checks import Checks
+from .current_schema import Present, open_copy
+from .identity import Identity
+from .later import Later
+from .merges import Merges
+from .parents import Parents
+from .plan import make_plan
+from .rehearsal import CHECK_EACH_ROW, find_advice, succeeds, without_doubts
+from .result import with_advice
+from .rows import Span, Undone, read_undone
+from .script import FINDS_MERGED, UndoScript
+from .signature import Signatures
+
+__all__ = ["Span", "Undone", "read_undone", "undo", "undo_with_advice"]
+
+_log = Logger(__name__)
+
+
+def undo(log: Log, undone: Undone, *, partial: bool = False) -> Sequence[str]:
+    """The lines of the script. `partial`: take back the rows that allow it, and name the others. Raises Error."""
+    lines = _write_script(log, undone, partial=partial, may_merge=partial)
+    sure = without_doubts(lines)
+    has_doubts = partial and len(sure) < len(lines)
+    if not (has_doubts or FINDS_MERGED in lines) or _would_succeed(log, undone, lines):
+        return lines
+    # A trigger or a constraint may reject an old value beside a later one. That must not cost the other rows.
+    if FINDS_MERGED in lines:
+        plain = _write_script(log, undone, partial=True, may_merge=False)
+        if _would_succeed(log, undone, plain):
+            return plain
+    if has_doubts and _would_succeed(log, undone, sure):
+        return with_advice(lines, CHECK_EACH_ROW)
+    return lines
+
+
+def _would_succeed(log: Log, undone: Undone, lines: Sequence[str]) -> bool:
+    with open_rest(log) as rest, open_copy(rest, undone.database, rest.last) as copy:
+        return succeeds(copy.connection, lines)
+
+
+def _write_script(log: Log, undone: Undone, *, partial: bool, may_merge: bool) -> Sequence[str]:
+    _log.debug(
+        "undoing %d entries, which changed %d rows and %d definitions",
+        len(undone.entries),
+        len(undone.rows),
+        len(undone.definitions),
+    )
+    with (
+        open_rest(log, undone.entries[0]) as rest,
+        open_copy(rest, undone.database, rest.last) as copy,
+        closing(Signatures(rest, undone.database, undone.entries[0])) as signed,
+    ):
+        present = Present(copy.connection)
+        later = Later(rest, undone, present, signed)
+        identity = Identity(later, present)
+        plan = make_plan(undone, present, later, identity, partial=partial)
+        _log.debug(
+            "read the log up to entry %d; the plan changes %d tables, and has %d conflicts",
+            plan.log_end,
+            len(plan.changed),
+            len(plan.conflicts),
+        )
+        application = application_of(undone.tables)
+        parents = Parents(identity, present, application)
+        merges = Merges(plan, present, later, application, is_on=may_merge)
+        checks = Checks(plan, present, identity, parents, merges, partial=partial)
+        return list(UndoScript(plan, present, checks, merges, partial=partial).lines())
+
+
+def undo_with_advice(log: Log, undone: Undone, command: Callable[..., str]) -> Sequence[str]:
+    """The script of a whole undo, which says what to do if it fails. `command` is as for `find_advice`."""
+    lines = undo(log, undone)
+    with open_rest(log) as rest, open_copy(rest, undone.database, rest.last) as copy:
+        advice = find_advice(copy.connection, lines, lambda: undo(log, undone, partial=True), command)
+    return with_advice(lines, advice)

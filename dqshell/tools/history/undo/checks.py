@@ -1,0 +1,254 @@
+"""Write the conditions under which the change of a row cannot be undone. They are tested before anything is changed."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+
+from ....driver import Value
+from ....render.literals import expression, identifier
+from ....render.values import sanitize
+from ....sqltext.quoting import fold
+from .current_schema import CurrentTable, Present, Reference
+from .identity import Identity, doubt, may_be_another
+from .merges import Merges, is_merged
+from .parents import Check, Parents
+from .plan import UndoPlan
+from .rows import UndoneRow
+from .terms import (
+    exists,
+    has_key,
+    has_values,
+    is_as_left,
+    is_back,
+    key_of,
+    label,
+    label_in_trigger,
+    loosely,
+    matches,
+    values_of,
+)
+
+_REFERRING = re.compile(r"(id|key|ref|_by|owner|parent)$")  # names of columns that probably refer to a row
+
+
+class Checks:
+    """Writes the checks for a plan. Rows are named by SQL expressions, as `label` returns them."""
+
+    def __init__(
+        self, plan: UndoPlan, present: Present, identity: Identity, parents: Parents, merges: Merges, *, partial: bool
+    ) -> None:
+        self._plan = plan
+        self._identity = identity
+        self._present = present
+        self._parents = parents
+        self._merges = merges
+        self._partial = partial
+        self._tables = {table_plan.table.name: table_plan for table_plan in [*plan.changed, *plan.dropped]}
+        self._indexes: dict[tuple[str, tuple[str, ...], bool], dict[tuple[object, ...], list[UndoneRow]]] = {}
+        self._needs: list[tuple[UndoneRow, UndoneRow]] = []
+        self._may_be_replaced: dict[Reference, list[UndoneRow]] = {}
+
+    def of_others(self) -> Iterator[tuple[str, Check]]:
+        """Yield the checks of what the rows depend on, each with its name. Call `of` for all rows first."""
+        yield from self._parents.checks()
+        for reference, rows in self._may_be_replaced.items():
+            keys = [values_of(row.after, reference.to) or () for row in rows]
+            listed = ", ".join(f"({', '.join(map(expression, key))})" for key in keys)
+            columns = ", ".join(map(identifier, reference.columns))
+            count = f"SELECT count(*) FROM {identifier(reference.child)} WHERE ({columns}) IN (VALUES {listed})"
+            why = (
+                f"references to updated rows were added or removed after entry {self._plan.log_end}, where the log ends"
+            )
+            yield _children(reference), Check(why, f"({count}) != {self._present.rows(count)[0][0]}")
+
+    def needs(self) -> list[tuple[str, str]]:
+        """Pairs of names, of which the first fails if the second does. Call `of_others` first."""
+        pairs = [(self._label(row), self._label(other)) for row, other in self._needs]
+        for reference, rows in self._may_be_replaced.items():
+            pairs += [(self._label(row), _children(reference)) for row in rows]
+        return pairs + self._parents.needs
+
+    def _label(self, row: UndoneRow) -> str:
+        return label(self._tables[row.table].table, row)
+
+    def of(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
+        """Yield the checks of a row. The first that holds is its reason."""
+        if row.conflict:
+            yield Check(row.conflict, self._unless_merged(table, row, "1"))
+        yield from self._check_life(table, row)
+        if table.name not in self._plan.created:  # such a table does not exist yet when the checks run
+            yield from self._check_as_left(table, row)
+            yield from self._check_unique_values(table, row)
+        for reference in self._present.references:
+            if reference.child == table.name:
+                yield from self._check_parent(reference, row)
+            if reference.parent == table.name:
+                yield from self._check_children(table, reference, row)
+                yield from self._check_successor(table, reference, row)
+        if self._partial:
+            self._guess_parents(table, row)
+
+    def _check_life(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
+        """Check that the row which has this key is the one that the transactions have changed."""
+        until = self._identity.end if row.after else row.changes[-1][0]
+        found = self._identity.broken(table, row, row.entry, until)
+        if found:
+            yield Check(found.why, self._unless_back(table, row, "1"), found.is_doubt)
+        if found is None or found.is_doubt:
+            self._parents.follow_all(self._label(row), table, row, row.entry)
+
+    def _check_as_left(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
+        """Check that a row is still as the transactions left it; or if they have deleted it, that its key is free."""
+        taken = exists(table.name, has_key(table, row))
+        if row.after:
+            changed = self._unless_merged(table, row, f"NOT {exists(table.name, is_as_left(table, row))}")
+            if self._tables[table.name].is_log:  # it does no harm if the row is gone already
+                changed += f" AND {taken}"
+            yield Check("it was changed or deleted since", self._unless_back(table, row, changed))
+            if row in self._merges.rows:
+                yield from self._merges.checks(table, row)
+        elif table.rowid not in key_of(table, row):
+            yield Check("a row with its key exists", self._unless_back(table, row, taken))
+        elif not self._partial:
+            yield Check("a row with its rowid exists", taken)
+        else:  # it gets another rowid, but only once
+            same = f"{table.rowid} >= {row.rowid} AND {has_values(table, row.before or {})}"
+            yield Check("a row with its values exists", f"{taken} AND {exists(table.name, same)}")
+
+    def _unless_merged(self, table: CurrentTable, row: UndoneRow, condition: str) -> str:
+        if row in self._merges.rows:
+            return f"{condition} AND NOT {is_merged(table, row)}"
+        return condition
+
+    def _unless_back(self, table: CurrentTable, row: UndoneRow, condition: str) -> str:
+        """Narrow a condition so that, in a partial undo, it does not hold for a row that has its old values already."""
+        if self._partial:
+            return f"{condition} AND NOT {is_back(table, row)}"
+        return condition
+
+    def _check_unique_values(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
+        """Check that no other row has taken a unique value that this row is to get back."""
+        for unique in table.uniques:
+            values = values_of(row.before, unique)
+            is_key = tuple(unique) == table.keys and set(unique.values()) == {"BINARY"}  # that is checked already
+            if values is None or is_key or values == values_of(row.after, unique):
+                continue
+            # If a row that is taken back has the value now, it gives it up in time (see order.py).
+            if holders := self._rows_with(table.name, tuple(unique), values, after=True):
+                self._depend(row, holders)
+                continue
+            same = [
+                f"{identifier(name)} = {expression(value)} COLLATE {identifier(collation)}"
+                for (name, collation), value in zip(unique.items(), values, strict=True)
+            ]
+            other = exists(table.name, f"{' AND '.join(same)} AND NOT ({has_key(table, row)})")
+            yield Check(f"another row has its {', '.join(unique)}", other)
+
+    def _check_parent(self, reference: Reference, row: UndoneRow) -> Iterator[Check]:
+        """Check that a row's old foreign key still refers to the same row as it did."""
+        key = values_of(row.before, reference.columns)
+        if key is None:
+            return
+        table = self._present.table(reference.parent)
+        assert table
+        undone_parents = self._rows_with(reference.parent, reference.to, key, after=False)
+        if key == values_of(row.after, reference.columns) and not row.is_replaced:
+            # Its old values may belong to another parent with the same key.
+            self._depend(row, [other for other in undone_parents if _may_be_another(table, other)])
+            return
+        name = f"{identifier(reference.parent)} {sanitize(', '.join(map(expression, key)))}"
+        if undone_parents:  # the parent is taken back, too; until then, another row may have got the key
+            self._depend(row, undone_parents)
+            parent = undone_parents[0]
+            if lost := self._identity.lost(reference, parent, row.entry, parent.entry):
+                yield Check(f"it refers to {name}, and {lost.why}", is_doubt=lost.is_doubt)
+            return
+        goes = self._rows_with(table.name, reference.to, key, after=True)
+        if goes or not self._parents.follow(self._label(row), reference, key, row.entry):
+            yield Check(f"it refers to {name}, which is gone")
+
+    def _check_children(self, table: CurrentTable, reference: Reference, row: UndoneRow) -> Iterator[Check]:
+        """Check that no later row refers to a row that goes."""
+        key = values_of(row.after, reference.to)
+        if key is None or reference.child in self._plan.created:
+            return
+        children = self._rows_with(reference.child, reference.columns, key, after=True)
+        remains = self._rows_with(reference.parent, reference.to, key, after=False)
+        if not remains or _may_be_another(table, row):
+            self._depend(row, children)
+        if not row.is_replaced and (remains or row.before):
+            return  # they keep their parent, or the result shows what has become of them
+        parent = identifier(reference.parent)
+        same = " AND ".join(  # the parent's collation counts
+            f"p.{identifier(to)} = c.{identifier(column)}"
+            for to, column in zip(reference.to, reference.columns, strict=True)
+        )
+        parent_row = f"(SELECT * FROM {parent} WHERE {matches(reference.to, key)}) p"
+        newer = f"SELECT 1 FROM {parent_row} JOIN {identifier(reference.child)} c ON {same}"
+        # The children that are taken back are known. Any further one came later, and would lose its parent.
+        if children:
+            known = ", ".join(map(self._label, children))
+            newer += f" WHERE {label_in_trigger(self._tables[reference.child].table, 'c')} NOT IN ({known})"
+        yield Check(f"a newer row of {reference.child} refers to it", f"EXISTS ({newer})")
+
+    def _check_successor(self, table: CurrentTable, reference: Reference, row: UndoneRow) -> Iterator[Check]:
+        """Check that a row which comes back does not get the children of another one that had its key meanwhile."""
+        key = values_of(row.before, reference.to)
+        if key is None:
+            return
+        in_doubt = False
+        for entry, change in row.changes:
+            if values_of(change.after, reference.to) != key:
+                if self._identity.children(reference, key).left > entry:
+                    yield Check(f"a newer row of {reference.child} refers to another row with its key")
+                break
+            if self._identity.may_replace(table, change):
+                in_doubt = True
+                matters = self._identity.children(reference, key).changed > entry
+                if matters and not self._identity.is_held(table, entry, change):
+                    why = f"its rows in {reference.child} have changed since, and {doubt(entry).why}"
+                    yield Check(why, is_doubt=True)
+        if in_doubt and values_of(row.after, reference.to) and reference.child not in self._plan.created:
+            self._may_be_replaced.setdefault(reference, []).append(row)
+
+    def _guess_parents(self, table: CurrentTable, row: UndoneRow) -> None:
+        """Let a row stay with a deleted one that it seems to refer to, although no foreign key says so."""
+        references = [reference for reference in self._present.references if reference.child == table.name]
+        declared = {column for reference in references for column in reference.columns}
+        for column in row.changed:
+            value = (row.before or {})[column]
+            if column in declared or (table.is_keyed_by_rowid and column in table.keys):
+                continue
+            for name, other in self._tables.items():
+                if _REFERRING.search(fold(column)) or fold(name).removesuffix("s") in fold(column):
+                    candidates = self._rows_with(name, other.table.keys, [value], after=False)
+                    self._depend(row, [parent for parent in candidates if parent.after is None])
+
+    def _depend(self, row: UndoneRow, others: Sequence[UndoneRow]) -> None:
+        """Note that a row can be taken back only if these others are, too."""
+        self._needs += [(row, other) for other in others]
+
+    def _rows_with(
+        self, table: str, columns: tuple[str, ...], values: Sequence[Value], *, after: bool
+    ) -> list[UndoneRow]:
+        """Return the rows that are taken back and have these values: `after` the transactions, or else before them."""
+        if table not in self._tables:
+            return []
+        index = self._indexes.get((table, columns, after))
+        if index is None:
+            index = self._indexes[table, columns, after] = {}
+            for row in self._tables[table].rows:
+                fields = row.after if after else row.before
+                if row_values := values_of(fields, columns):
+                    index.setdefault(loosely(row_values), []).append(row)
+        return index.get(loosely(values), [])
+
+
+def _may_be_another(table: CurrentTable, row: UndoneRow) -> bool:
+    """Whether the row that has this key now may be another than the one before."""
+    return row.is_replaced or may_be_another(table, row.before, row.after)
+
+
+def _children(reference: Reference) -> str:
+    return expression(f"the table {identifier(reference.child)}")

@@ -1,0 +1,248 @@
+"""Ask SQLite about a database as it is at the end of the log: its keys, references, and what its triggers reach."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any, NamedTuple
+
+from ....driver import Value
+from ....errors import Error
+from ....render.literals import expression
+from ....sqltext.definition import Definition
+from ....sqltext.quoting import fold, quoted
+from ....sqltext.schema import SchemaReader
+from ...recovery.soundness import is_damaged_page
+from ..changes import Fields
+from ..log import Log
+from ..opened import FileNode, open_moment
+
+_WRITES = sqlite3.SQLITE_INSERT, sqlite3.SQLITE_UPDATE, sqlite3.SQLITE_DELETE
+# The first of these that a declared type contains decides its affinity (https://sqlite.org/datatype3.html).
+_AFFINITIES = {
+    "int": int,
+    "char": str,
+    "clob": str,
+    "text": str,
+    "blob": None,
+    "real": float,
+    "floa": float,
+    "doub": float,
+}
+
+
+@dataclass(frozen=True)
+class WritableColumn:
+    """A column that is not generated, with what an undo must know to compare its values."""
+
+    name: str
+    default: str  # as SQL; "NULL" if it has none
+    affinity: type | None  # the type to which it converts values, if they allow it
+
+
+@dataclass(frozen=True)
+class CurrentTable:
+    """An ordinary table as it is at the end of the log, with what identifies its rows and what must be unique."""
+
+    name: str
+    sql: str
+    columns: dict[str, WritableColumn]  # by name
+    keys: tuple[str, ...]  # the columns of the primary key
+    is_keyed_by_rowid: bool
+    rowid: str  # a name for the rowid, if the table has one that no column represents; otherwise ""
+    uniques: tuple[dict[str, str], ...]  # for each unique index that covers all rows, the collation of each column
+
+    @cached_property
+    def counts_ids(self) -> bool:
+        """Whether SQLite never gives the id of a deleted row to another."""
+        return self.is_keyed_by_rowid and Definition(self.sql).has_autoincrement
+
+    @property
+    def has_conflict_clause(self) -> bool:
+        """Whether one of its constraints says ON CONFLICT."""
+        return bool(Definition(self.sql).conflict_actions)
+
+
+@dataclass(frozen=True)
+class Reference:
+    """A foreign key: `columns` of the table `child` refer to `to` of the table `parent`."""
+
+    child: str
+    columns: tuple[str, ...]
+    parent: str
+    to: tuple[str, ...]
+
+
+class Write(NamedTuple):
+    """A change that a statement may make."""
+
+    table: str
+    column: str | None  # None for an INSERT or a DELETE
+    is_triggered: bool
+
+
+@contextmanager
+def open_copy(log: Log, database: str, entry: int) -> Iterator[FileNode]:
+    """Open a private copy of the database as it was after an entry. Raises Error."""
+    with open_moment(log, database, entry, "copy") as node:
+        # A text need not be valid UTF-8, and sqlite3 would fail on it.
+        node.connection.text_factory = lambda data: data.decode("utf-8", "surrogateescape")
+        try:
+            yield node
+        except sqlite3.Error as error:
+            if is_damaged_page(error):
+                raise Error(f"{node.name} is damaged: {error}") from None
+            advice = f"The node's SQLite may be newer than that of this Python, {sqlite3.sqlite_version}."
+            raise Error(f"cannot read the tables of {database}: {error}", advice=advice) from None
+
+
+class Present:
+    """The database at the end of the log, in a private copy that may be changed. Methods raise sqlite3.Error."""
+
+    def __init__(self, connection: sqlite3.Connection) -> None:
+        self._connection = connection
+        self.schema = SchemaReader(lambda sql, params: self.rows(sql, *params))
+        self._tables: dict[str, CurrentTable | None] = {}
+        self.version: int = self.rows("PRAGMA schema_version")[0][0]  # before any `change`
+
+    def rows(self, sql: str, *values: Value) -> list[Any]:
+        return self._connection.execute(sql, values).fetchall()
+
+    def definition(self, kind: object, name: object) -> str | None:
+        """The SQL of a table, index, view or trigger, if it exists."""
+        entry = self.schema.find(str(name), str(kind))
+        # The rows of the log are known by the exact name, so a table that differs in case is another one.
+        if entry is not None and entry.name == name:
+            return entry.sql
+        return None
+
+    def change(self, sql: str) -> None:
+        """Create or drop something in the copy, as the script will."""
+        self.rows("PRAGMA foreign_keys=OFF")
+        self.rows(sql)
+        self.rows("PRAGMA foreign_keys=ON")
+        self._tables.clear()
+        self.__dict__.pop("references", None)  # the value of the cached property
+
+    @cached_property
+    def virtual(self) -> set[str]:
+        """The names of the virtual tables."""
+        return {table.name for table in self.schema.objects("table") if table.is_virtual}
+
+    def names(self) -> list[str]:
+        """The names of all ordinary tables."""
+        return [table.name for table in self.schema.objects("table") if table.is_stored_table and not table.is_internal]
+
+    def table(self, name: str) -> CurrentTable | None:
+        """Return the ordinary table with this name; None if it is virtual or does not exist."""
+        if name not in self._tables:
+            sql = self.definition("table", name)
+            if sql is None or name in self.virtual:
+                self._tables[name] = None
+            else:
+                self._tables[name] = self._read_table(name, sql)
+        return self._tables[name]
+
+    def _read_table(self, name: str, sql: str) -> CurrentTable:
+        table = self.schema.table(name)
+        assert table is not None
+        columns = {
+            column.name: WritableColumn(column.name, column.default or "NULL", _affinity(column.type))
+            for column in table.writable_columns
+        }
+        uniques = []
+        for index in reversed(self.schema.indexes(name)):
+            has_expression = any(column is None for column, _ in index.columns)
+            if index.is_unique and not index.is_partial and not has_expression:
+                uniques.append({str(column): collation for column, collation in index.columns})
+        return CurrentTable(
+            name, sql, columns, table.primary_key, table.is_keyed_by_rowid, table.hidden_rowid, tuple(uniques)
+        )
+
+    @cached_property
+    def references(self) -> list[Reference]:
+        """All foreign keys whose table exists."""
+        references = []
+        names = {fold(name): name for name in self.names()}
+        for key in self.schema.foreign_keys():
+            parent = self.table(names.get(fold(key.parent), ""))
+            if parent is not None and key.fits_parent:
+                # A REFERENCES clause may spell names in another letter case than their definition does.
+                spelled = {fold(column): column for column in parent.columns}
+                to = tuple(spelled.get(fold(column), column) for column in key.parent_columns)
+                references.append(Reference(key.table, key.columns, parent.name, to))
+        return references
+
+    def find(
+        self, table: CurrentTable, columns: Sequence[str], values: Sequence[Value]
+    ) -> tuple[int | None, Fields] | None:
+        """Return a row that has these values in these columns, after its rowid if no column has that; or None."""
+        # As literals, because sqlite3 cannot bind a text that is not UTF-8.
+        where = " AND ".join(
+            f"{quoted(name)} = {expression(value)}" for name, value in zip(columns, values, strict=True)
+        )
+        cursor = self._connection.execute(f"SELECT {table.rowid or 'NULL'}, * FROM {quoted(table.name)} WHERE {where}")
+        rows = cursor.fetchall()
+        if not rows:
+            return None
+        names = [description[0] for description in cursor.description[1:]]
+        return rows[0][0], dict(zip(names, rows[0][1:], strict=True))
+
+    def distinct(self, table: str, columns: Sequence[str]) -> list[Any]:
+        return self.rows(f"SELECT DISTINCT {', '.join(map(quoted, columns))} FROM {quoted(table)}")
+
+    def forbids_deleting(self, table: str) -> bool:
+        """Whether a trigger keeps the rows of a table from being deleted."""
+        if not self.schema.objects("trigger", table=table):
+            return False
+        self.rows("BEGIN")
+        try:
+            self.rows("PRAGMA defer_foreign_keys=ON")
+            self.rows(f"DELETE FROM {quoted(table)}")
+        except sqlite3.IntegrityError:
+            return True
+        except sqlite3.OperationalError:  # a trigger needs a function that only the node has
+            return False
+        finally:
+            self._connection.rollback()
+        return False
+
+    def reached(self, statement: str) -> tuple[set[str], set[str]]:
+        """Return the tables that a statement may write to: those by triggers, and those by itself or foreign keys."""
+        writes = self.writes(statement)
+        by_triggers = {write.table for write in writes if write.is_triggered}
+        return by_triggers, {write.table for write in writes if not write.is_triggered}
+
+    def writes(self, statement: str) -> set[Write]:
+        found = set()
+
+        def note(action: int, table: str | None, column: str | None, _database: object, trigger: str | None) -> int:
+            if action in _WRITES and table and not table.startswith("sqlite_"):
+                found.add(Write(table, column, bool(trigger)))
+            return sqlite3.SQLITE_OK
+
+        # While SQLite compiles a statement, it asks the authorizer about each write, also those of triggers and foreign
+        # keys. EXPLAIN compiles it without running it.
+        self._connection.set_authorizer(note)
+        try:
+            self.rows(f"EXPLAIN {statement}")
+        except sqlite3.OperationalError:  # a trigger needs a function that only the node has
+            found.update(Write(name, None, is_triggered=True) for name in self.names())
+        finally:
+            # Before Python 3.11, None does not remove an authorizer.
+            self._connection.set_authorizer(lambda *_: sqlite3.SQLITE_OK)
+        return found
+
+
+def _affinity(declared: str) -> type | None:
+    """Return the type to which a column with this declared type converts values; None if it converts nothing."""
+    declared = fold(declared)
+    if declared in ("", "any"):
+        return None
+    for word, affinity in _AFFINITIES.items():
+        if word in declared:
+            return affinity
+    return int  # NUMERIC, which converts as INTEGER does

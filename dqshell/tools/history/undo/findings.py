@@ -1,0 +1,35 @@
+"""Write the statements with which an undo script notes its findings in a temporary table."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from ....render.literals import expression
+
+THE_SCHEMA = "'the schema'"
+_MAX_STATEMENT_CHARACTERS = 1 << 14  # characters of checks that one statement gets
+
+
+def make_finding(subject: str, text: str, condition: str) -> str:
+    """Return a row for `record`. `subject` and `condition` are SQL, and `text` follows the subject in the list."""
+    return f"({subject}, {expression(text)}, {condition})"
+
+
+def with_reason(subject: str, why: str, condition: str) -> str:
+    return make_finding(subject, f": {why}", condition)
+
+
+def record(table: str, findings: Iterable[str]) -> Iterator[str]:
+    """Yield the lines that put the findings whose condition holds into a table, many with each statement."""
+    groups: list[list[str]] = []
+    size = _MAX_STATEMENT_CHARACTERS
+    for finding in findings:
+        if size >= _MAX_STATEMENT_CHARACTERS:
+            groups.append([])
+            size = 0
+        groups[-1].append(finding)
+        size += len(finding)
+    for *leading, last in groups:
+        yield f"INSERT OR IGNORE INTO {table} SELECT column1, column2 FROM (VALUES"
+        yield from [f"  {finding}," for finding in leading]
+        yield f"  {last}) WHERE column3;"

@@ -1,0 +1,241 @@
+"""Read the changes of the entries that are not undone, from the first undone entry to the end of the log.
+
+A change that an earlier undo has taken back is left out, and so is that undo: the row is as if neither had happened.
+"""
+
+from __future__ import annotations
+
+import os
+from bisect import bisect
+from collections.abc import Callable, Container, Hashable, Iterable, Sequence
+from dataclasses import dataclass, field
+
+from ....driver import Value
+from ...backups.unfinished import staged_among
+from ...recovery.packed import PackedFolder
+from ..changes import DELETE, INSERT, SCHEMA, UNKNOWN, UNREADABLE, Change, Fields, Key, changed_columns
+from ..history import history
+from ..log import Log, schema_changes
+from ..opened import FileNode
+from ..trees import Trees
+from .current_schema import Present, Reference, open_copy
+from .rows import Undone, UndoneRow, identity_of
+from .signature import Signatures
+from .terms import loosely, values_of
+from .timestamps import find_timestamps
+
+_Step = tuple[int, Change]  # with its entry
+_Values = tuple[object, ...]  # of a foreign key, as `loosely` returns them
+_MAX_REBUILT_ENTRIES = 50  # the whole database is copied for each
+
+
+@dataclass
+class LaterTable:
+    """What the later entries have done to one table."""
+
+    rows: dict[Hashable, list[_Step]] = field(default_factory=dict)  # by `identity_of`
+    new: list[int] = field(default_factory=list)  # entries that gave its name to another table
+    renumbered: dict[int, int] = field(default_factory=dict)  # for an entry like VACUUM, the first rowid that it moved
+    unknown: list[int] = field(default_factory=list)  # entries that may have changed more than the log tells
+    newest: dict[Hashable, _Step] = field(default_factory=dict)  # each row's last change, even if `rows` leaves it out
+    ignored: Container[str] = ()  # the columns that may differ in a row that was put back
+
+    def of(self, row: UndoneRow, since: int, until: int) -> list[_Step]:
+        """Return the changes of the rows with this row's key, between two entries."""
+        return [step for step in self.rows.get(identity_of(row), ()) if since < step[0] < until]
+
+    def is_same(self, first: Fields | None, second: Fields | None) -> bool:
+        """Whether two versions of a row are equal, apart from timestamps and from columns that the first lacks."""
+        if first is None or second is None:
+            return first is second
+        return all(name in self.ignored or name not in first for name in changed_columns(first, second))
+
+    def cancel(self, steps: list[_Step], change: Change, since: int = 0) -> bool:
+        """Remove the newest steps after the entry `since` that a change reverses. Returns whether it reverses any."""
+        for place in reversed(range(len(steps))):
+            entry, earlier = steps[place]
+            if entry < since:
+                break
+            if self.is_same(earlier.before, change.after):
+                del steps[place:]
+                return True
+        return False
+
+    def lasting(self, steps: Sequence[_Step], matters: Callable[[Change], bool]) -> list[_Step]:
+        """Return the steps that matter, without those after which the row has got all its earlier values again."""
+        left: list[_Step] = []
+        for entry, change in steps:
+            may_reverse = matters(change) or (left and matters(left[-1][1]))
+            if not (may_reverse and self.cancel(left, change)):
+                left.append((entry, change))
+        return [step for step in left if matters(step[1])]
+
+
+@dataclass
+class LaterChildren:
+    """The last entries that have concerned the rows that refer to one key; 0 if none has."""
+
+    changed: int = 0  # it has inserted, updated or deleted one
+    left: int = 0  # it was the last to change one that still referred to the key afterwards
+
+
+class Later:
+    """Reads the log only when asked. `log` must reach to the end. Methods raise Error."""
+
+    def __init__(self, log: Log, undone: Undone, present: Present, signed: Signatures) -> None:
+        self.last = log.last
+        self.timestamps = find_timestamps(present)
+        self._signed = signed
+        self._undone_in_order = [0, *undone.entries]
+        self._log = log
+        self._database = undone.database
+        self._present = present
+        self._undone = set(undone.entries)
+        events = [event for event in log.events if event.frames and event.frames.database == undone.database]
+        entries = [event.index for event in events if undone.entries[0] < event.index <= log.last]
+        self._entries = [entry for entry in entries if entry not in self._undone]
+        self.schema_changes = schema_changes(events)
+        self._undone_rows = {(row.table, row.key) for row in [*undone.rows, *undone.unchanged]}
+        self._tables: dict[str, LaterTable] = {}
+        self._children: dict[Reference, dict[_Values, LaterChildren]] = {}
+        self._untouched: dict[int, dict[Reference, set[_Values]]] = {}
+
+    def table(self, name: str) -> LaterTable:
+        if name not in self._tables:
+            # In an archive, the entries that do not write to a table can be skipped. In a node's log, they cannot.
+            if isinstance(self._log.files, PackedFolder):
+                self._read([name], only=name)
+            else:
+                self._read({name, *self._concerned()} - self._tables.keys(), only=None)
+        return self._tables[name]
+
+    def _concerned(self) -> set[str]:
+        """The tables that may be asked for, so that the log is read once for all of them."""
+        names = {table for table, _ in self._undone_rows}
+        return names.union(*[(reference.child, reference.parent) for reference in self._present.references])
+
+    def _read(self, names: Iterable[str], only: str | None) -> None:
+        tables = {name: LaterTable(ignored=self._ignored(name)) for name in names}
+        self._tables.update(tables)
+        if not self._entries:
+            return
+        for step in history(self._log, self._entries[0], self._entries[-1], self._database, only):
+            entry = step.event.index
+            if not step.database or entry in self._undone:
+                continue
+            for change in step.changes:
+                if change.table in tables:
+                    self._note(tables[change.table], entry, change)
+                elif not change.table:
+                    for table in tables.values():
+                        table.unknown.append(entry)
+            if entry in self.schema_changes and entry not in self._signed:
+                _note_renumbering(tables, entry, step.changes)
+
+    def _ignored(self, name: str) -> set[str]:
+        """The moving timestamps of a table, and its generated columns, which may depend on them."""
+        moving, table = self.timestamps[name].moving, self._present.table(name)
+        if not (moving and table):
+            return set()
+        return {column.name for column in self._present.schema.columns(name)} - (table.columns.keys() - moving)
+
+    def _note(self, table: LaterTable, entry: int, change: Change) -> None:
+        if change.change in (UNKNOWN, UNREADABLE):
+            table.unknown.append(entry)
+        elif change.change != SCHEMA:
+            table.newest[identity_of(change)] = entry, change
+            steps = table.rows.setdefault(identity_of(change), [])
+            if not self._cancel(table, steps, entry, change):
+                steps.append((entry, change))
+        elif change.after and change.after["type"] == "table" and (change.before or {}).get("name") != change.table:
+            table.new.append(entry)
+
+    def _cancel(self, table: LaterTable, steps: list[_Step], entry: int, change: Change) -> bool:
+        """If a change certainly puts a row back, remove the steps that it reverses, and return True."""
+        current = self._present.table(change.table)
+        # With AUTOINCREMENT, a new row gets another id, unless the table is new, too.
+        has_own_id = change.before is None and current and current.counts_ids and not table.new
+        if not (has_own_id or entry in self._signed):
+            return False
+        # What an entry that we take back has found must stay visible.
+        since = self._undone_in_order[bisect(self._undone_in_order, entry) - 1]
+        if table.is_same(change.before, change.after):  # only a timestamp, which tells nothing about earlier rows
+            if steps and steps[-1][0] > since and steps[-1][1].before == change.after:
+                steps.pop()
+            return True
+        return table.cancel(steps, change, since)
+
+    def is_unmistakable(self, row: UndoneRow) -> bool:
+        """Whether a later undo, which sees only the values, would know which row ours has put back under this key."""
+        table = self.table(row.table)
+        steps = sorted([*row.changes, *table.of(row, row.entry, self.last + 1)], key=lambda step: step[0])
+        steps = [step for step in steps if not table.is_same(step[1].before, step[1].after)]
+        if row.before is None:
+            return True
+        if any(entry in self._signed for entry, _ in steps):  # it would have left out the step that ours reverses
+            return False
+        return not any(table.is_same(change.before, row.before) for _, change in steps[1:])
+
+    def is_undone(self, table: str, key: Key) -> bool:
+        """Whether an entry that is taken back has changed the row with this key."""
+        return (table, key) in self._undone_rows
+
+    def children(self, reference: Reference, key: Iterable[Value]) -> LaterChildren:
+        if reference not in self._children:
+            self._children[reference] = _children_by_key(self.table(reference.child), reference.columns)
+        return self._children[reference].get(loosely(key), LaterChildren())
+
+    def untouched(self, entry: int) -> dict[Reference, set[_Values]]:
+        """The values of the foreign keys at this entry, in those tables of which it has written no page."""
+        if entry in self._signed:  # they prove nothing: an undo exchanges a row for its predecessor with an UPDATE
+            return {}
+        if entry not in self._untouched and len(self._untouched) < _MAX_REBUILT_ENTRIES:
+            [frames] = [event.frames for event in self._log.events if event.index == entry]
+            assert frames
+            found = self._untouched[entry] = {}
+            if entry >= self._log.certain_from and not self._may_be_swap(entry):
+                with open_copy(self._log, self._database, entry) as node:
+                    then = Present(node.connection)
+                    written = _written_tables(node, then, frames.numbers, frames.page_size)
+                    for reference in then.references:
+                        if reference.child not in written:
+                            found[reference] = set(map(loosely, then.distinct(reference.child, reference.columns)))
+        return self._untouched.get(entry, {})
+
+    def _may_be_swap(self, entry: int) -> bool:
+        """Whether it may be the end of a large restore, which replaces tables without writing their pages."""
+        if entry not in self.schema_changes:
+            return False
+        with open_copy(self._log, self._database, entry - 1) as node:
+            return bool(staged_among(Present(node.connection).names()))
+
+
+def _children_by_key(table: LaterTable, columns: tuple[str, ...]) -> dict[_Values, LaterChildren]:
+    found: dict[_Values, LaterChildren] = {}
+    for steps in filter(None, table.rows.values()):
+        for entry, change in steps:
+            for key in filter(None, [values_of(change.before, columns), values_of(change.after, columns)]):
+                children = found.setdefault(loosely(key), LaterChildren())
+                children.changed = max(children.changed, entry)
+        entry, change = steps[-1]
+        if last_key := values_of(change.after, columns):
+            children = found[loosely(last_key)]
+            children.left = max(children.left, entry)
+    return found
+
+
+def _note_renumbering(tables: dict[str, LaterTable], entry: int, changes: Iterable[Change]) -> None:
+    """VACUUM or a copy of a table may close the gaps between rowids. Then some seem inserted, and the last deleted."""
+    changes = [change for change in changes if change.table in tables]
+    shortened = {change.table for change in changes if change.change == DELETE}
+    for change in changes:
+        if change.change == INSERT and change.table in shortened and change.rowid is not None:
+            tables[change.table].renumbered.setdefault(entry, change.rowid)
+
+
+def _written_tables(node: FileNode, database: Present, numbers: Iterable[int], page_size: int) -> set[str]:
+    """The tables that have one of these pages."""
+    names = {table.root: table.name for table in database.schema.objects("table") if table.root}
+    trees = Trees()
+    trees.add(names, lambda number: os.pread(node.file.fileno(), page_size, (number - 1) * page_size))
+    return {names[root] for root in map(trees.root_of, numbers) if root}

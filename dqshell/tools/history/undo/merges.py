@@ -1,0 +1,163 @@
+"""Let a partial undo set back the updated columns of a row whose other columns have changed since.
+
+The script itself finds these rows, and notes them in undo_merged, because they go on changing after the log's end.
+
+Such a row cannot be recognized by all its values. identity.py finds the entries that have deleted it. But SQLite may
+also have given its id to another row within one transaction, or after the log's end. So one of these must hold:
+
+    the key is no number, or has AUTOINCREMENT     SQLite does not give it out by itself
+    the row keeps its marks (see `marks_of`)       they name the row as a key does
+
+A mark that another row has or had, such as a status, does not count. Nor does a row with a greater id prove anything:
+many programs save a list by deleting and inserting all its rows, which then get each other's ids.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Hashable, Iterable, Iterator
+from typing import NamedTuple
+
+from ....applications import Application
+from ....render.literals import identifier
+from ....wording import counted
+from ..changes import UPDATE, Change, changed_columns
+from ..lines import masked, shown_value
+from .current_schema import CurrentTable, Present
+from .identity import marks_of
+from .later import Later
+from .parents import Check
+from .plan import UndoPlan
+from .rows import UndoneRow
+from .terms import exists, has_key, has_values, is_as_left, is_row, key_of, label, only, values_of
+
+_MAX_SHOWN_VALUES = 4  # of the columns that would be set back, and again of the others
+
+
+class Merge(NamedTuple):
+    """The columns that a row gets back if others have changed since."""
+
+    columns: set[str]  # all of them must be untouched
+    triggered: set[str]  # triggers set these, too, such as a version; each keeps a later value
+
+
+def is_merged(table: CurrentTable, row: UndoneRow) -> str:
+    """The condition that the script has found later changes in this row, but only in other columns."""
+    return f"EXISTS (SELECT 1 FROM undo_merged WHERE what = {label(table, row)})"
+
+
+class Merges:
+    """Finds the `rows` of a plan that may be merged with later changes, and writes the conditions for that."""
+
+    def __init__(
+        self, plan: UndoPlan, present: Present, later: Later, application: Application | None, *, is_on: bool
+    ) -> None:
+        self._application = application
+        self._present = present
+        self._later = later
+        self._shared: dict[tuple[str, tuple[str, ...]], set[Hashable]] = {}  # by table and columns
+        self.rows: dict[UndoneRow, Merge] = {}
+        if is_on:
+            for table_plan in plan.changed:
+                for row in table_plan.rows:
+                    if merge := self._merge_of(table_plan.table, row):
+                        self.rows[row] = merge
+
+    def _merge_of(self, table: CurrentTable, row: UndoneRow) -> Merge | None:
+        ours = [change for _, change in row.changes]
+        if not all(change.before and change.after for change in ours):
+            return None
+        timestamps = self._later.timestamps[table.name]
+        changed = _updated_by(ours).intersection(row.changed, table.columns).difference(timestamps.moving)
+        columns = changed.difference(timestamps.others) or changed
+        later = self._later_changes(row)
+        if table.rowid in key_of(table, row) and any(entry in self._later.schema_changes for entry in later):
+            return None  # a copy of the table may have moved another row here
+        touched = _updated_by(later.values())
+        has_others = bool(table.columns.keys() - columns - set(table.keys))
+        if not columns or not has_others or columns & touched:
+            return None
+        return Merge(columns, changed - columns - touched)
+
+    def _later_changes(self, row: UndoneRow) -> dict[int, Change]:
+        return dict(self._later.table(row.table).of(row, row.entry, self._later.last + 1))
+
+    def condition(self, table: CurrentTable, row: UndoneRow) -> str:
+        """The condition that one of the `rows` has changed since, but only in other columns."""
+        columns = self.rows[row].columns
+        # To set back a part of a unique value or of a foreign key could make one that never existed.
+        keys: list[Collection[str]] = [*table.uniques, *self._foreign_keys(table)]
+        companions = {name for key in keys if columns.intersection(key) for name in key}
+        expected = {**only(row.before, companions), **only(row.after, columns)}
+        untouched = exists(table.name, is_row(table, row, expected))
+        if row.conflict:  # it was changed between the entries that are undone
+            return untouched
+        return f"{untouched} AND NOT {exists(table.name, is_as_left(table, row))}"
+
+    def _foreign_keys(self, table: CurrentTable) -> list[tuple[str, ...]]:
+        return [reference.columns for reference in self._present.references if reference.child == table.name]
+
+    def checks(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
+        """Check that one of the `rows`, if it is merged, is not another row with the same id."""
+        (column, id), *more = key_of(table, row).items()
+        if table.counts_ids or more or not isinstance(id, int):
+            return
+        columns = self.rows[row].columns
+        if any(columns.intersection(unique) and values_of(row.after, unique) for unique in table.uniques):
+            return  # `condition` demands this unique value
+        merged = is_merged(table, row)
+        too_late = f"it was changed after entry {self._later.last}, where the log ends, and may be another row"
+        if column == table.rowid:  # VACUUM changes such rowids, and the version
+            yield Check(too_late, f"{merged} AND (SELECT * FROM pragma_schema_version) != {self._present.version}")
+        signs = " OR ".join(self._signs_of_identity(table, row, column)) or "0"
+        may_be_another = f"{merged} AND NOT {exists(table.name, f'{has_key(table, row)} AND ({signs})')}"
+        if self._later_changes(row):
+            values = self._old_values_in_words(table, row)
+            why = f"the log cannot tell whether it is still the row that had {values}, or another with its id"
+            yield Check(why, may_be_another, is_doubt=True)
+        else:
+            yield Check(too_late, may_be_another)
+
+    def _old_values_in_words(self, table: CurrentTable, row: UndoneRow) -> str:
+        """The old values by which a person can tell whether a row is still the same, without secrets."""
+        change = Change(row.table, UPDATE, row.key, row.before, row.after)
+        if self._application:
+            change = masked(change, self._application)
+        old = only(change.before, table.columns.keys() - set(table.keys))
+        set_back = [name for name in old if name in self.rows[row].columns]
+        others = [name for name in old if name not in set_back]
+        # What differs now comes first, or another row could agree with all that is shown of a wide one.
+        changed = _updated_by(self._later_changes(row).values())
+        marks = {name for mark in marks_of(table, old) for name in mark}
+        others.sort(key=lambda name: (name not in changed, name not in marks))
+        shown = only(old, others[:_MAX_SHOWN_VALUES] + set_back[:_MAX_SHOWN_VALUES])
+        text = ", ".join(f"{identifier(name)} {shown_value(value)}" for name, value in shown.items())
+        if left_out := len(old) - len(shown):
+            text += f" and {counted(left_out, 'more value')}"
+        return text
+
+    def _signs_of_identity(self, table: CurrentTable, row: UndoneRow, column: str) -> Iterator[str]:
+        """Yield conditions on a row, each of which shows that it is still the same one."""
+        ignored = {column, *self.rows[row].columns, *self._later.timestamps[table.name].moving}
+        others = only(row.before, table.columns.keys() - ignored)
+        if not others:
+            return
+        marks = [tuple(sorted(mark)) for mark in marks_of(table, others)]
+        own_marks = [mark for mark in marks if values_of(others, mark) not in self._shared_values(table, mark)]
+        for mark in own_marks or [tuple(others)]:
+            yield has_values(table, only(others, mark))
+
+    def _shared_values(self, table: CurrentTable, columns: tuple[str, ...]) -> set[Hashable]:
+        """The values of these columns that name no row: several rows have them, or one has lost them since."""
+        if (table.name, columns) not in self._shared:
+            names = ", ".join(f"{identifier(name)} COLLATE BINARY" for name in columns)
+            sql = f"SELECT {names} FROM {identifier(table.name)} GROUP BY {names} HAVING count(*) > 1"
+            shared: set[Hashable] = set(map(tuple, self._present.rows(sql)))
+            for steps in filter(None, self._later.table(table.name).rows.values()):
+                _, last = steps[-1]
+                shared |= {values_of(change.before, columns) for _, change in steps} - {values_of(last.after, columns)}
+            self._shared[table.name, columns] = shared
+        return self._shared[table.name, columns]
+
+
+def _updated_by(changes: Iterable[Change]) -> set[str]:
+    return {name for change in changes for name in changed_columns(change.before or {}, change.after or {})}

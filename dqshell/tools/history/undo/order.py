@@ -1,0 +1,93 @@
+"""Order the changes so that triggers, foreign keys and unique values are not in the way."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+
+from ....system.ordering import sort_topologically
+from .current_schema import CurrentTable, Reference
+from .rows import UndoneRow
+from .terms import loosely, values_of
+
+
+def order_tables(
+    rows: Mapping[str, Sequence[UndoneRow]], by_triggers: Mapping[str, set[str]], references: Sequence[Reference]
+) -> list[str]:
+    """The tables in the order in which to change them. If two rules conflict, the earlier one counts.
+
+    1. A table comes before those that its triggers write to. Then a row that a trigger has taken back is found so.
+    2. If a table loses or changes rows, those that refer to it come first, so that nothing cascades.
+    3. Otherwise it comes before them, because their triggers may look for it.
+    """
+    relevant = [reference for reference in references if reference.child in rows and reference.parent in rows]
+    losing = {name for name in rows if any(row.after for row in rows[name])}
+    pairs = [(name, other) for name in rows for other in sorted(by_triggers[name]) if other in rows]
+    pairs += [(reference.child, reference.parent) for reference in relevant if reference.parent in losing]
+    pairs += [(reference.parent, reference.child) for reference in relevant]
+    earlier: dict[str, set[str]] = {name: set() for name in rows}  # the tables before each, also indirectly
+    for first, second in pairs:
+        if first != second and second not in earlier[first]:  # otherwise, an earlier pair says the opposite
+            for name in rows:
+                if name == second or second in earlier[name]:
+                    earlier[name] |= {first, *earlier[first]}
+    # A table has more predecessors than any of its predecessors has, so their number gives the order.
+    return sorted(rows, key=lambda name: len(earlier[name]))
+
+
+def order_rows(
+    table: CurrentTable, rows: Sequence[UndoneRow], references: Sequence[Reference]
+) -> tuple[list[UndoneRow], list[UndoneRow]]:
+    """The rows of a table in order, and those of them whose unique values must be put aside first.
+
+    A row gives up a unique value before another gets it. A new row goes after those that refer to it.
+    """
+    rows = sorted(rows, key=_phase)
+    graph: dict[UndoneRow, list[UndoneRow]] = {row: [] for row in rows}  # for each row, those that come before it
+    for unique in table.uniques:
+        for row, holder in _with_holders(rows, unique, rows, unique, of_before=True):
+            graph[row].append(holder)
+    new_rows = [row for row in rows if row.before is None]
+    for reference in references:
+        if reference.child == reference.parent == table.name:
+            for child, parent in _with_holders(rows, reference.columns, new_rows, reference.to, of_before=False):
+                graph[parent].append(child)
+    order, in_circles = sort_topologically(graph)
+    return order, [row for row in in_circles if row.before]
+
+
+def _phase(row: UndoneRow) -> int:
+    """Rank a row by the statement that takes it back: DELETE, then UPDATE, then INSERT.
+
+    In this order, unique values are free when they are needed.
+    """
+    if row.before is None:
+        return 0
+    if row.after is not None:
+        return 1
+    return 2
+
+
+def _with_holders(
+    rows: Iterable[UndoneRow],
+    columns: Iterable[str],
+    others: Iterable[UndoneRow],
+    their_columns: Iterable[str],
+    *,
+    of_before: bool,
+) -> Iterator[tuple[UndoneRow, UndoneRow]]:
+    """Yield each row with the one of the `others` that now has, in `their_columns`, the values of its `columns`.
+
+    These are the row's old values if `of_before` is true, and otherwise its present ones.
+    """
+    holders = {}
+    for other in others:
+        if values := values_of(other.after, their_columns):
+            holders[loosely(values)] = other
+    for row in rows:
+        fields = row.before if of_before else row.after
+        values = values_of(fields, columns)
+        if not values:
+            continue
+        holder = holders.get(loosely(values))
+        if holder is not None and holder is not row:
+            yield row, holder

@@ -1,0 +1,299 @@
+"""Decide what an undo creates, drops and changes, in which order, and which tables it has to watch."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Container, Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from itertools import chain
+
+from ....render.literals import expression, identifier
+from ....sqltext.quoting import fold
+from ....sqltext.schema import SchemaObject
+from .current_schema import CurrentTable, Present
+from .identity import Identity
+from .later import Later
+from .order import order_rows, order_tables
+from .rows import Undone, UndoneRow, identity_of
+from .terms import key_of
+from .timestamps import Timestamps
+
+# FTS and R*Tree keep their data in ordinary "shadow" tables, whose names are that of the virtual table and a suffix.
+_SHADOW_SUFFIXES = "config content data docsize idx node parent rowid segdir segments stat".split()
+_COMPARED_SUFFIXES = "content", "docsize"  # the others differ even if the same is indexed
+
+
+@dataclass
+class TablePlan:
+    """The rows of one table that are taken back."""
+
+    table: CurrentTable
+    rows: list[UndoneRow]  # in the order of their statements
+    aside: list[UndoneRow] = field(default_factory=list)  # those whose unique values another row needs first
+    is_log: bool = False  # whether triggers of other tables write to it, and all these rows are new
+
+
+@dataclass
+class UndoPlan:
+    """Everything that an undo script changes and checks. script.py turns it into statements."""
+
+    undone: Undone
+    log_end: int  # the last entry that is known
+    definitions: list[SchemaObject]  # the tables and triggers at the end of the log
+    timestamps: Mapping[str, Timestamps]  # for any table
+    is_signed: bool = False  # whether later undos may rely on this one (see signature.py)
+    conflicts: list[tuple[str, str]] = field(default_factory=list)  # what cannot be taken back, and why
+    first: list[str] = field(default_factory=list)  # statements that change the schema before the rows
+    last: list[str] = field(default_factory=list)  # and after them
+    changed: list[TablePlan] = field(default_factory=list)  # tables whose rows are taken back, in order
+    dropped: list[TablePlan] = field(default_factory=list)  # new tables, which must have just these rows
+    created: set[str] = field(default_factory=set)  # tables that come back
+    shadows: list[TablePlan] = field(default_factory=list)  # behind virtual tables; only triggers may change them
+    watched: list[CurrentTable] = field(default_factory=list)  # tables that triggers or foreign keys may write to
+    growing: set[str] = field(default_factory=set)  # those of them to which triggers may add rows
+    kept_logs: list[str] = field(default_factory=list)  # tables whose new rows stay, because a trigger demands it
+
+
+def make_plan(undone: Undone, present: Present, later: Later, identity: Identity, *, partial: bool) -> UndoPlan:
+    """Make the plan, and change the schema of `present` as it will."""
+    plan = UndoPlan(undone, identity.end - 1, present.schema.objects("table", "trigger"), later.timestamps)
+    rows: dict[str, list[UndoneRow]] = {}
+    is_only_time = all(row.changes_only(later.timestamps[row.table].moving) for row in undone.rows)
+    for row in undone.rows:
+        rows.setdefault(row.table, []).append(_with_current_timestamps(row, later, is_only_time))
+    _plan_schema(plan, present, rows, partial)
+    tables, virtual = _classify_tables(plan, present, rows)
+    logs = _plan_logs(plan, present, identity, tables, rows)
+    _check_unchanged(plan, present, identity)
+    by_triggers = {}
+    reached: set[str] = set()
+    for name, table in tables.items():
+        by_triggers[name], by_foreign_keys = _side_effects(table, rows[name], present)
+        reached |= by_triggers[name] | by_foreign_keys
+    for name in order_tables({name: rows[name] for name in tables}, by_triggers, present.references):
+        ordered, aside = order_rows(tables[name], rows[name], present.references)
+        plan.changed.append(TablePlan(tables[name], ordered, aside, is_log=name in logs))
+    for name in sorted(virtual - reached):
+        plan.conflicts.append((name, "it is a virtual table, and no trigger undoes its changes"))
+    for name in sorted((reached & present.virtual) - virtual):
+        plan.conflicts.append((name, "it is a virtual table that a trigger would change"))
+    watched = [present.table(name) for name in sorted(reached) if not _virtual_owner(name, present)]
+    plan.watched = [table for table in watched if table]
+    # Where rows come back, one that a trigger adds may double one of them.
+    restored = {name for name in tables if any(row.before for row in rows[name])}
+    plan.growing = {other for name in tables for other in by_triggers[name] - {name}} - restored
+    plan.is_signed = all(_may_sign(table, row, later, partial) for table in tables.values() for row in rows[table.name])
+    return plan
+
+
+def _with_current_timestamps(row: UndoneRow, later: Later, is_only_time: bool) -> UndoneRow:
+    """Expect a row with the timestamps that it has at the end of the log, if nothing else in it differs.
+
+    `is_only_time`: the transactions have changed nothing but timestamps.
+    """
+    moving, last = later.timestamps[row.table].moving, row.changes[-1][0]
+    if not (moving and row.after):
+        return row
+    table = later.table(row.table)
+    entry, newest = table.newest.get(identity_of(row), row.changes[-1])
+    if entry <= last or not newest.after or not table.is_same(row.after, newest.after):
+        return row
+    after = {name: newest.after.get(name, value) for name, value in row.after.items()}
+    is_set_since = bool(table.of(row, last, later.last + 1))  # and not only by undos
+    if is_set_since and is_only_time:  # to keep the later time would undo nothing
+        return row
+    kept = tuple(name for name in moving if is_set_since and after.get(name) != row.after.get(name))
+    return replace(row, after=after, kept=kept)
+
+
+def _may_sign(table: CurrentTable, row: UndoneRow, later: Later, partial: bool) -> bool:
+    may_get_another_rowid = partial and row.after is None and table.rowid in key_of(table, row)
+    return not may_get_another_rowid and later.is_unmistakable(row)
+
+
+def _plan_logs(
+    plan: UndoPlan,
+    present: Present,
+    identity: Identity,
+    tables: dict[str, CurrentTable],
+    rows: dict[str, list[UndoneRow]],
+) -> set[str]:
+    """Return the tables in which triggers have kept a log of the transactions. Removes its rows that need not go."""
+    triggered: set[str] = set()
+    for name, table in tables.items():
+        for statement in _statements(table, deletes=True, inserts=True, updated=table.columns):
+            triggered |= present.reached(statement)[0] - {name}
+    logs = {name for name in tables if name in triggered and not any(row.before for row in rows[name])}
+    for name in sorted(logs):
+        if present.forbids_deleting(name):
+            plan.kept_logs.append(name)
+            del tables[name]
+        else:  # old rows of a log are removed all the time
+            rows[name] = [row for row in rows[name] if not identity.is_gone(row)]
+    return logs
+
+
+def _check_unchanged(plan: UndoPlan, present: Present, identity: Identity) -> None:
+    """Find the keys that only seem to be as before the transactions, because another row had them in between."""
+    for row in plan.undone.unchanged:
+        table = present.table(row.table)
+        if table and (found := identity.broken(table, row, row.entry, row.changes[-1][0])):
+            plan.conflicts.append((row.table, f"one of its rows seems to be as it was, but {found.why}"))
+
+
+def _side_effects(table: CurrentTable, rows: list[UndoneRow], present: Present) -> tuple[set[str], set[str]]:
+    """The tables that may be written to when these rows are taken back: by triggers, and by foreign keys."""
+    by_triggers: set[str] = set()
+    by_foreign_keys: set[str] = set()
+    for statement in _sample_statements(table, rows):
+        triggered, others = present.reached(statement)
+        by_triggers |= triggered
+        by_foreign_keys |= others
+    # SQLite also names the table of the statement itself, which counts only if it refers to itself.
+    if not any(reference.child == reference.parent == table.name for reference in present.references):
+        by_foreign_keys.discard(table.name)
+    return by_triggers, by_foreign_keys
+
+
+def _plan_schema(plan: UndoPlan, present: Present, rows: dict[str, list[UndoneRow]], partial: bool) -> None:
+    """Plan to drop what is new, and to create what was dropped. Removes the rows of tables that go, or cannot come."""
+    definitions = plan.undone.definitions
+    new_names = {definition.key for definition in definitions if definition.before is None}
+    # Tables come last: a new one counts as used until its new indexes and triggers are dropped.
+    for definition in sorted(definitions, key=lambda definition: _kind(definition) == "table"):
+        name = str(definition.key)
+        if _virtual_owner(name, present):  # it comes and goes with its virtual table
+            continue
+        if why := _why_irreversible(definition, present, partial):
+            plan.conflicts.append((name, why))
+        elif why := _why_outdated(definition, present, new_names):
+            plan.conflicts.append((name, why))
+            if _kind(definition) == "table":
+                rows.pop(name, None)
+        else:
+            if definition.after:
+                _plan_drop(plan, present, definition, rows)
+            if definition.before:
+                _plan_creation(plan, present, definition, str(definition.before["sql"]))
+
+
+def _kind(definition: UndoneRow) -> str:
+    """Return the kind of a definition: "table", "index", "view" or "trigger"."""
+    return str((definition.after or definition.before or {})["type"])
+
+
+def _why_irreversible(definition: UndoneRow, present: Present, partial: bool) -> str:
+    """Why an undo does not drop what the transactions have created or altered; "" if it may."""
+    if not definition.after:
+        return ""
+    reason = "it is new" if definition.before is None else "its definition was changed"
+    if partial:
+        return reason
+    is_altered_table = _kind(definition) == "table" and definition.before
+    if is_altered_table or str(definition.key) in present.virtual:
+        return f"{reason}, which cannot be undone"
+    return ""
+
+
+def _why_outdated(definition: UndoneRow, present: Present, new_names: Container[object]) -> str:
+    """How later transactions have changed this part of the schema; "" if it is as ours left it."""
+    kind, name, after = _kind(definition), str(definition.key), definition.after
+    if not after:
+        if present.definition(kind, name) is None:
+            return ""
+        return f"the {kind} exists again"
+    is_used = kind == "table" and _is_used(name, present, new_names)  # a trigger may have the name of a table
+    if present.definition(kind, after["name"]) != after["sql"] or is_used:
+        return f"the {kind} was changed since"
+    return ""
+
+
+def _plan_drop(plan: UndoPlan, present: Present, definition: UndoneRow, rows: dict[str, list[UndoneRow]]) -> None:
+    kind, name = _kind(definition), str(definition.key)
+    if kind == "table" and (table := present.table(name)):
+        plan.dropped.append(TablePlan(table, rows.pop(name, [])))
+    sql = f"DROP {kind.upper()} {identifier(name)}"
+    plan.first.append(sql)
+    present.change(sql)
+
+
+def _plan_creation(plan: UndoPlan, present: Present, definition: UndoneRow, sql: str) -> None:
+    if _kind(definition) != "table":
+        plan.last.append(sql)  # after the rows, so that no trigger runs for them
+        return
+    name = str(definition.key)
+    plan.created.add(name)
+    plan.first.append(sql)
+    present.change(sql)
+    # The table comes back with its counter, so that AUTOINCREMENT does not give out an old id again.
+    if count := plan.undone.counters.get(name):
+        plan.first.append(f"INSERT INTO sqlite_sequence VALUES ({expression(name)}, {count})")
+
+
+def _is_used(name: str, present: Present, new_names: Container[object]) -> bool:
+    """Whether a later index, trigger or foreign key belongs to this table."""
+    # The index behind a constraint has no SQL, and is a part of the table itself.
+    if any(entry.sql for entry in present.schema.objects("index", "trigger", table=name)):
+        return True
+    return any(reference.parent == name and reference.child not in new_names for reference in present.references)
+
+
+def _classify_tables(
+    plan: UndoPlan, present: Present, rows: dict[str, list[UndoneRow]]
+) -> tuple[dict[str, CurrentTable], set[str]]:
+    """Return the tables whose rows statements can take back, and the names of the virtual tables that were changed.
+
+    Any other table becomes a conflict in the plan.
+    """
+    tables = {}
+    virtual = set()
+    for name, table_rows in rows.items():
+        table = present.table(name)
+        if owner := _virtual_owner(name, present):  # to change only some of these rows would damage it
+            virtual.add(owner)
+            if table and name.endswith(_COMPARED_SUFFIXES):
+                plan.shadows.append(TablePlan(table, table_rows))
+        elif table is None:
+            plan.conflicts.append((name, "the table was dropped or renamed since"))
+        elif gone := _missing_column(table, table_rows, present):
+            plan.conflicts.append((name, f"the table has no column {gone} any more"))
+        else:
+            tables[name] = table
+    return tables, virtual
+
+
+def _missing_column(table: CurrentTable, rows: list[UndoneRow], present: Present) -> str:
+    """Name a column that these rows have, and the table no longer has; "" if there is none."""
+    existing = {column.name for column in present.schema.columns(table.name)}
+    for row in rows:
+        for name in chain(row.before or (), row.after or ()):
+            if name not in existing:
+                return name
+    return ""
+
+
+def _virtual_owner(name: str, present: Present) -> str:
+    """Name the virtual table of which this is a shadow table; "" if it is none."""
+    owner, _, part = name.rpartition("_")
+    if owner in present.virtual and fold(part) in _SHADOW_SUFFIXES:
+        return owner
+    return ""
+
+
+def _sample_statements(table: CurrentTable, rows: list[UndoneRow]) -> Iterator[str]:
+    """Yield a statement of each kind that these rows need."""
+    # The columns matter, because a trigger may be for an UPDATE OF only some.
+    updated = {column for row in rows if row.after for column in row.changed if column in table.columns}
+    deletes, inserts = any(row.before is None for row in rows), any(row.after is None for row in rows)
+    return _statements(table, deletes=deletes, inserts=inserts, updated=updated)
+
+
+def _statements(table: CurrentTable, *, deletes: bool, inserts: bool, updated: Collection[str]) -> Iterator[str]:
+    """Yield statements of these kinds. They are only compiled, to see which tables they reach."""
+    name = identifier(table.name)
+    if deletes:
+        yield f"DELETE FROM {name} WHERE random()"
+    if inserts:
+        yield f"INSERT INTO {name} DEFAULT VALUES"
+    if updated:
+        assignments = ", ".join(f"{identifier(column)} = random()" for column in sorted(updated))
+        yield f"UPDATE {name} SET {assignments}"

@@ -1,0 +1,52 @@
+"""Try scripts on a private copy of the database, so that an undo prints and advises only what works."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable, Sequence
+
+from ....sqltext.statement import statements
+from ....system.interrupts import raise_if_interrupted
+from .script import IN_DOUBT
+
+_OUTDATED = "If the database has changed since the SQL was generated, generate it again from the leader's directory."
+# It names no command that removes all these lines, because each row needs its own decision.
+CHECK_EACH_ROW = (
+    "Check each row of which the log cannot tell. Only if it is still the same row, remove the line of the SQL that "
+    f'names it and ends with "{IN_DOUBT}", and run the SQL again.'
+)
+
+
+def find_advice(
+    copy: sqlite3.Connection, whole: Sequence[str], partial: Callable[[], Sequence[str]], command: Callable[..., str]
+) -> str:
+    """Say what to do if the script `whole` fails. `command` adds options to the command that has printed it."""
+    if succeeds(copy, whole):
+        return _OUTDATED
+    sure = without_doubts(whole)
+    if len(sure) < len(whole) and succeeds(copy, sure):
+        return f"If you know that these are the same rows, run the SQL from `{command()} | grep -v '{IN_DOUBT}$'`."
+    lines = partial()
+    if succeeds(copy, lines):
+        return f"To undo as much as possible, run the SQL from `{command('--partial')}`."
+    sure = without_doubts(lines)
+    if len(sure) < len(lines) and succeeds(copy, sure):
+        return f"To see which rows can be undone once you have checked them, run the SQL from `{command('--partial')}`."
+    return ""
+
+
+def without_doubts(lines: Sequence[str]) -> list[str]:
+    return [line for line in lines if not line.endswith(IN_DOUBT)]
+
+
+def succeeds(copy: sqlite3.Connection, lines: Sequence[str]) -> bool:
+    """Run a script. The copy changes only if it succeeds, and it must commit, because that checks the foreign keys."""
+    try:
+        for statement in statements("\n".join(lines)):
+            raise_if_interrupted()
+            copy.execute(statement.sql).fetchall()
+    except (sqlite3.Error, UnicodeError):
+        raise_if_interrupted()
+        copy.rollback()
+        return False
+    return True

@@ -1,0 +1,270 @@
+"""Write the statements that watch what an undo changes, and decide whether it commits. script.py lists their tables."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import product
+
+from ....render.literals import expression, identifier
+from ....sqltext.chains import joined
+from ....sqltext.quoting import text_literal
+from .current_schema import CurrentTable
+from .findings import THE_SCHEMA, make_finding, record, with_reason
+from .merges import Merge, is_merged
+from .plan import UndoPlan
+from .rows import UndoneRow
+from .terms import (
+    equals,
+    exists,
+    has_key,
+    has_values,
+    is_back,
+    is_row,
+    label,
+    label_in_trigger,
+    only,
+    without,
+)
+
+_FAILED = "nothing was undone: see the list above"
+_NOTHING_TO_UNDO = "nothing was undone: each row is listed above, or has its old values already"
+_SCHEMA_DIFFERS = "nothing was undone: the tables or triggers differ from those in the data directory"
+_IS_NOTHING_RESTORED = "old.what IS NULL"  # see `verdict`
+# For each event, the versions of a row that a trigger notes: -1 for one that went, +1 for one that came.
+_EVENTS = {"INSERT": [("new", 1)], "DELETE": [("old", -1)], "UPDATE": [("old", -1), ("new", 1)]}
+
+
+class ResultCheck:
+    """Writes these parts of a script: `watch_tables` before the changes, and `check` and `verdict` after them."""
+
+    def __init__(self, plan: UndoPlan, merges: Mapping[UndoneRow, Merge], *, partial: bool) -> None:
+        self._merges = merges
+        self._plan = plan
+        self._partial = partial
+        self._watched = {table.name for table in plan.watched}
+        self._noted = list(plan.watched)  # the tables in undo_written
+        if partial:
+            self._noted += [one.table for one in plan.changed if one.table.name not in self._watched]
+
+    def watch_tables(self) -> Iterator[str]:
+        """Create the triggers that note in undo_written each row that comes or goes in a watched table."""
+        if not (self._noted or self._partial):
+            return
+        yield "CREATE TEMP TABLE undo_written(name, what, stamp, version, count);"
+        for number, table in enumerate(self._noted):
+            name = expression(table.name)
+            for event, sides in _EVENTS.items():
+                rows = [
+                    f"({name}, {label_in_trigger(table, side)}, {version}, {count})"
+                    for side, count in sides
+                    for version in _versions(table, side, self._plan.timestamps[table.name].moving)
+                ]
+                trigger = f"undo_{event.lower()}_{number} AFTER {event} ON main.{identifier(table.name)}"
+                yield f"CREATE TEMP TRIGGER {trigger} BEGIN INSERT INTO undo_written VALUES {', '.join(rows)}; END;"
+            if self._is_counted(table):
+                yield f"INSERT INTO undo_written(name, count) SELECT {name}, count(*) FROM {identifier(table.name)};"
+
+    def _is_counted(self, table: CurrentTable) -> bool:
+        """Whether REPLACE may delete a row of this table unnoticed, because it runs no triggers for that."""
+        return bool(table.uniques) or table.name in self._plan.growing
+
+    def check(self) -> Iterator[str]:
+        yield from record("undo_differs", self._check_result())
+        yield from self._check_others()
+
+    def _check_result(self) -> Iterator[str]:
+        """Yield the findings that tell, after the changes, what is not as it was before the transactions."""
+        plan = self._plan
+        for table_plan in plan.changed:
+            table = table_plan.table
+            why = "a trigger, a constraint or a column's type keeps it from getting its old values"
+            moving = plan.timestamps[table.name].moving
+            for row in table_plan.rows:
+                back = self._is_restored(table, row)
+                if self._partial and row.after is None:  # it may have got another rowid
+                    back = exists(table.name, has_values(table, without(row.before, moving)) or "1")
+                else:
+                    yield from self._check_triggered_columns(table, row)
+                yield with_reason(label(table, row), why, f"NOT ({back})")
+        for table_plan in plan.shadows:
+            for row in table_plan.rows:
+                why = "the triggers of the virtual table do not undo it"
+                yield with_reason(label(table_plan.table, row), why, f"NOT ({is_back(table_plan.table, row)})")
+        for sql in plan.last:
+            missing = f"NOT EXISTS (SELECT 1 FROM sqlite_master WHERE sql = {expression(sql)})"
+            yield with_reason(expression(" ".join(sql.split())), "it failed", missing)
+        for table in plan.watched:
+            if self._is_counted(table):
+                yield with_reason(expression(table.name), "a trigger replaces one of its rows", _replaced_rows(table))
+
+    def _is_restored(self, table: CurrentTable, row: UndoneRow) -> str:
+        """The condition that a row has the old values that it was to get."""
+        back = is_back(table, row, apart_from=self._plan.timestamps[table.name].moving)
+        if merge := self._merges.get(row):
+            has_old_values = exists(table.name, is_row(table, row, only(row.before, merge.columns)))
+            return f"{back} OR {is_merged(table, row)} AND {has_old_values}"
+        return back
+
+    def _check_triggered_columns(self, table: CurrentTable, row: UndoneRow) -> Iterator[str]:
+        """Yield findings that name the column, for those that triggers set to something else than a timestamp."""
+        for column in self._plan.timestamps[table.name].others:
+            if row.before and column in row.before:
+                why = f"a trigger keeps its {identifier(column)} from getting the old value"
+                differs = _is_not_reset(table, row, column)
+                if row in self._merges and column not in row.changed:
+                    differs += f" AND NOT {is_merged(table, row)}"
+                yield with_reason(label(table, row), why, differs)
+
+    def _check_others(self) -> Iterator[str]:
+        """Find the rows that have changed, and were not to."""
+        if not self._watched:
+            return
+        # Their timestamps may move on. But one that is NULL, such as deleted_at, says that something has not happened.
+        kind = "(stamp IS NULL OR version = 'NULL')"
+        yield (
+            "INSERT OR IGNORE INTO undo_differs SELECT what, ': a trigger or a foreign key changes it, too' "
+            f"FROM ({self._other_rows(kind)}) WHERE net < 0 OR name NOT IN ({self._growing()});"
+        )
+
+    def _other_rows(self, kind: str = "stamp IS NULL") -> str:
+        """The query for the versions of rows that have come (`net` > 0) or gone, and are not taken back."""
+        watched = [table_plan for table_plan in self._plan.changed if table_plan.table.name in self._watched]
+        ours = [label(table_plan.table, row) for table_plan in watched for row in table_plan.rows]
+        names = ", ".join(map(expression, sorted(self._watched)))
+        return _net_versions(f"{kind} AND name IN ({names}) AND what NOT IN ({', '.join(ours)})")
+
+    def _growing(self) -> str:
+        return ", ".join(map(expression, sorted(self._plan.growing & self._watched)))
+
+    def _notices(self) -> Iterator[str]:
+        """Name the tables that have more rows than before the transactions, because triggers keep a log in them."""
+        for name in self._plan.kept_logs:
+            notice = f"notice: the new rows of {identifier(name)} stay: a trigger forbids deleting them"
+            # It fails after a rollback.
+            yield f"SELECT {expression(notice)} AS notice FROM (SELECT count(*) FROM undo_stays);"
+        if self._growing():
+            # The gain of an updated row is 0. A row that REPLACE has written seems new, so those are subtracted.
+            gains = f"SELECT name, sum(net) gain FROM ({self._other_rows()}) GROUP BY name, what"
+            tables = [table for table in self._plan.watched if table.name in self._plan.growing]
+            replaced = " ".join(f"WHEN {expression(table.name)} THEN {_replaced_rows(table)}" for table in tables)
+            added = f"SELECT name, sum(gain) - CASE name {replaced} END n FROM ({gains}) WHERE gain > 0 GROUP BY name"
+            notice = f"'notice: triggers have added ' || {_rows('n')} || ' to ' || name"
+            yield f"SELECT {notice} AS notice FROM ({added}) WHERE n > 0;"
+
+    def _timestamp_notices(self) -> Iterator[str]:
+        """Name the timestamps that do not have their old values, in any row."""
+        timestamps = self._plan.timestamps
+        if not any(
+            timestamps[name].moving for name in [*self._watched, *(one.table.name for one in self._plan.changed)]
+        ):
+            return
+        findings = []
+        for plan in self._plan.changed:
+            table = plan.table
+            moving = timestamps[table.name].moving
+            for column, row in product(moving, plan.rows):
+                if row.before and column in row.before:
+                    differs = f"{_is_not_reset(table, row, column)} AND ({self._is_restored(table, row)})"
+                    findings.append(make_finding(label(table, row), _column_name(table, column), differs))
+        yield "CREATE TEMP TABLE undo_stamped AS SELECT * FROM undo_stays LIMIT 0;"  # fails after a rollback
+        yield from record("undo_stamped", findings)
+        if self._watched:
+            others = self._other_rows("stamp NOT NULL")
+            yield f"INSERT INTO undo_stamped SELECT what, stamp FROM ({others}) WHERE net < 0;"
+        notice = f"'notice: ' || why || ' differs from before in ' || {_rows('count(*)')} || ': a trigger sets it'"
+        yield f"SELECT {notice} AS notice FROM undo_stamped GROUP BY why;"
+        yield "DROP TABLE temp.undo_stamped;"
+
+    def _has_restored(self) -> str:
+        """The condition that a partial undo has changed more than the logs and timestamps that triggers keep."""
+        plan = self._plan
+        if plan.first or plan.last:
+            return "1"
+        names = [
+            expression(one.table.name)
+            for one in plan.changed
+            if not one.is_log and not all(row.changes_only(plan.timestamps[row.table].moving) for row in one.rows)
+        ]
+        # If the transactions have changed nothing else, these count.
+        where = f"stamp IS NULL AND name IN ({', '.join(names)})" if names else "1"
+        return f"EXISTS ({_net_versions(where)})"
+
+    def verdict(self) -> Iterator[str]:
+        """List all findings, roll back if they forbid the undo, and drop the temporary objects."""
+        # If a whole undo was held back by its checks, every row differs, and to list them all would hide the reason.
+        only_then = "" if self._partial else " WHERE NOT EXISTS (SELECT 1 FROM undo_stays)"
+        yield f"INSERT OR IGNORE INTO undo_stays SELECT * FROM undo_differs{only_then};"
+        yield "SELECT what || why AS obstacle FROM undo_stays ORDER BY rowid;"
+        if self._partial:
+            yield _verdict_trigger(_NOTHING_TO_UNDO, _IS_NOTHING_RESTORED)
+            yield f"INSERT INTO undo_stays SELECT NULL, '' WHERE NOT {self._has_restored()};"
+        else:
+            yield _verdict_trigger(_FAILED)
+        yield "DELETE FROM undo_stays WHERE why NOT NULL;"
+        yield from self._notices()
+        yield from self._timestamp_notices()
+        for number in range(len(self._noted)):
+            yield from [f"DROP TRIGGER temp.undo_{event.lower()}_{number};" for event in _EVENTS]
+        yield "DROP TABLE temp.undo_stays;"
+        yield "DROP TABLE temp.undo_differs;"
+        if self._merges:
+            yield "DROP TABLE temp.undo_merged;"
+        if self._noted or self._partial:
+            yield "DROP TABLE temp.undo_written;"
+
+
+def with_advice(lines: Sequence[str], advice: str) -> list[str]:
+    """Add a sentence to the message with which an undo fails."""
+    if not advice:
+        return list(lines)
+    message = f"{_FAILED}. {advice}"
+    advising = {
+        _verdict_trigger(_FAILED): _verdict_trigger(message),
+        _verdict_trigger(_NOTHING_TO_UNDO, _IS_NOTHING_RESTORED): _verdict_trigger(message, _IS_NOTHING_RESTORED),
+    }
+    return [advising.get(line, line) for line in lines]
+
+
+def _verdict_trigger(message: str, condition: str = "1") -> str:
+    """RAISE is allowed only in a trigger. A DELETE runs it for each finding."""
+    stale = f"SELECT RAISE(ROLLBACK, '{_SCHEMA_DIFFERS}') WHERE old.what = {THE_SCHEMA};"
+    failed = f"SELECT RAISE(ROLLBACK, {text_literal(message)}) WHERE {condition};"
+    return f"CREATE TEMP TRIGGER undo_verdict BEFORE DELETE ON undo_stays BEGIN {stale} {failed} END;"
+
+
+def _net_versions(condition: str) -> str:
+    return (
+        f"SELECT name, what, stamp, sum(count) net FROM undo_written WHERE version NOT NULL AND {condition} "
+        "GROUP BY name, what, stamp, version HAVING net != 0"
+    )
+
+
+def _is_not_reset(table: CurrentTable, row: UndoneRow, column: str) -> str:
+    """The condition that a row exists, and does not have its old value in this column."""
+    assert row.before
+    return exists(table.name, f"{has_key(table, row)} AND NOT ({equals(table, column, row.before[column])})")
+
+
+def _rows(count: str) -> str:
+    return f"{count} || iif({count} = 1, ' row', ' rows')"
+
+
+def _replaced_rows(table: CurrentTable) -> str:
+    """The expression for how many rows a watched table lacks of those that our triggers have counted.
+
+    `watch_tables` has noted the number at the beginning, in a row without a version.
+    """
+    expected = f"SELECT ifnull(sum(count), 0) FROM undo_written WHERE stamp IS NULL AND name = {expression(table.name)}"
+    return f"(({expected}) - (SELECT count(*) FROM {identifier(table.name)}))"
+
+
+def _versions(table: CurrentTable, side: str, moving: Sequence[str]) -> Iterator[str]:
+    """Yield `stamp` and `version` for a row in a trigger: for each moving timestamp, and for all other values."""
+    values = {column: f"quote({side}.{identifier(column)})" for column in table.columns}
+    for column in moving:
+        yield f"{expression(_column_name(table, column))}, {values.pop(column)}"
+    yield "NULL, " + joined(" || ',' || ", list(values.values()) or ["''"])
+
+
+def _column_name(table: CurrentTable, column: str) -> str:
+    return f"{identifier(table.name)}.{identifier(column)}"

@@ -1,0 +1,302 @@
+"""Write the statements of an undo: checks, changes, checks of the result, and the verdict.
+
+The script keeps its findings in temporary tables:
+
+    undo_stays    what cannot be taken back, found before anything is changed
+    undo_merged   the rows of a partial undo in which only other columns have changed since
+    undo_differs  what is not as before the transactions, found afterwards
+    undo_written  each version of a row that went (-1) or came (+1), in tables that triggers or foreign keys write to,
+                  and in all that a partial undo changes. Each moving timestamp has versions of its own.
+    undo_stamped  the timestamps that do not have their old values in the end
+
+Only the verdict, just before COMMIT, rolls back. So a program that goes on after errors commits nothing either. If a
+trigger rolls back earlier, these tables are gone, and all statements that change rows fail, because they mention one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import product
+
+from ....render.literals import expression, identifier
+from ....render.values import sanitize
+from ....sqltext.quoting import fold
+from .checks import Checks
+from .current_schema import CurrentTable, Present
+from .findings import THE_SCHEMA, make_finding, record, with_reason
+from .identity import may_be_another
+from .merges import Merges, is_merged
+from .parents import Check
+from .plan import TablePlan, UndoPlan
+from .result import ResultCheck
+from .rows import UndoneRow
+from .signature import signature
+from .terms import (
+    equals,
+    exists,
+    has_key,
+    is_back,
+    is_row,
+    key_of,
+    label,
+    without,
+)
+
+FINDS_MERGED = "CREATE TEMP TABLE undo_merged(what PRIMARY KEY, why);"
+IN_DOUBT = "in doubt"  # the manual tells users to look for this comment
+
+
+class UndoScript:
+    """Writes the SQL script for a plan, line by line."""
+
+    def __init__(self, plan: UndoPlan, present: Present, checks: Checks, merges: Merges, *, partial: bool) -> None:
+        self._plan = plan
+        self._present = present
+        self._checks = checks
+        self._merges = merges
+        self._partial = partial
+        self._doubts: list[str] = []  # findings that only say that the log cannot tell
+        self._watched = {table.name for table in plan.watched}
+        self._tables = {table_plan.table.name: table_plan.table for table_plan in [*plan.changed, *plan.dropped]}
+        self._result = ResultCheck(plan, merges.rows, partial=partial)
+
+    def lines(self) -> Iterator[str]:
+        plan = self._plan
+        entries = plan.undone.entries
+        subject = f"entry {entries[0]}"
+        if len(entries) > 1:
+            subject = f"{len(entries)} entries from {entries[0]} to {entries[-1]}"
+        extent = "skipping rows that cannot be undone" if self._partial else "all or nothing"
+        yield f"-- This undoes {subject} of {sanitize(plan.undone.database)}, {extent}."
+        yield f"-- The log ends with entry {plan.log_end}. Later changes are noticed only by comparing current values."
+        yield "BEGIN IMMEDIATE;"
+        # While the rows come back one by one, a child may be there before its parent.
+        yield "PRAGMA defer_foreign_keys=ON;"
+        yield "CREATE TEMP TABLE undo_stays(what PRIMARY KEY, why);"
+        yield "CREATE TEMP TABLE undo_differs(what PRIMARY KEY, why);"
+        yield "-- 1. Check that the rows have not changed since."
+        yield from self._check_schema()
+        yield from self._sign()
+        yield from self._find_merged()
+        yield from record("undo_stays", self._check_rows())
+        if self._doubts:
+            yield "-- If you know that a row is still the same one, remove its line here."
+        for finding in self._doubts:
+            query = f"SELECT column1, column2 FROM (VALUES {finding}) WHERE column3"
+            yield f"INSERT OR IGNORE INTO undo_stays {query}; -- {IN_DOUBT}"
+        yield from self._hold_dependents()
+        yield from map(_with_semicolon, plan.first)
+        yield from self._result.watch_tables()
+        yield "-- 2. Change them."
+        for table_plan in plan.changed:
+            yield from self._change_rows(table_plan)
+        for table_plan in plan.changed:
+            yield from self._reset_timestamps(table_plan)
+        yield from map(_with_semicolon, plan.last)
+        yield "-- 3. Check that they have their old values, and that no other rows have changed."
+        yield from self._result.check()
+        yield "-- 4. List the conflicts, and commit or roll back."
+        yield from self._result.verdict()
+        yield "COMMIT;"
+
+    def _stays(self, subject: str, why: str, condition: str = "1") -> str:
+        """Return the finding that `subject` cannot be taken back if the condition holds."""
+        if self._partial:
+            return make_finding(subject, f" stays as it is: {why}", condition)
+        return make_finding(subject, f": {why}", condition)
+
+    def _sign(self) -> Iterator[str]:
+        """Sign before any trigger can roll back, so that it never happens outside the transaction."""
+        if self._plan.is_signed:
+            [[known]] = self._present.rows("PRAGMA application_id")
+            differs = f"(SELECT * FROM pragma_application_id) != {known}"
+            yield from record("undo_stays", [with_reason(THE_SCHEMA, "its application id has changed", differs)])
+            yield signature(known)
+
+    def _check_schema(self) -> Iterator[str]:
+        """Check that the tables, triggers and foreign keys are those for which the plan was made."""
+        plan = self._plan
+        names = {fold(name) for name in [*self._tables, *self._watched]}
+        # If a table loses or changes rows, a new foreign key to it could cascade, so these count as well.
+        losing = set(self._watched)
+        for table_plan in plan.changed:
+            if any(row.after for row in table_plan.rows):
+                losing.add(table_plan.table.name)
+        referring = {reference.child for reference in self._present.references if reference.parent in losing}
+        if not names:
+            return
+        known = [
+            expression(entry.sql)
+            for entry in plan.definitions
+            if fold(entry.table) in names or (entry.kind == "table" and entry.name in referring)
+        ]
+        where = f"tbl_name COLLATE NOCASE IN ({', '.join(map(expression, sorted(names)))})"
+        if losing:
+            parents = f'"table" COLLATE NOCASE IN ({", ".join(map(expression, sorted(losing)))})'
+            where += f" OR type = 'table' AND EXISTS (SELECT 1 FROM pragma_foreign_key_list(name) WHERE {parents})"
+        objects = f"sqlite_master WHERE type IN ('table', 'trigger') AND ({where})"
+        # No two objects have the same SQL, so these two counts show that the sets are equal.
+        are_same = f"count(*) = {len(known)} AND total(sql IN ({', '.join(known)})) = {len(known)}"
+        differs = f"NOT (SELECT {are_same} FROM {objects})"
+        yield f"INSERT INTO undo_stays SELECT {THE_SCHEMA}, ' differs from that in the data directory' WHERE {differs};"
+
+    def _find_merged(self) -> Iterator[str]:
+        findings = []
+        for row in self._merges.rows:
+            table = self._tables[row.table]
+            findings.append(make_finding(label(table, row), "", self._merges.condition(table, row)))
+        if findings:
+            yield FINDS_MERGED
+            yield from record("undo_merged", findings)
+
+    def _check_rows(self) -> Iterator[str]:
+        """Yield the findings that keep rows from being taken back. They are tested before anything is changed."""
+        plan = self._plan
+        for name, why in plan.conflicts:
+            yield self._stays(expression(name), why)
+        for table_plan in [*plan.dropped, *plan.changed]:
+            for row in table_plan.rows:
+                for check in self._checks.of(table_plan.table, row):
+                    finding = self._stays(label(table_plan.table, row), check.why, check.condition)
+                    yield from self._unless_in_doubt(check, finding)
+        for name, check in self._checks.of_others():
+            yield from self._unless_in_doubt(check, with_reason(name, check.why, check.condition))
+        for table_plan in plan.dropped:
+            has_more = f"(SELECT count(*) FROM {identifier(table_plan.table.name)}) > {len(table_plan.rows)}"
+            yield self._stays(expression(table_plan.table.name), "rows were added to the new table since", has_more)
+
+    def _unless_in_doubt(self, check: Check, finding: str) -> Iterator[str]:
+        """Yield a finding, or keep it for a statement of its own, which a user who knows better can remove."""
+        if check.is_doubt:
+            self._doubts.append(finding)
+        else:
+            yield finding
+
+    def _hold_dependents(self) -> Iterator[str]:
+        """Let each row stay that needs one that stays."""
+        if self._partial and (needs := self._checks.needs()):
+            pairs = ", ".join(f"({row}, {other})" for row, other in needs)
+            yield (
+                f"INSERT OR IGNORE INTO undo_stays WITH RECURSIVE needs(what, other) AS (VALUES {pairs}), "
+                "held(what, other) AS (SELECT what, NULL FROM undo_stays "
+                "UNION SELECT needs.what, needs.other FROM needs JOIN held ON needs.other = held.what) "
+                "SELECT what, ' stays as it is: it depends on ' || other FROM held WHERE other NOT NULL;"
+            )
+
+    def _change_rows(self, plan: TablePlan) -> Iterator[str]:
+        table = plan.table
+        policy = self._conflict_policy(table)
+        if not self._partial:
+            yield from self._put_aside(plan, policy)
+        is_parent = any(reference.parent == table.name for reference in self._present.references)
+        may_skip = self._partial and not self._triggers_reach_others(table)
+        # The checks have compared the values of each row. Triggers may have changed them since, so only its key counts.
+        for row in plan.rows:
+            if row.before is None:
+                where = f"{has_key(table, row)} AND {self._may_change(table, row)}"
+                yield f"DELETE FROM {identifier(table.name)} WHERE {where};"
+            elif row.after is None:
+                yield self._insert(table, row, policy, is_parent)
+            elif row in self._merges.rows and may_skip:
+                # Old and later values together may fail a CHECK. Skip that row, unless its children rely on it.
+                is_needed = is_parent and may_be_another(table, row.before, row.after)
+                yield from self._update(table, row, policy if is_needed else " OR IGNORE")
+            else:
+                yield from self._update(table, row, policy)
+
+    def _triggers_reach_others(self, table: CurrentTable) -> bool:
+        """Whether an UPDATE of this table may fire a trigger that writes to another."""
+        changes = ", ".join(f"{identifier(column)} = random()" for column in table.columns)
+        by_triggers, _ = self._present.reached(f"UPDATE {identifier(table.name)} SET {changes}")
+        return bool(by_triggers - {table.name})
+
+    def _conflict_policy(self, table: CurrentTable) -> str:
+        """Return the OR clause that follows INSERT and UPDATE.
+
+        IGNORE leaves the naming of a refused row to the check of the result. But any policy overrides those in
+        triggers, which matters if the result may differ. Then there is one only to override the table's own.
+        """
+        if not self._partial:
+            return " OR IGNORE"
+        if table.has_conflict_clause:
+            return " OR ABORT"
+        return ""
+
+    def _put_aside(self, plan: TablePlan, policy: str) -> Iterator[str]:
+        """Give random values to the unique columns of rows that exchange their values with others."""
+        table = plan.table
+        unique = {column for index in table.uniques for column in index if column in table.columns}
+        for row in plan.aside:
+            aside = [f"{identifier(column)} = abs(random())" for column in row.changed if column in unique]
+            if aside:
+                where = f"{has_key(table, row)} AND {self._may_change(table, row)}"
+                yield f"UPDATE{policy} {identifier(table.name)} SET {', '.join(aside)} WHERE {where};"
+
+    def _insert(self, table: CurrentTable, row: UndoneRow, policy: str, is_parent: bool) -> str:
+        """Return the statement that brings a deleted row back. `is_parent`: foreign keys refer to the table."""
+        condition = self._may_change(table, row)
+        may_get_another_rowid = self._partial and table.rowid in key_of(table, row)
+        if self._partial and is_parent:  # if a trigger has taken its key, fail rather than use that row
+            condition += f" AND NOT {is_back(table, row)}"
+        elif not may_get_another_rowid or table.name in self._watched:
+            condition += f" AND NOT {exists(table.name, has_key(table, row))}"
+        values = _old_values(table, row)
+        if table.rowid:  # if it is taken, NULL chooses another one
+            is_taken = exists(table.name, f"{table.rowid} = {row.rowid}")
+            values = {table.rowid: f"(SELECT {row.rowid} WHERE NOT {is_taken})", **values}
+        into = f"{identifier(table.name)}({', '.join(map(identifier, values))})"
+        return f"INSERT{policy} INTO {into} SELECT {', '.join(values.values())} WHERE {condition};"
+
+    def _update(self, table: CurrentTable, row: UndoneRow, policy: str) -> Iterator[str]:
+        """Yield the statement that gives a row its old values, unless only generated columns differ."""
+        values = _old_values(table, row)
+        if not values:
+            return
+        condition = self._may_change(table, row)
+        if table.name in self._watched or self._partial:  # a trigger or an earlier undo may have done it
+            condition += f" AND NOT {is_back(table, row)}"
+        if merge := self._merges.rows.get(row):
+            for column in values.keys() - merge.columns:
+                stays = is_merged(table, row)
+                if row.after and column in merge.triggered:
+                    stays += f" AND NOT ({equals(table, column, row.after[column])})"
+                values[column] = f"iif({stays}, {identifier(column)}, {values[column]})"
+        changed = ", ".join(f"{identifier(column)} = {value}" for column, value in values.items())
+        yield f"UPDATE{policy} {identifier(table.name)} SET {changed} WHERE {has_key(table, row)} AND {condition};"
+
+    def _reset_timestamps(self, plan: TablePlan) -> Iterator[str]:
+        """Set back the timestamps that triggers have just overwritten, if that does not fire them again."""
+        table = plan.table
+        moving, resettable, _ = self._plan.timestamps[table.name]
+        if table.name not in self._watched:
+            return
+        for column, row in product(resettable, plan.rows):
+            if row.before and column in row.before:
+                old = row.after[column] if row.after and column in row.kept else row.before[column]
+                found = is_row(table, row, without(row.before, moving + resettable))
+                where = f"{found} AND NOT ({equals(table, column, old)}) AND {self._may_change(table, row)}"
+                if column in row.kept:  # a row that somebody has put back since has a newer time than the log
+                    where += f" AND EXISTS (SELECT 1 FROM undo_written WHERE what = {label(table, row)})"
+                if row in self._merges.rows:
+                    where += f" AND NOT {is_merged(table, row)}"
+                update = f"UPDATE{self._conflict_policy(table)} {identifier(table.name)}"
+                yield f"{update} SET {identifier(column)} = {expression(old)} WHERE {where};"
+
+    def _may_change(self, table: CurrentTable, row: UndoneRow) -> str:
+        """The condition that the checks allow a row to be changed."""
+        if self._partial:
+            return f"NOT EXISTS (SELECT 1 FROM undo_stays WHERE what = {label(table, row)})"
+        return "NOT EXISTS (SELECT 1 FROM undo_stays)"
+
+
+def _old_values(table: CurrentTable, row: UndoneRow) -> dict[str, str]:
+    """The SQL for the value that each column gets back."""
+    before = row.before or {}
+    return {column: expression(before[column]) for column in row.changed if column in table.columns}
+
+
+def _with_semicolon(sql: str) -> str:
+    """End a statement with a semicolon that no comment hides."""
+    if "--" in sql.rpartition("\n")[2]:
+        return f"{sql}\n;"
+    return f"{sql};"

@@ -1,0 +1,70 @@
+"""Mark the log entry of an undo as such, and recognize marked entries.
+
+By its values, a row that an undo has put back cannot be told from a new one that looks the same. A record in the
+database would be left behind in the application's data. So the script sets the application id to the value that it has.
+That changes nothing, but puts the unchanged first page into the entry, which a change of rows alone does not do.
+
+If the undo allocates or frees pages, the first page changes anyway, and the entry counts as unsigned.
+"""
+
+from __future__ import annotations
+
+from ....data_directory.header import AUTO_VACUUM_OFFSET, CHANGE_COUNTER_OFFSET, FREE_LIST_OFFSET
+from ..log import Log, LogEvent
+from ..moment import Moment
+
+_WRITER = slice(92, 100)  # of the first page; like the counter, SQLite sets it whenever it writes that page
+
+
+def signature(application_id: int) -> str:
+    return f"PRAGMA application_id={application_id}; -- no change; it lets a later undo recognize this one in the log"
+
+
+class Signatures:
+    """The signed entries of a database, from `first` on. Reads the log only when asked, and then raises Error."""
+
+    def __init__(self, log: Log, database: str, first: int) -> None:
+        self._log = log
+        self._database = database
+        self._first = first
+        self._moment: Moment | None = None
+        self._known: dict[int, bool] = {}
+        # Each entry that has written the first page, after the one that did so before it.
+        self._writes: dict[int, tuple[LogEvent | None, LogEvent]] = {}
+        # A change on stopped nodes always has the first page. It follows the members, in a term of its own.
+        offline = {event.index + 1 for event in log.events if event.elected and event.members}
+        previous = None
+        for event in log.events:
+            if event.frames and event.frames.database == database and event.version is not None:
+                if event.index not in offline:
+                    self._writes[event.index] = previous, event
+                previous = event
+
+    def close(self) -> None:
+        if self._moment:
+            self._moment.close()
+
+    def __contains__(self, entry: int) -> bool:
+        if entry not in self._known:
+            self._known[entry] = entry in self._writes and self._is_signed(*self._writes[entry])
+        return self._known[entry]
+
+    def _is_signed(self, previous: LogEvent | None, event: LogEvent) -> bool:
+        assert event.frames
+        moment = self._moment = self._moment or Moment(self._log, self._first - 1, self._database)
+        old = _first_page(moment, previous) if previous else moment.of(self._database).read(1)
+        new = _first_page(moment, event)
+        # Any transaction leaves the page as it was if it frees as many pages as it allocates.
+        first_free = int.from_bytes(new[FREE_LIST_OFFSET : FREE_LIST_OFFSET + 4], "big")
+        if first_free in event.frames.numbers or any(new[AUTO_VACUUM_OFFSET : AUTO_VACUUM_OFFSET + 4]):
+            return False
+        return old is not None and _content(old) == _content(new)
+
+
+def _first_page(moment: Moment, event: LogEvent) -> bytes:
+    assert event.frames
+    return moment.new_page(event, max(place for place, number in enumerate(event.frames.numbers) if number == 1))
+
+
+def _content(page: bytes) -> bytes:
+    return page[:CHANGE_COUNTER_OFFSET] + page[CHANGE_COUNTER_OFFSET + 4 : _WRITER.start] + page[_WRITER.stop :]

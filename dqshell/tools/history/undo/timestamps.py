@@ -1,0 +1,66 @@
+"""Find the columns that triggers set to the current time, such as updated_at."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from typing import NamedTuple
+
+from ....render.literals import identifier
+from ....sqltext.assignments import assignments
+from ....sqltext.definition import conflict_actions
+from ....sqltext.quoting import fold
+from ....sqltext.triggers import Trigger
+from .current_schema import CurrentTable, Present
+
+
+class Timestamps(NamedTuple):
+    """The columns of a table that triggers set to the current time, and to nothing else."""
+
+    moving: tuple[str, ...] = ()  # set when the row or one of its children changes, so they may differ after an undo
+    resettable: tuple[str, ...] = ()  # one more UPDATE gives them their old value, and changes only moving ones
+    others: tuple[str, ...] = ()  # all that triggers set, to whatever value, except the moving ones
+
+
+def find_timestamps(present: Present) -> defaultdict[str, Timestamps]:
+    """Return the timestamps by the name of their table."""
+    # By the folded names of a table and a column: the table and event of each trigger, and whether it sets the time.
+    setters: dict[str, dict[str, list[tuple[str, str, bool]]]] = {}
+    guarded = set()  # tables in which a trigger may refuse an UPDATE
+    for entry in present.schema.objects("trigger"):
+        trigger = Trigger(entry.sql)
+        if trigger.event == "UPDATE" and conflict_actions(entry.sql):
+            guarded.add(fold(entry.table))
+        for step in trigger.steps:
+            for column, is_time in assignments(step.sql):
+                assert step.target
+                columns = setters.setdefault(fold(step.target.name), {})
+                columns.setdefault(column, []).append((fold(entry.table), trigger.event, is_time))
+    found: defaultdict[str, Timestamps] = defaultdict(Timestamps)
+    for name in present.names():
+        if fold(name) in setters and (table := present.table(name)):
+            found[name] = _of_table(present, table, setters[fold(name)], fold(name) in guarded)
+    return found
+
+
+def _of_table(
+    present: Present, table: CurrentTable, setters: dict[str, list[tuple[str, str, bool]]], is_guarded: bool
+) -> Timestamps:
+    own = fold(table.name)
+    # A time that another table's trigger sets is data, such as the end of a user's sessions, unless that is a child.
+    family = {own} | {fold(reference.child) for reference in present.references if reference.parent == table.name}
+    identifying = set(table.keys).union(*table.uniques)
+    times, moving = [], []
+    for column in table.columns:
+        found = setters.get(fold(column), [])
+        if found and column not in identifying and all(is_time and name in family for name, _, is_time in found):
+            times.append(column)
+            if set(found) != {(own, "INSERT", True)}:
+                moving.append(column)
+    resettable = []
+    for column in times:
+        writes = present.writes(f"UPDATE {identifier(table.name)} SET {identifier(column)} = random()")
+        harmless = {(table.name, other) for other in moving if other != column}
+        if not is_guarded and harmless >= {(write.table, write.column) for write in writes if write.is_triggered}:
+            resettable.append(column)
+    others = [column for column in table.columns if fold(column) in setters and column not in moving]
+    return Timestamps(tuple(moving), tuple(resettable), tuple(others))

@@ -1,0 +1,212 @@
+"""Read whole tables as of one moment, at no cost to the application's writers.
+
+From 1.18.2 on, a node aborts if others write too much while a read is open (see releases.DIES_OF_READERS). A transfer
+may take any time, and its client may be stopped or killed. So the first line that fits decides:
+
+    the server survives readers, or the user has a transaction  read in a transaction
+    the tables are small                                        the same, but write the output only after its end
+    the database can be copied, and our SQLite can read it      read the copy (see backups/dump.py)
+    otherwise                                                   warn, and read in a transaction
+"""
+
+from __future__ import annotations
+
+import marshal
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, closing, contextmanager
+from math import inf
+from tempfile import TemporaryFile
+from typing import Any, BinaryIO, Protocol
+
+from ...driver import Result, Session
+from ...driver.node.crashes import died_in_routine, may_ask_another
+from ...driver.quirks.releases import DIES_OF_READERS
+from ...driver.sessions.retry_rule import Attempts
+from ...errors import NodeUnreachable, NotApplied, ReadCutOff, TimedOut, TransactionLost
+from ...output.console import Console
+from ...render.renderer import Write
+from ...sqltext.chains import joined
+from ...sqltext.subquery import Subquery
+from ...system.atomic_file import MachineError, close, scratch_directory, scratch_space
+from ...system.deadline import Deadline
+from ...system.interrupts import raise_if_interrupted
+
+# Tables are small up to an eighth of their database, within these bounds in bytes.
+ALWAYS_SMALL_BYTES = 4 << 20
+_NEVER_SMALL_BYTES = 32 << 20
+_DATABASE_TO_TABLES_RATIO = 8
+
+_MIN_VALUE_BYTES = 8  # bytes that each value takes on its way, at least
+_FIRST_SAMPLE_ROWS = 64
+_MAX_IN_MEMORY_CHARACTERS = 8 << 20  # characters of output
+
+
+class Reader(Protocol):
+    """A session, or a copy of its database."""
+
+    def run(self, sql: str, params: Any = (), /) -> Result: ...
+
+
+Plan = Callable[[Reader], Sequence[Subquery]]
+"""Returns the queries for the rows that are wanted. It may read the schema."""
+
+
+def read_consistently(
+    session: Session, console: Console, plan: Plan, work: Callable[[Reader, Write], object], write: Write
+) -> None:
+    """Call `work` with the reader on which `plan` was called last. Its output reaches `write`. Raises Error.
+
+    If the leader is lost before there is any output, all of it begins again, unless it may have stopped that node.
+    """
+    may_begin_again = not session.transaction.in_progress
+
+    def pass_on(text: str) -> None:
+        nonlocal may_begin_again
+        may_begin_again = False
+        write(text)
+
+    attempts = Attempts(session.retry_rule)
+    while True:
+        session.connect()
+        hard_limit = Deadline(session.limits.statement or inf)  # it ends a transaction, too
+        try:
+            return _read(session, console, plan, work, pass_on)
+        except (NotApplied, NodeUnreachable) as error:
+            is_harmless = may_ask_another(error) or died_in_routine(error)
+            if not (may_begin_again and is_harmless) or hard_limit.has_passed:
+                raise
+            attempts.failed(error)
+            console.notice(f"{error.node or 'the leader'}: {error.reason}; reading again")
+
+
+def _read(
+    session: Session, console: Console, plan: Plan, work: Callable[[Reader, Write], object], write: Write
+) -> None:
+    if session.kind.may(DIES_OF_READERS) and not session.transaction.in_progress:
+        with closing(_HeldOutput()) as held:
+            with session.atomic(write=False):
+                with _routine():
+                    queries = plan(session)
+                is_small = _is_small(session, queries)
+                if is_small:
+                    work(session, held.add)
+            for text in held:
+                raise_if_interrupted()
+                write(text)
+        if is_small:
+            return
+        with ExitStack() as stack:
+            if copy := _open_copy(stack, session, console, plan):
+                work(copy, write)
+                return
+    with session.atomic(write=False):
+        with _routine():
+            plan(session)
+        work(session, write)
+
+
+@contextmanager
+def _routine() -> Iterator[None]:
+    """Around queries that read none of the user's rows."""
+    try:
+        yield
+    except TransactionLost as error:
+        raise error.amended(was_routine=True) from None
+
+
+def _is_small(session: Session, queries: Sequence[Subquery]) -> bool:
+    with _routine():
+        [(size,)] = _numbers(session, "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size")
+    if size <= ALWAYS_SMALL_BYTES:
+        return True
+    room = min(max(size / _DATABASE_TO_TABLES_RATIO, ALWAYS_SMALL_BYTES), _NEVER_SMALL_BYTES)
+    for query in queries:
+        room -= _size_of(session, query, room)
+        if room < 0:
+            return False
+    return True
+
+
+def _size_of(session: Session, query: Subquery, most: float) -> float:
+    """The bytes of a result, or some number above `most`. Growing samples keep the node from reading a large table."""
+    length = joined(" + ", [f"ifnull(length(CAST({name} AS BLOB)), 0)" for name in query.columns])
+    lengths = query.select(f"{length} AS bytes")
+    sample = _FIRST_SAMPLE_ROWS
+    while True:
+        [(rows, size)] = _numbers(session, f"SELECT count(*), total(bytes) FROM ({lengths} LIMIT {sample})")
+        size += rows * query.width * _MIN_VALUE_BYTES
+        if rows < sample or size > most:
+            return size
+        sample *= 4
+
+
+def _numbers(session: Session, sql: str) -> list[tuple[float, ...]]:
+    return session.run(sql).fetchall()  # type: ignore[return-value]
+
+
+def _open_copy(stack: ExitStack, session: Session, console: Console, plan: Plan) -> Reader | None:
+    """A copy of the database on which the plan's queries run. Warns and returns None if there can be none."""
+    from ..backups.dump import CopyOptions, NotSafe  # small tables need none of this
+    from ..backups.scratch_copy import Unreadable, scratch_copy
+
+    limit = session.limits.statement
+    deadline = Deadline(inf if limit is None else limit)
+
+    def progress(message: str) -> None:
+        if deadline.has_passed:
+            raise TimedOut(f"the database was not copied within {limit:g} s (see --statement-timeout)")
+        console.progress(message)
+
+    options = CopyOptions(console, session.readonly, preparing=limit)
+    session.connect()
+    leader = stack.enter_context(session.network.connect(session.node or session.addresses[0]))
+    leader.open(session.database)  # it exists, so the copy need not look for it
+    try:
+        copy = stack.enter_context(scratch_copy(leader, session.database, progress, options))
+        for query in plan(copy):
+            copy.run(f"{query.select('*')} LIMIT 0")
+    except (NotSafe, Unreadable, MachineError) as error:
+        stack.close()
+        console.warning(
+            f"{error.message}. So the rows are read from {leader.address}, which may crash if others write 33 MB "
+            "before that has ended"
+        )
+        return None
+    except ReadCutOff:
+        progress("")  # the time limit may be the cause
+        raise
+    console.progress("")
+    return copy
+
+
+class _HeldOutput:
+    """Output that waits, so that a pager or a slow pipe does not keep our transaction open. Raises MachineError."""
+
+    def __init__(self) -> None:
+        self._first: list[str] = []
+        self._size = 0
+        self._file: BinaryIO | None = None  # for the rest
+        self._pieces = 0  # in that file
+
+    def close(self) -> None:
+        if self._file is not None:
+            close(self._file)
+
+    def add(self, text: str) -> None:
+        self._size += len(text)
+        if self._size <= _MAX_IN_MEMORY_CHARACTERS:
+            self._first.append(text)
+            return
+        with scratch_space():
+            self._file = self._file or TemporaryFile(dir=scratch_directory())  # noqa: SIM115
+            marshal.dump(text, self._file)
+            self._file.flush()
+        self._pieces += 1
+
+    def __iter__(self) -> Iterator[str]:
+        """The pieces as they were added, each with whole rows."""
+        yield from self._first
+        if self._file is not None:
+            self._file.seek(0)
+            for _ in range(self._pieces):
+                yield marshal.load(self._file)

@@ -1,0 +1,290 @@
+"""Write a database as SQL, as `.dump` does in sqlite3, as of one moment.
+
+The table of commit tokens is included only if it is named, because its rows have no meaning in another database, or
+later. The same holds for the tables that an unfinished restore has staged.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from typing import NamedTuple
+
+from ...driver import Session
+from ...driver.sessions.exactly_once.token import TABLE
+from ...errors import Error, InterfaceError, ProgrammingError
+from ...output.console import Console, safe
+from ...render.literals import Insert
+from ...render.renderer import Write
+from ...render.settings import Settings
+from ...sql.schema import closed
+from ...sqltext.definition import Definition
+from ...sqltext.quoting import fold, quoted, text_literal
+from ...sqltext.schema import SchemaReader
+from ...sqltext.subquery import Subquery
+from ...sqltext.tokens import has_open_comment
+from ...sqltext.virtual_tables import tables_with_indexed_rowids
+from ...wording import counted, listed, plural
+from ..backups.unfinished import is_marker, staged_among
+from .consistent_read import Reader, read_consistently
+from .nul_texts import WholeTexts
+from .salvage import has_zeroed_rows, is_damage, readable_parts
+
+
+class _Rows(NamedTuple):
+    """Stands for the rows of a table in the plan of a dump, until they are read."""
+
+    table: str
+    columns: list[str]
+    has_rowid: bool  # the first of the columns is the rowid
+    sql: str  # the query that reads them
+
+
+_Part = str | _Rows  # a text to write as it is, or rows to read
+
+_COMMIT = "COMMIT;\n"
+
+# SQLite's own tables cannot be created. These statements make them ready for their rows.
+_RESTORED_INTERNALS = {
+    "sqlite_sequence": "DELETE FROM sqlite_sequence;\n",
+    **{f"sqlite_stat{number}": "ANALYZE sqlite_schema;\n" for number in range(1, 5)},
+}
+
+
+class SqlDump:
+    """One run of `.dump`.
+
+    After a failure, the output ends with a ROLLBACK, so that nobody restores half of it by mistake. A damaged
+    table is such a failure, but its readable rows and all other tables are written first. `may_be_damaged`: the
+    database is from files, so each table is also searched for damage that causes no error.
+    """
+
+    def __init__(
+        self,
+        session: Session,
+        console: Console,
+        patterns: Sequence[str],
+        options: Collection[str] = (),
+        may_be_damaged: bool = False,
+    ) -> None:
+        self._may_be_damaged = may_be_damaged
+        self._session = session
+        self._reader: Reader = session
+        self._schema = SchemaReader(lambda sql, params: self._reader.run(sql, params).fetchall())
+        self._console = console
+        self._patterns = patterns
+        self._options = options
+        self._data_only = "data_only" in options
+        self._writable_schema = False
+        self._indexed_by_rowid: set[str] = set()  # the folded names of tables that must keep their rowids
+        self._planned: list[_Part] = []
+        self._markers: list[str] = []  # of the restores whose tables are left out
+        self._damage = ""  # what has shown it
+        self._saved: dict[str, int] = {}  # how many rows of each damaged table were written
+
+    def run(self) -> None:
+        """Write the dump. Raises Error."""
+        self._session.connect()
+        self._check()
+        try:
+            read_consistently(self._session, self._console, self._plan, self._write_all, self._write)
+            self._report_damage()
+        except BaseException:
+            if not self._data_only:
+                self._write("ROLLBACK; -- the dump is incomplete\n")
+            raise
+        if self._markers:
+            self._console.caveat(
+                f"{self._session.database} has the tables of an unfinished restore, which are left out"
+            )
+
+    def _plan(self, reader: Reader) -> list[Subquery]:
+        """Note the parts of the dump, and return the queries for its rows."""
+        self._reader = reader
+        self._planned = list(self._parts())
+        return [Subquery(part.sql, len(part.columns)) for part in self._planned if isinstance(part, _Rows)]
+
+    def _write_all(self, reader: Reader, write: Write) -> None:
+        for part in self._planned:
+            if not isinstance(part, str):
+                for whole in self._queries(reader, part):
+                    self._write_rows(part, whole, write)
+            elif part != _COMMIT or not self._damage:
+                write(part)
+
+    def _queries(self, reader: Reader, rows: _Rows) -> list[WholeTexts]:
+        """The query for the rows of a table. If that is damaged, those for the rows that can be read."""
+        names = ["_"] * len(rows.columns)
+        table = self._schema.table(rows.table) if self._may_be_damaged else None
+        if table is None:
+            return [WholeTexts(reader, rows.sql, names)]
+        try:
+            if not has_zeroed_rows(reader, table):
+                return [WholeTexts(reader, rows.sql, names)]  # this reads all values
+            self._damage = self._damage or f"the table {rows.table!r} is damaged: it has zeros in place of rows"
+        except Error as error:
+            if not is_damage(error):
+                raise
+            self._damage = error.reason
+        parts = readable_parts(reader, table, Subquery(rows.sql, len(names)))
+        self._saved[rows.table] = sum(parts.values())
+        return [WholeTexts(reader, sql, names) for sql in parts]
+
+    def _report_damage(self) -> None:
+        """Raise Error if a table was damaged."""
+        if not self._damage:
+            return
+        saved = [f"{counted(count, 'row')} of {name!r}" for name, count in self._saved.items()]
+        advice = (
+            f"From the damaged {plural(len(saved), 'table')}, the dump has what could be read: {listed(saved)}. "
+            "No damage was found in the other tables. A row next to the damage may have wrong values. If it violates "
+            "a constraint, delete its line."
+        )
+        if not self._data_only:
+            advice += " To load the dump, change the ROLLBACK in its last line to COMMIT."
+        raise Error(self._damage, advice=advice)
+
+    def _check(self) -> None:
+        """Refuse a mistyped database name, because its empty dump would look like a backup. Raises InterfaceError.
+
+        Patterns without a match are not an error in sqlite3, so they are none here.
+        """
+        if self._session.is_new():
+            database = self._session.database
+            raise InterfaceError(f"there is no database {database!r}", advice=self._console.no_such_database(database))
+        for pattern in self._patterns:
+            if not self._fetch(f"SELECT 1 FROM sqlite_schema AS o WHERE {_like(pattern)} LIMIT 1"):
+                self._console.caveat(f"nothing matches {pattern!r}, so the dump does not contain it")
+
+    def _parts(self) -> Iterator[_Part]:
+        """Yield the dump, as far as the schema tells it."""
+        self._writable_schema = False
+        if not self._data_only:
+            yield "PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n"
+        is_wanted = " OR ".join(map(_like, self._patterns)) or f"tbl_name <> '{TABLE}'"
+        # sqlite_sequence comes last: it exists only once a table with AUTOINCREMENT has been created.
+        tables = self._fetch(
+            f"SELECT name, sql FROM sqlite_schema AS o WHERE ({is_wanted}) AND type = 'table' AND sql NOT NULL "
+            "ORDER BY tbl_name = 'sqlite_sequence', rowid"
+        )
+        staged = set() if self._patterns else set(staged_among([name for name, _ in tables]))
+        self._markers = list(filter(is_marker, staged))
+        # Rows without their table may be added to others, which have the same rowids.
+        if not self._data_only and self._schema.objects("table", mentioning=["VIRTUAL"]):
+            self._indexed_by_rowid = tables_with_indexed_rowids(self._schema.objects())
+        for name, sql in tables:
+            if name not in staged:
+                yield from self._table(name, sql)
+        if not self._data_only:
+            for table, sql in self._fetch(
+                f"SELECT tbl_name, sql FROM sqlite_schema AS o WHERE ({is_wanted}) AND sql NOT NULL "
+                "AND type IN ('index', 'trigger', 'view') ORDER BY rowid"
+            ):
+                if table not in staged:
+                    yield _with_semicolon(sql)
+        if self._writable_schema:
+            yield "PRAGMA writable_schema=OFF;\n"
+        if not self._data_only:
+            yield _COMMIT
+
+    def _table(self, name: str, sql: str) -> Iterator[_Part]:
+        is_internal = name.startswith("sqlite_")
+        if is_internal and (name not in _RESTORED_INTERNALS or "nosys" in self._options):
+            return
+        if self._data_only:
+            yield self._rows(name)
+        elif Definition(sql).is_virtual:
+            yield from self._virtual_table(name, sql)
+        else:
+            yield _RESTORED_INTERNALS.get(name) or f"{closed(sql)};\n"
+            yield self._rows(name)
+
+    def _virtual_table(self, name: str, sql: str) -> Iterator[str]:
+        """Yield a virtual table as a row of the schema.
+
+        CREATE VIRTUAL TABLE would also create its shadow tables, which are dumped as ordinary ones.
+        """
+        if not self._writable_schema:
+            yield "PRAGMA writable_schema=ON;\n"
+            self._writable_schema = True
+        literal = text_literal(name)
+        yield (
+            "INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)"
+            f"VALUES('table',{literal},{literal},0,{text_literal(sql)});\n"
+        )
+
+    def _rows(self, name: str) -> _Rows:
+        columns = [column.name for column in self._schema.columns(name) if not column.is_generated]
+        if not columns:
+            advice = "A newer SQLite has written it, or it is damaged. To dump other tables, name them after .dump."
+            raise Error(f"SQLite cannot read the definition of the table {name!r}", advice=advice)
+        # Every page repeats the names, so make them short.
+        selected = [f"{quoted(column)} AS _" for column in columns]
+        rowid = ""
+        if "preserve_rowids" in self._options or fold(name) in self._indexed_by_rowid:
+            rowid = self._rowid(name)
+        if rowid:
+            columns.insert(0, rowid)
+            selected.insert(0, rowid)
+        sql = f"SELECT {','.join(selected)} FROM main.{quoted(name)}"
+        if name == "sqlite_sequence" and self._markers:
+            sql += " WHERE " + " AND ".join(f"name NOT GLOB '{marker}_*'" for marker in self._markers)
+        return _Rows(name, columns, bool(rowid), sql)
+
+    def _write_rows(self, rows: _Rows, whole: WholeTexts, write: Write) -> None:
+        settings = Settings("insert")
+        settings.table = rows.table
+        settings.lossless = True
+        if rows.has_rowid:
+            settings.headers = True
+        renderer = Insert(settings, write)
+        renderer.keeps_line_breaks = "newlines" in self._options
+        result = whole.run()
+        try:
+            renderer.columns(rows.columns)
+            for page in whole.pages(result, renderer.form):
+                if isinstance(page, str):
+                    renderer.text(page)
+                else:
+                    renderer.rows(page)
+        finally:
+            result.close()
+        renderer.finish()
+
+    def _rowid(self, name: str) -> str:
+        """The name of a rowid worth preserving; "" if there is none, or if a column represents it."""
+        table = self._schema.table(name)
+        if table is None or not table.hidden_rowid:
+            return ""
+        # A virtual table may lack a rowid although the schema does not show that.
+        try:
+            self._fetch(f"SELECT {table.hidden_rowid} FROM main.{quoted(name)} LIMIT 0")
+        except ProgrammingError:
+            return ""
+        return table.hidden_rowid
+
+    def _fetch(self, sql: str) -> list[tuple[str, ...]]:
+        return self._reader.run(sql).fetchall()  # type: ignore[return-value]
+
+    def _write(self, text: str) -> None:
+        if self._console.on_terminal:  # names may contain control characters, too
+            text = safe(text)
+        self._console.write(text)
+
+
+def _with_semicolon(sql: str) -> str:
+    """The statement of an index, a trigger or a view, with a semicolon that no comment hides."""
+    if has_open_comment(sql):
+        return f"{sql}*/;\n"
+    # Like sqlite3, do not look whether the dashes begin a comment. Another line does no harm.
+    if "--" in sql:
+        return f"{sql}\n;\n"
+    return f"{sql};\n"
+
+
+def _like(pattern: str) -> str:
+    """An SQL condition for the objects that match a pattern, and for the shadow tables of matching virtual tables."""
+    literal = text_literal(pattern)
+    return (
+        f"name LIKE {literal} ESCAPE '\\' OR EXISTS (SELECT 1 FROM sqlite_schema WHERE name LIKE {literal} ESCAPE '\\' "
+        "AND type = 'table' AND rootpage = 0 AND substr(o.name, 1, length(name) + 1) = name || '_')"
+    )

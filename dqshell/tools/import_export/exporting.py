@@ -1,0 +1,209 @@
+"""Write a table, or the result of a query, to a file for `dqshell export`.
+
+The file gets its name only when it is complete.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable
+from contextlib import suppress
+from io import BufferedWriter, TextIOWrapper
+from typing import IO
+
+from ...driver import Session
+from ...errors import Cancelled, InterfaceError, Interrupted
+from ...output.console import Console
+from ...output.output_file import kind_of, packer
+from ...render.renderer import Page, Write, open_renderer
+from ...render.settings import Settings
+from ...sqltext.quoting import quoted
+from ...sqltext.statement import Statement
+from ...sqltext.subquery import Subquery
+from ...sqltext.tokens import tokens
+from ...system.atomic_file import AtomicFile, explained
+from ...system.environment import Writer
+from ...system.interrupts import raise_if_interrupted
+from ...wording import listed
+from .consistent_read import Reader, read_consistently
+from .importing.table import TargetTable, named_columns
+from .lossy_values import lossy_values, report
+from .nul_texts import WholeTexts
+
+_BY_ENDING = {
+    "csv": "csv",
+    "tsv": "tsv",
+    "tab": "tsv",
+    "json": "json",
+    "jsonl": "jsonl",
+    "ndjson": "jsonl",
+    "sql": "insert",
+    "md": "markdown",
+    "markdown": "markdown",
+    "html": "html",
+    "htm": "html",
+    "xlsx": "xlsx",
+}
+
+_MAX_NAMED_COLUMNS = 5
+
+OWN_STREAMS = ("/dev/std", "/dev/fd/", "/proc/self/fd/")  # paths of open files, which other programs may write to, too
+
+
+def format_of(path: str) -> str:
+    """The mode for a file name's ending; csv by default."""
+    return _BY_ENDING.get(path.rpartition(".")[2].lower(), "csv")
+
+
+def is_file_name(word: str) -> bool:
+    """Whether this ends like the name of an exported file."""
+    return kind_of(word)[0] in _BY_ENDING
+
+
+def export_query(session: Session, console: Console, sql: str, settings: Settings, write: Write) -> None:
+    """Write the result of a query. It may take long, so it is not run again to look for NULs. Raises Error."""
+    statement = Statement(sql)
+    if not (statement.reads and statement.yields_rows):
+        raise InterfaceError("only a query that changes nothing can be exported")
+    _write_rows(WholeTexts(session, statement.sql, []), settings, write, console.caveat)
+
+
+class TableExport:
+    """Writes all rows of a table or a view. Raises InterfaceError if it does not exist."""
+
+    def __init__(self, session: Session, console: Console, name: str, settings: Settings) -> None:
+        table = TargetTable(session, name)
+        columns = table.ordinary_columns()
+        if columns is None:
+            advice = None
+            if next(tokens(name), "") in ("SELECT", "WITH"):
+                advice = "A query needs --query before it."
+            raise InterfaceError(f"there is no table {table.shown}", advice=advice)
+        self._session = session
+        self._console = console
+        self._settings = settings
+        self._is_view = table.is_view
+        self._names = [column for column, _ in columns]
+        self._lossy = [lossy_values(kind, column in table.required, settings) for column, kind in columns]
+        # With its table, a column that was dropped meanwhile is an error. Alone, SQLite would take its name for a text.
+        selected = ", ".join(f"t.{quoted(column)}" for column in self._names)
+        self._query = Subquery(f"SELECT {selected} FROM {quoted(name)} AS t", len(columns))
+
+    def run(self, write: Write) -> None:
+        """Raises Error."""
+        if self._is_view:  # its values are computed, and another version of SQLite may compute others
+            whole = WholeTexts(self._session, self._query.sql, self._names)
+            _write_rows(whole, self._settings, write, self._console.caveat)
+        else:
+            read_consistently(self._session, self._console, lambda _: [self._query], self._write, write)
+
+    def _write(self, reader: Reader, write: Write) -> None:
+        whole = WholeTexts(reader, self._query.sql, self._names, self._lossy)
+        _write_rows(whole, self._settings, write, self._console.caveat)
+        report(whole, self._settings, self._console)
+
+
+def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Callable[[str], object]) -> None:
+    settings.lossless = True
+    renderer = open_renderer(settings, write)
+    names = whole.names
+    if whole.cut and not renderer.keeps_nul:
+        cut = listed([names[place] for place in whole.cut], _MAX_NAMED_COLUMNS)
+        tell(f"texts are cut off at a NUL in {cut}; to keep them whole, export to .sql or .json")
+        whole.cut = []
+    result = whole.run()
+    not_utf_8: set[str] = set()  # the names of the columns with such texts
+    is_unambiguous = True
+    columns = names or result.columns or []
+    is_list = settings.mode == "list"  # it has neither quotes nor escapes, so its cells must be seen one by one
+    try:
+        renderer.columns(columns)
+        for page in whole.pages(result, lambda: None if is_list else renderer.form()):
+            raise_if_interrupted()
+            if is_list:
+                is_unambiguous = is_unambiguous and _is_unambiguous(page, settings.separator)
+            if isinstance(page, str):
+                renderer.text(page)
+            else:
+                renderer.rows(page)
+                # The compiled module leaves each page with such a text to Python.
+                not_utf_8.update(columns[place] for place in _not_utf_8(page))
+    except Cancelled:
+        raise Interrupted("interrupted") from None
+    finally:
+        result.close()
+    renderer.finish()
+    if not_utf_8 and settings.mode != "insert":
+        tell(f"some texts in the {named_columns(not_utf_8)} are not UTF-8; only an export to .sql can be read back")
+    if settings.mode in ("json", "jsonl") and len(set(columns)) < len(columns):
+        tell("some columns have the same name, and readers of JSON keep only the last one; rename them with AS")
+    if not is_unambiguous:
+        tell("some texts contain a separator, a line end or a quote; to read them back, use `-f csv` instead of list")
+
+
+def _is_unambiguous(page: str | Page, separator: str) -> bool:
+    """Whether the cells of these rows can be told apart without quotes."""
+    texts = "".join(_texts(page))
+    return not any(mark in texts for mark in (separator, "\n", '"'))
+
+
+def _not_utf_8(page: Page) -> list[int]:
+    """The positions of the columns that have texts which are not UTF-8."""
+    if _is_utf_8(page):
+        return []
+    return [place for place, column in enumerate(zip(*page, strict=True)) if not _is_utf_8([column])]
+
+
+def _is_utf_8(page: Page) -> bool:
+    try:
+        "".join(_texts(page)).encode()
+    except UnicodeEncodeError:
+        return False
+    return True
+
+
+def _texts(page: str | Page) -> list[str]:
+    if isinstance(page, str):
+        return [page]
+    return [cell for row in page for cell in row if isinstance(cell, str)]
+
+
+def export_to_file(
+    export: Callable[[Write], object], settings: Settings, path: str, check: Callable[[], object], private: bool = False
+) -> int | None:
+    """Let `export` write into a file, which is replaced if it exists, and return the file's size.
+
+    `check` is called after everything was read, and may raise Error. If `private`, only the owner can read the file.
+    Devices, pipes and our own streams are written directly, and have no size. Raises Error; then a file is unchanged.
+    """
+    if os.path.exists(path) and (path.startswith(OWN_STREAMS) or not os.path.isfile(path)):
+        with explained("write", path):
+            with BufferedWriter(Writer(path, "a"), 1 << 16) as device:
+                settings.for_terminal = device.isatty()
+                _fill(device, export, path)
+            check()
+        return None
+    with AtomicFile(os.path.realpath(path), replace=True) as atomic:
+        with explained("write", path):
+            _fill(atomic.file, export, path)
+        check()
+        size = atomic.file.tell()
+        atomic.publish(private)
+    return size
+
+
+def _fill(target: IO[bytes], export: Callable[[Write], object], path: str) -> None:
+    """Export into an open file, packed as its name says. Raises Error, OSError."""
+    packed = packer(path, target)
+    file = TextIOWrapper(packed, "utf-8", "surrogateescape", newline="")
+    ignored: tuple[type[Exception], ...] = (OSError, ValueError)  # after a failure, nothing that is written matters
+    try:
+        export(file.write)
+        file.flush()
+        ignored = ()
+    finally:
+        with suppress(OSError):
+            file.detach()  # leaves the file open for its owner
+        if packed is not target:
+            with suppress(*ignored):
+                packed.close()

@@ -1,0 +1,156 @@
+r"""Find out what the backslashes in a text file are.
+
+They may be escapes, as PostgreSQL's COPY, MySQL and `export` write them, or data, as in C:\Users. The beginning of the
+file is searched for signs of either. If the two readings would differ and nothing decides, the user must.
+"""
+
+from __future__ import annotations
+
+import re
+
+from ....driver import Listener
+from ....errors import InterfaceError
+from .delimited import DelimitedRecords, Separators
+from .dialect import Form
+from .escaped import EscapedRecords
+from .records import Readable
+from .text import Text
+
+# What may be in a file. < is the beginning of a field, > its end, and ~ the separator.
+_QUOTE = rb'<"'
+_DOUBLED = rb'<"(?:(?:[^"\t\n]*"")+[^"\t\n]*)?">'  # a quote inside quotes is doubled, or nothing is inside, ...
+_ESCAPED = rb'<"[^"]*\\"(?!["\r\n~]|\Z)'  # ... or escaped
+_NULL = rb"<\\N>"
+_PATH = rb'<"?[A-Za-z]:\\[^\\]'
+# What programs write, apart from letters such as \n, which may also be data.
+_ESCAPES = rb'\\[\\0\r\n,;|~]|<\\(?:"|\xef\xbb\xbf|[N.]>)'
+_ESCAPES_IN_QUOTES = rb'\\[\\0\r\n,;|~"]|<\\N>'
+_LETTER = rb"\\[bfnrtv]"
+
+
+def is_like_csv(head: bytes, form: Form) -> bool:
+    """Whether a tsv file that begins with `head` has csv's quotes, or backslashes that are data.
+
+    Raises InterfaceError if it can be read in two ways.
+    """
+    first_line = head.lstrip().split(b"\n", form.skip_lines + 1)[: form.skip_lines + 1][-1]
+    names = first_line.rstrip(b"\r").split(b"\t")
+    if all(len(name) > 1 and name[:1] == name[-1:] == b'"' for name in names):  # `export` never does that
+        return True
+    are_escapes = _are_escapes(head, b"\t", is_quoted=False)
+    if are_escapes is not None:
+        return not are_escapes
+    if form.is_guessed and _has(_PATH, head, b"\t"):
+        raise _uncertain()
+    return _has(_DOUBLED, head, b"\t")
+
+
+def open_delimited(
+    text: Text, separators: Separators, form: Form, name: str, listener: Listener
+) -> DelimitedRecords | EscapedRecords:
+    """The records of a file that is not tsv. Raises InterfaceError if it can be read in two ways."""
+    file: Readable = text
+    if form.quote is None and b"\\" in text.head:  # with --quote, the user has said that backslashes are data
+        signs = _Signs(text.head, separators.column.encode())
+        signs.check(form.has_nulls)
+        if signs.is_from_mysql(name):
+            listener.caveat("the file is read with MySQL's escapes, as with `-f tsv`, so \\N is NULL")
+            form.format = "tsv"
+            return EscapedRecords(text, separators.column, is_mysql=True)
+        if signs.escapes_its_quotes():
+            listener.caveat("\\\" inside a field is read as a quote; to keep the backslash, use `--quote '\"'`")
+            file = _Requoted(text, signs.escape_pattern(form.has_nulls))
+    records = DelimitedRecords(file, separators)
+    records.has_nulls = form.has_nulls
+    return records
+
+
+class _Signs:
+    """What the beginning of a file tells about its backslashes."""
+
+    def __init__(self, head: bytes, column: bytes) -> None:
+        self._head = head
+        self._column = column
+        self._is_quoted = _has(_QUOTE, head, column)
+        self._has_null = _has(_NULL, head, column)
+        has_path = _has(_PATH, head, column)
+        are_escapes = _are_escapes(head, column, self._is_quoted)
+        # A path such as C:\temp shows that they are data, even if each of them could be an escape.
+        self._are_escapes = are_escapes is True and not has_path
+        self._are_uncertain = are_escapes is None and not has_path
+
+    def check(self, has_nulls: bool) -> None:
+        """Raise InterfaceError if the file can be read in two ways. `has_nulls` is the attribute of Form."""
+        if self._has_null and has_nulls and not self._are_escapes:
+            raise InterfaceError(
+                r"\N seems to be NULL, but other backslashes are data",
+                advice=r"""To read \N as NULL, use `--null '\N'`; as text, `--quote '"'`.""",
+            )
+        if not self._is_quoted and self._column == b"\t" and self._are_uncertain:
+            raise _uncertain()
+
+    def is_from_mysql(self, file_name: str) -> bool:
+        """Whether it looks like the output of MySQL's INTO OUTFILE, which has escapes instead of quotes."""
+        if self._is_quoted or not self._are_escapes:
+            return False
+        return self._has_null or self._column == b"\t" or file_name.lower().endswith(".txt")
+
+    def escapes_its_quotes(self) -> bool:
+        """Whether a quote inside quotes is written with a backslash, where csv would double it."""
+        if not self._is_quoted:
+            return False
+        return _has(_ESCAPED, self._head, self._column) or (self._has_null and self._are_escapes)
+
+    def escape_pattern(self, has_nulls: bool) -> bytes:
+        """The escapes that must be replaced before such a file is read as csv."""
+        if not self._are_escapes:
+            return rb'\\"'
+        if has_nulls:
+            return rb"\\."
+        return rb"\\[^N]"  # \N stays, because --null decides which text is NULL
+
+
+def _uncertain() -> InterfaceError:
+    return InterfaceError(
+        r"backslashes may be data, or escapes such as \n for a line end",
+        advice="""To read them as data, use `--quote '"'`; as escapes, `-f tsv`.""",
+    )
+
+
+def _has(pattern: bytes, head: bytes, column: bytes) -> bool:
+    return _compile(pattern, column).search(head) is not None
+
+
+def _compile(pattern: bytes, column: bytes) -> re.Pattern[bytes]:
+    """Compile one of the patterns above, with its signs <, > and ~ spelled out for this separator."""
+    pattern = pattern.replace(b"<", rb"(?:^|(?<=~))").replace(b">", rb"(?=~|\r?$)")
+    return re.compile(pattern.replace(b"~", re.escape(column)), re.MULTILINE)
+
+
+def _are_escapes(head: bytes, column: bytes, is_quoted: bool) -> bool | None:
+    """Whether all backslashes are escapes. None if that is uncertain, or if there are none."""
+    escapes = _ESCAPES_IN_QUOTES if is_quoted else _ESCAPES
+    # The head may end in the middle of an escape.
+    rest, count = _compile(escapes, column).subn(b"", head.removesuffix(b"\\"))
+    if not is_quoted:
+        rest = re.sub(_LETTER, b"", rest)  # these prove nothing, either way
+    if b"\\" in rest:
+        return False
+    return True if count else None
+
+
+class _Requoted:
+    """A csv file whose escapes are replaced, so that it has only doubled quotes."""
+
+    def __init__(self, file: Readable, escape: bytes) -> None:
+        self._file = file
+        self._replace = re.compile(escape, re.DOTALL).sub
+
+    def read(self, size: int) -> bytes:
+        data = self._file.read(size)
+        while data.endswith(b"\\") and (more := self._file.read(1)):  # do not split an escape
+            data += more
+        return self._replace(lambda match: _PLAIN.get(match[0], match[0][1:]), data)
+
+
+_PLAIN = {b'\\"': b'""', b"\\N": b"", b"\\0": b"\0"}  # any other escape just loses its backslash

@@ -1,0 +1,324 @@
+"""Decide what `--on-conflict` does with a record, as the steps of a Merge (see driver/bulk/merge.py).
+
+Only the keys count for which the file has all columns. They are tried in turn, and the first that finds a row decides.
+If the record has another row's value for a second key, the update violates that key, and the record is a bad one.
+
+The rules are in docs/guides/data.md. A field that can be read in two ways (see lookalikes.py) leaves the present value
+alone if it is one of the two, and otherwise gets the type of that value.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Sequence
+from functools import partial
+from itertools import islice, pairwise
+
+from ....driver.bulk.batch import DEFAULT
+from ....driver.bulk.merge import Merge, incoming_lookalike, incoming_value, note
+from ....errors import DataError, InterfaceError
+from ....render.literals import identifier
+from ....sqltext.chains import joined
+from ....sqltext.quoting import fold, quoted, text_literal
+from ....sqltext.schema import SchemaReader
+from ....sqltext.tokens import tokens
+from .json_records import parse
+from .keys import Key, TableKeys
+from .lookalikes import are_same, is_garbled_to, is_number_text
+from .plan import ImportPlan
+from .records import Record, Records
+from .table import MAX_COLUMNS, TargetTable, ask
+
+_SAMPLE_OBJECTS = 1000  # of JSON, among which one must have a key
+_MAX_MERGED_COLUMNS = MAX_COLUMNS // 2  # each may need a second one for its lookalikes
+_ABSENT = f"x'{DEFAULT.hex()}'"  # the value of a column that an object of JSON leaves out
+_NEXT_RECORD = "SELECT RAISE(IGNORE)"
+_IS_NUMBER = "IN ('integer', 'real')"
+
+# The words that the steps note. The first is for a record that was inserted with NULL in each of its keys. The others
+# are followed by the place of a field that looks like this, but was stored as something else.
+_KEYLESS = "keyless"
+BLOB, EMPTY, NUMBER = "blob", "empty", "number"
+
+
+def _same_id(column: str, value: str, key: Key) -> str:
+    """The SQL for a column of the primary key, in a row that this key has found. An empty value keeps the old one.
+
+    With another id, the record is another thing that merely shares a value such as 'n/a', and would replace the row.
+    """
+    reason = text_literal(f"a row with another {column} has the same {' and '.join(key.columns)}")
+    old = quoted(column)
+    return f"CASE WHEN {old} <> {value} THEN RAISE(ABORT, {reason}) ELSE ifnull({value}, {old}) END"
+
+
+def _words(conditions: dict[str, str]) -> str:
+    """The SQL for a text with each of these words whose condition holds. A step for each would compile slowly."""
+    return joined(" || ", [f"CASE WHEN {when} THEN '{word} ' ELSE '' END" for word, when in conditions.items()])
+
+
+def _lacks_each(keys: Sequence[Key], is_missing: Callable[[str], str]) -> str:
+    """The condition that each of the keys has a term for which `is_missing` holds."""
+    return " AND ".join(f"({' OR '.join(is_missing(term) for term, _ in key.terms)})" for key in keys)
+
+
+class Conflicts:
+    """The table of an import with --on-conflict. Raises InterfaceError if it has no key."""
+
+    def __init__(self, target: TargetTable, plan: ImportPlan) -> None:
+        self._target = target
+        self._plan = plan
+        self._columns: Sequence[str] = ()  # those of the file
+        self._notes: set[str] = set()
+        self._number_places: Collection[int] = ()  # of columns without a type that hold numbers
+        self._has_keyless_rows = False
+        self.key_columns: list[str] = []  # those of the file's columns by which a record finds its row
+        schema = SchemaReader(partial(ask, target.session))
+        table = None if target.session.is_missing() else schema.table(target.name)
+        if table is None:
+            raise InterfaceError(
+                f"--on-conflict needs a table with a key, but there is no table {target.shown}",
+                advice="Name an existing one with --table, or create it with a primary key or a unique column.",
+            )
+        objects = schema.objects(table=target.name)
+        if not any(entry.is_stored_table for entry in objects):
+            raise InterfaceError(f"--on-conflict needs a key, but {target.shown} is a view or a virtual table")
+        self._table = table
+        self._keys = TableKeys(table, schema.indexes(target.name), objects)
+        if not self._keys.keys:
+            raise InterfaceError(
+                f"--on-conflict needs a key, but {target.shown} has no primary key or unique column",
+                advice="To say which column identifies a row, run this SQL first:\n"
+                f"  CREATE UNIQUE INDEX {identifier(f'{target.name}_key')} ON {target.shown} (COLUMN);",
+            )
+        self._children = schema.foreign_keys_to(target.name)
+        self._has_triggers = any(entry.kind == "trigger" for entry in objects)
+        self.has_ignoring_trigger = any(("(", "IGNORE") in pairwise(tokens(entry.sql)) for entry in objects)
+        # A table's own ON CONFLICT would delete rows, or hide bad records. But OR ABORT also overrules the statements
+        # in its triggers, so it is used only where it is needed.
+        is_lenient = any(
+            entry.definition.conflict_actions & {"REPLACE", "IGNORE"} for entry in objects if entry.kind == "table"
+        )
+        self._or_abort = " OR ABORT" if is_lenient else ""
+
+    def check_objects(self, already_read: list[Record], records: Records) -> list[Record]:
+        """Read JSON up to the first record with a key, and return all that were read. Raises InterfaceError."""
+        sample = list(already_read)
+        if any(map(self._has_key, sample)):
+            return sample
+        for record in islice(records, _SAMPLE_OBJECTS):
+            sample.append(record)
+            if self._has_key(record):
+                return sample
+        if sample:
+            raise self._no_key("If only later records have one, name all columns with `--columns NAME,...`.")
+        return sample
+
+    def _has_key(self, record: Record) -> bool:
+        try:
+            value = parse(record[1]) if isinstance(record[1], str) else record[1]
+        except DataError:  # the import says what is wrong with it
+            return True
+        return not isinstance(value, dict) or bool(self._covered_by(list(value)))
+
+    def _covered_by(self, columns: Sequence[str]) -> list[Key]:
+        given = set(map(fold, columns))
+        return [key for key in self._keys.keys if given.issuperset(map(fold, key.columns))]
+
+    def _no_key(self, advice: str = "") -> InterfaceError:
+        keys = dict.fromkeys(" and ".join(key.columns) for key in self._keys.keys)
+        return InterfaceError(
+            f"the file covers no key of {self._target.shown}, so nothing was imported",
+            advice=f"To find a row, each record needs {', or '.join(keys)}. {advice}".rstrip(),
+        )
+
+    def merge(self, columns: Sequence[str], number_places: Collection[int]) -> Merge:
+        """Prepare the session for records with these columns. Raises InterfaceError if they cover no key.
+
+        At the `number_places`, a number that is stored as a text is noted.
+        """
+        keys = self._covered_by(columns)
+        if not keys:
+            raise self._no_key()
+        if len(columns) > _MAX_MERGED_COLUMNS:
+            raise InterfaceError(
+                f"--on-conflict takes at most {_MAX_MERGED_COLUMNS:,} columns, so nothing was imported",
+                advice="Divide the columns among several files that each have the key. JSON also needs --columns.",
+            )
+        self._columns = columns
+        self._number_places = number_places
+        self.key_columns = [name for name in columns if any(name in key.columns for key in keys)]
+        self._has_keyless_rows = self._finds_keyless_row(keys)
+        updated = []
+        if self._plan.updates:
+            updated = [quoted(name) for name in columns if not all(key.fixes(name) for key in keys)]
+        ask(self._target.session, "PRAGMA temp_store=MEMORY")
+        may_try_insert = not (self._has_triggers or self._plan.form.is_json or number_places or self._has_keyless_rows)
+        return Merge(self._target.sql, list(map(quoted, columns)), updated, self._steps, self._notes, may_try_insert)
+
+    def _may_be_null(self, key: Key) -> bool:
+        never_null = set(self._target.required)
+        if self._table.is_keyed_by_rowid:
+            never_null.update(self._table.primary_key)
+        return not set(map(quoted, never_null)).issuperset(term for term, _ in key.terms)
+
+    def _finds_keyless_row(self, keys: Sequence[Key]) -> bool:
+        """Whether the table has a row that these keys cannot find, so that its record would add it again."""
+        if self._plan.form.is_json:  # its records may leave out the others
+            keys = list(filter(self._may_be_null, keys))
+        if not keys or not all(map(self._may_be_null, keys)):
+            return False
+        empty = "NULL" if self._plan.form.marks_empty_texts else "''"
+        is_keyless = _lacks_each(keys, lambda term: f"({term}) IS NULL OR ({term}) = {empty}")
+        return bool(ask(self._target.session, f"SELECT 1 FROM {self._target.sql} WHERE {is_keyless} LIMIT 1"))
+
+    def stored_instead_of(self, kind: str) -> set[str]:
+        """The columns that have got another value from a field that looks like a BLOB, an EMPTY text or a NUMBER."""
+        return {name for place, name in enumerate(self._columns) if f"{kind}{place}" in self._notes}
+
+    @property
+    def has_added_keyless_rows(self) -> bool:
+        """Whether a record with NULL in its key was inserted into a table that had such a row before."""
+        return _KEYLESS in self._notes
+
+    def _steps(self, unused: Collection[int], ambiguous: Collection[int], odd: Collection[int]) -> list[str]:
+        columns = self._columns
+        given = {name: incoming_value(place) for place, name in enumerate(columns) if place not in unused}
+        lookalikes = {columns[place]: incoming_lookalike(place) for place in ambiguous}
+        new_row = self._new_row(given)
+        surprises = self._surprises(odd)
+        may_be_missing = [] if self._plan.form.marks_empty_texts else [columns[place] for place in odd]
+        steps: list[str] = []
+        keys = self._covered_by(list(given))
+        for key in keys:
+            changes = self._changes(key, given, lookalikes) if self._plan.updates else {}
+            if changes and self._may_mistake_for_empty(key):
+                steps.append(self._refusal_of_empty_key(key, keys, new_row, changes))
+            for match in self._matches(key, given, lookalikes, may_be_missing):
+                steps += self._notes_of_update(match, changes, surprises)
+                steps += self._steps_for_existing_row(match, changes)
+        notes = {word: when for word, _, when in surprises}
+        if self._has_keyless_rows and keys and all(map(self._may_be_null, keys)):
+            notes[_KEYLESS] = _lacks_each(keys, lambda term: f"{self._keys.value_of(term, new_row)} IS NULL")
+        names = ", ".join(map(quoted, columns))
+        values = ", ".join(new_row[name] for name in columns)
+        steps.append(f"INSERT{self._or_abort} INTO {self._target.sql} ({names}) VALUES ({values})")
+        if self.has_ignoring_trigger:
+            steps.append(f"{_NEXT_RECORD} WHERE NOT changes()")
+        return [*steps, note(_words(notes))] if notes else steps
+
+    def _may_mistake_for_empty(self, key: Key) -> bool:
+        """Whether a record that lacks this key arrives with empty texts for it, and not with NULL."""
+        form = self._plan.form
+        if not form.has_only_texts or (self._table.is_keyed_by_rowid and key is self._keys.keys[0]):
+            return False
+        return not form.marks_empty_texts or set(key.columns).issubset(self._target.required)
+
+    def _refusal_of_empty_key(
+        self, key: Key, keys: Sequence[Key], record: dict[str, str], changes: dict[str, str]
+    ) -> str:
+        """A step that fails if only the empty texts in this key lead a record to a row that it would change."""
+
+        def is_empty(one: Key) -> str:
+            return " AND ".join(f"{record[name]} = ''" for name in one.columns)
+
+        by_others = [f"{self._keys.match(one, record)} AND NOT ({is_empty(one)})" for one in keys if one is not key]
+        conditions = [is_empty(key), self._keys.match(key, record), f"NOT {are_same(changes)}"]
+        conditions += [f"({is_found}) IS NOT 1" for is_found in by_others]
+        reason = f"its key ({', '.join(key.columns)}) is empty, so it would overwrite the row that has an empty key"
+        return f"SELECT RAISE(ABORT, {text_literal(reason)}) FROM {self._target.sql} WHERE {' AND '.join(conditions)}"
+
+    def _surprises(self, odd: Collection[int]) -> list[tuple[str, int, str]]:
+        """What to note if a field's value is stored: each word, with the place of its field and its condition."""
+        looks = [(BLOB, place, f"typeof({incoming_lookalike(place)}) = 'blob'") for place in odd]
+        looks += [(EMPTY, place, f"{incoming_lookalike(place)} = ''") for place in odd]
+        looks += [(NUMBER, place, is_number_text(incoming_value(place))) for place in self._number_places]
+        return [(f"{kind}{place}", place, when) for kind, place, when in looks]
+
+    def _notes_of_update(
+        self, match: str, changes: dict[str, str], surprises: Sequence[tuple[str, int, str]]
+    ) -> Iterator[str]:
+        """A step that notes the surprises of the columns that change to their field's value, and not its lookalike."""
+        notes = {}
+        for word, place, when in surprises:
+            name, value = self._columns[place], incoming_value(place)
+            if name in changes:
+                notes[word] = f"{when} AND NOT {are_same({name: value})} AND {changes[name]} IS {value}"
+        if notes:
+            yield note(_words(notes), f"FROM {self._target.sql} WHERE {match}")
+
+    def _matches(
+        self, key: Key, given: dict[str, str], lookalikes: dict[str, str], may_be_missing: Collection[str]
+    ) -> Iterator[str]:
+        """The conditions by which a key finds a row: first by the record's values, and then by their lookalikes."""
+        new_row = self._new_row(given)
+        is_given = ""
+        if self._plan.form.is_json:
+            is_given = "".join(f" AND {given[name]} IS NOT {_ABSENT}" for name in key.columns)
+        yield self._keys.match(key, new_row) + is_given
+        if others := {name: f"ifnull({lookalikes[name]}, {given[name]})" for name in key.columns if name in lookalikes}:
+            match = self._keys.match(key, new_row, new_row | others) + is_given
+            # An empty field is NULL, which is no key. It stands for an empty text only in that row's unedited export.
+            if filled := [f"{lookalikes[name]} IS NOT ''" for name in others if name in may_be_missing]:
+                values = {name: self._new_value(name, given[name], lookalikes.get(name)) for name in given}
+                match += f" AND ({' AND '.join(filled)} OR {are_same(values)})"
+            yield match
+
+    def _new_row(self, given: dict[str, str]) -> dict[str, str]:
+        """The value of each column if the record is inserted."""
+        row = {column.name: "NULL" for column in self._table.writable_columns} | self._table.defaults
+        return row | {name: self._unless_absent(value, row[name]) for name, value in given.items()}
+
+    def _changes(self, key: Key, given: dict[str, str], lookalikes: dict[str, str]) -> dict[str, str]:
+        """The values for a row that this key has found. Setting the key itself would cost a search for children."""
+        changes = {}
+        for name, value in given.items():
+            if key.fixes(name):
+                continue
+            changes[name] = self._new_value(name, value, lookalikes.get(name))
+            if name in self._table.primary_key:
+                changes[name] = _same_id(name, changes[name], key)
+        return changes
+
+    def _new_value(self, name: str, value: str, lookalike: str | None) -> str:
+        """An unedited field keeps the old value. A blob that replaces a blob stays one, and so does a number."""
+        old = quoted(name)
+        cases = f"WHEN {is_garbled_to(old, value, self._plan.form)} THEN {old}"
+        if lookalike:
+            cases += f" WHEN {old} IS NOT NULL AND {are_same({name: lookalike})} THEN {old}"
+            cases += f" WHEN typeof({old}) = 'blob' AND typeof({lookalike}) = 'blob' THEN {lookalike}"
+            are_numbers = f"typeof({old}) {_IS_NUMBER} AND typeof({lookalike}) {_IS_NUMBER}"
+            cases += f" WHEN {are_numbers} AND typeof({value}) = 'text' THEN {lookalike}"
+        return f"CASE {cases} ELSE {self._unless_absent(value, old)} END"
+
+    def _unless_absent(self, value: str, otherwise: str) -> str:
+        if not self._plan.form.is_json:
+            return value
+        return f"CASE {value} WHEN {_ABSENT} THEN {otherwise} ELSE {value} END"
+
+    def _steps_for_existing_row(self, match: str, changes: dict[str, str]) -> Iterator[str]:
+        table = self._target.sql
+        if changes:
+            yield from self._refusals_of_cascades(match, changes)
+            assignments = ", ".join(f"{quoted(name)} = {value}" for name, value in changes.items())
+            update = f"UPDATE{self._or_abort} {table} SET {assignments} WHERE {match}"
+            if self._has_triggers:  # they would change something, such as a timestamp, for an unedited record
+                update += f" AND NOT {are_same(changes)}"
+            yield update
+            yield f"{_NEXT_RECORD} WHERE changes()"
+        if not changes or self._has_triggers:
+            yield f"{_NEXT_RECORD} FROM {table} WHERE {match}"
+
+    def _refusals_of_cascades(self, match: str, changes: dict[str, str]) -> Iterator[str]:
+        """Steps that fail if the update would change other rows through ON UPDATE. SQLite checks other foreign keys."""
+        table = self._target.sql
+        for key in self._children:
+            changed = [name for name in changes if fold(name) in map(fold, key.parent_columns)]
+            if not changed or not key.fits_parent or key.on_update in ("NO ACTION", "RESTRICT"):
+                continue
+            differs = " OR ".join(f"{quoted(name)} IS NOT {changes[name]}" for name in changed)
+            refers = " AND ".join(
+                f"{table}.{quoted(parent)} = dqshell_child.{quoted(child)}"
+                for parent, child in zip(key.parent_columns, key.columns, strict=True)
+            )
+            reason = f"it would change the {' or '.join(changed)} of a row that {identifier(key.table)} refers to"
+            yield f"""SELECT RAISE(ABORT, {text_literal(reason)}) FROM {table} WHERE {match} AND CASE WHEN {differs}
+                THEN EXISTS (SELECT 1 FROM {quoted(key.table)} AS dqshell_child WHERE {refers}) END"""

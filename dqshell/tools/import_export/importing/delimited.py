@@ -1,0 +1,211 @@
+"""Read fields between separators. Python's csv decides what quotes mean, well placed or not.
+
+Where there are none, many records are taken at once by splitting, which is faster.
+"""
+
+from __future__ import annotations
+
+import csv
+import re
+import sys
+from collections.abc import Iterator
+from dataclasses import dataclass
+from itertools import chain, islice, repeat
+from operator import add
+from typing import Any
+
+from ....driver.bulk.pack import JoinedPack, Pack
+from ....errors import DataError, InterfaceError
+from . import records
+from .records import Readable, RecordsInLines, text_of
+
+Field = str | None
+Record = tuple[int, list[Field]]  # the line in which it begins, and its fields
+
+
+@dataclass(eq=False)
+class Separators:
+    """The characters that divide a file into records and fields."""
+
+    column: str
+    row: str = "\n"
+    quote: str = '"'  # around fields; "" for none
+    has_blanks: bool = False  # blanks before a field do not belong to it
+
+    @property
+    def options(self) -> dict[str, Any]:
+        """The same as arguments for Python's csv.reader."""
+        options: dict[str, Any] = {"delimiter": self.column, "skipinitialspace": self.has_blanks}
+        if self.quote:
+            options["quotechar"] = self.quote
+        else:
+            options["quoting"] = csv.QUOTE_NONE
+        return options
+
+
+_NUL = "\0" if sys.version_info >= (3, 11) else "\udc00"  # csv of Python 3.10 refuses NULs
+
+CSV = Separators(",")
+ASCII = Separators("\x1f", "\x1e", quote="")
+
+
+class OpenFields(list["Field"]):
+    """The fields of a last record that ends inside quotes."""
+
+    def __init__(self, fields: list[Field], line: int) -> None:
+        super().__init__(fields)
+        self.line = line  # in which the quotes were opened
+
+
+class DelimitedRecords(RecordsInLines):
+    """Reads the records of csv and similar formats. Each is the line in which it begins, and its fields.
+
+    Invalid UTF-8 becomes lone surrogates. Raises InterfaceError if a record is too long.
+    """
+
+    def __init__(self, file: Readable, separators: Separators) -> None:
+        super().__init__(file, separators.row.encode())
+        self.has_nulls = False  # an empty field is None, unless it is quoted
+        self._separators = separators
+        self._column = separators.column.encode()
+        self._quote = separators.quote.encode()
+        self._is_ascii = separators.row != "\n"  # then a carriage return is data, too
+        self._record: list[str] = []  # the lines of the current record
+        self._parts = 0  # of the last line that are not read yet
+        self._is_over = False  # csv has asked for a line after the last one
+        self._beginnings = _opening_quotes(separators)
+        csv.field_size_limit(records.MAX_RECORD_BYTES)
+        self._fields: Iterator[list[str]]
+        if self._is_ascii:
+            self._fields = self._split()
+        else:
+            self._fields = csv.reader(self._texts(), **separators.options)
+
+    def __next__(self) -> Record:
+        while True:
+            line = self._lines.number
+            if self._parts:  # the record begins in the line that was read last
+                line -= 1
+            self._record.clear()
+            try:
+                fields: list[Field] = next(self._fields)  # type: ignore[arg-type]
+                if _NUL != "\0":
+                    fields = [str(field).replace(_NUL, "\0") for field in fields]
+            except (csv.Error, MemoryError) as error:
+                raise InterfaceError(f"line {line}: {_reason_of(error)}") from None
+            if self._is_over:  # so a quote is still open
+                return line, OpenFields(fields, line + "".join(fields[:-1]).count("\n"))  # type: ignore[arg-type]
+            # A blank line has no field, or a single one of blanks.
+            if self.keeps_empty or len(fields) > 1 or (fields and str(fields[0]).strip()):
+                break
+        if self.has_nulls and "" in fields:
+            fields = self._with_nulls(fields, "".join(self._record).rstrip("\r\n"))
+        if not fields:  # an empty line that is kept has one empty field
+            fields = [None if self.has_nulls else ""]
+        return line, fields
+
+    def fields(self, record: Record) -> list[Field]:
+        if isinstance(record[1], OpenFields):
+            raise DataError(f"the file ends inside quotes that begin in line {record[1].line}")
+        return record[1]
+
+    def _split(self) -> Iterator[list[str]]:
+        """Yield the fields of each line in a file without quotes, whose rows csv cannot tell apart."""
+        for line, _ in self._lines:
+            yield text_of(line).split(self._separators.column)
+
+    def _texts(self) -> Iterator[str]:
+        """The lines for csv. A carriage return within a line ends a record, too, unless it is quoted."""
+        for line, ended in self._lines:
+            end = b"\n" if ended else b""
+            parts = [line + end]
+            if b"\r" in (body := line.rstrip(b"\r")):
+                parts = body.splitlines(keepends=True)
+                parts[-1] += line[len(body) :] + end
+            self._parts = len(parts)
+            for part in parts:
+                self._parts -= 1
+                text = text_of(part).replace("\0", _NUL)
+                self._record.append(text)
+                yield text
+        self._is_over = True
+
+    def _with_nulls(self, fields: list[Field], text: str) -> list[Field]:
+        """Replace empty fields by None, unless they are quoted. `text` has the fields as they are in the file."""
+        quote = self._separators.quote
+        if not quote or quote * 2 not in text:
+            return [field or None for field in fields]
+        quotes = self._beginnings.findall(text + self._separators.column)
+        return [field or ("" if quote else None) for field, quote in zip(fields, quotes, strict=True)]
+
+    def take(self, most: int, width: int) -> Pack | None:
+        """Split many lines at once. Returns None if one of them is not an ordinary record of `width` fields."""
+        lines = self._lines.peek(most)
+        if not lines or self._parts or self._separators.has_blanks:
+            return None
+        joined = self._column.join(lines)
+        if self._quote and self._quote in joined:
+            return self._take_quoted(most, width)
+        if b"\r" in joined and not self._is_ascii:
+            lines = [line.rstrip(b"\r") for line in lines]
+            joined = self._column.join(lines)
+            if b"\r" in joined:
+                return None
+        # Each line must have `width` fields. `map` and `count` check that without a loop in Python.
+        if list(map(bytes.count, lines, repeat(self._column))).count(width - 1) < len(lines):
+            return None
+        if width == 1 and not self.keeps_empty and not all(map(bytes.strip, lines)):  # a blank line must be skipped
+            return None
+        # An empty field shows as two separators in a row, also at either end once one is added there.
+        has_nulls = self.has_nulls and self._column * 2 in b"".join((self._column, joined, self._column))
+        first = self._lines.skip(len(lines))
+
+        def record(place: int) -> Record:
+            fields = text_of(lines[place]).split(self._separators.column)
+            if has_nulls:
+                return first + place, [field or None for field in fields]
+            return first + place, list(fields)
+
+        return JoinedPack(joined, self._column, width, len(lines), record, has_nulls)
+
+    def _take_quoted(self, most: int, width: int) -> Pack | None:
+        """Do what `take` does, for lines with quotes, where a record may span several of them."""
+        texts = map(add, map(text_of, self._lines.rest()), repeat("\n"))
+        reader = csv.reader(texts, strict=True, **self._separators.options)
+        try:
+            rows = list(islice(reader, most))
+        except csv.Error:  # malformed, or not complete yet
+            return None
+        if set(map(len, rows)) != {width}:
+            return None
+        fields: list[Field] = list(chain.from_iterable(rows))
+        if self.has_nulls and "" in fields:
+            fields = self._with_nulls(fields, text_of(self._column.join(self._lines.peek(reader.line_num))))
+        first = self._lines.skip(reader.line_num)
+
+        def record(place: int) -> Record:
+            begin = place * width
+            # Only now is the line worked out: each line end inside an earlier field has moved the record down.
+            line = first + place + sum([field.count("\n") for field in fields[:begin] if field])
+            return line, fields[begin : begin + width]
+
+        return Pack(fields, width, record)
+
+
+def _opening_quotes(separators: Separators) -> re.Pattern[str]:
+    """Return a pattern that finds the opening quote of each field, or "" if it has none.
+
+    Python's csv does not tell whether an empty field was quoted.
+    """
+    column, quote = re.escape(separators.column), re.escape(separators.quote)
+    quoted = "()"
+    if quote:
+        quoted = f"({quote})[^{quote}]*(?:{quote}{quote}[^{quote}]*)*{quote}"
+    blanks = " *" if separators.has_blanks else ""
+    return re.compile(f"{blanks}(?:{quoted})?[^{column}]*{column}")
+
+
+def _reason_of(error: csv.Error | MemoryError) -> str:
+    if "limit" in str(error):  # csv.field_size_limit
+        return "a field is too long: is a quote not closed?"
+    return str(error) or "a field does not fit into memory"

@@ -1,0 +1,55 @@
+"""Estimate what an import writes beside its rows: the pages of the table's indexes, and of the rows that it updates.
+
+Unless the file is sorted by an index, each batch changes pages all over it. So a file of a few megabytes can be a large
+load (see driver/sessions/large_loads.py).
+"""
+
+from __future__ import annotations
+
+from functools import partial
+
+from ....driver.bulk.insert import MAX_BATCH_ROWS
+from ....driver.sessions.large_loads import CHANGED_PAGE_BYTES
+from ....sql.cost.table_sizes import table_rows
+from ....sqltext.schema import SchemaReader
+from .table import TargetTable, ask
+
+_MIN_ROWS_FOR_ESTIMATE = 2000  # rows, which are not worth a look at the table
+_ENTRIES_PER_PAGE = 60  # in a page of an index; with UUIDs as keys, 110,000 rows have ended a leader
+
+
+class IndexPages:
+    """Follows the rows that go into one table."""
+
+    def __init__(self, table: TargetTable, updates: bool = False) -> None:
+        self._updates = updates
+        self._old_pages = 0  # the most that can have rows to update
+        self._table = table
+        self._rows = 0  # in the table; until `_indexes` is known, only ours
+        self._indexes: int | None = None
+
+    def size_for(self, rows: int) -> float:
+        """The bytes that so many more rows add to the load. Raises Error."""
+        self._rows += rows
+        if self._indexes is None:
+            if self._rows < _MIN_ROWS_FOR_ESTIMATE:
+                return 0
+            rows = self._rows
+            self._indexes = self._look()
+        # The rows of a batch share the pages of a small index. In a large one, each has a page to itself.
+        pages_for_a_row = min(self._rows / _ENTRIES_PER_PAGE / MAX_BATCH_ROWS, 1.0)
+        updated_pages_for_a_row = min(self._old_pages / MAX_BATCH_ROWS, 1.0)
+        return rows * (self._indexes * pages_for_a_row + updated_pages_for_a_row) * CHANGED_PAGE_BYTES
+
+    def _look(self) -> int:
+        """Return the number of indexes, and add the rows that the table has."""
+        session, name = self._table.session, self._table.name
+        query = partial(ask, session)
+        with session.own_reads():
+            indexes = len(SchemaReader(query).indexes(name))
+            old_rows = table_rows(query, name) if indexes or self._updates else 0
+            if self._updates:
+                [(pages,)] = query("PRAGMA page_count")
+                self._old_pages = min(int(str(pages)), old_rows)
+        self._rows += old_rows
+        return indexes

@@ -1,0 +1,363 @@
+"""Read records from JSON, and convert them to rows.
+
+A file has an object or array in each line, or values that span several lines. These may be the items of an array, also
+of one inside an object, as many web services answer.
+"""
+
+from __future__ import annotations
+
+import re
+from codecs import getincrementaldecoder
+from collections.abc import Callable, Collection, Iterator, Sequence
+from functools import cache, reduce
+from itertools import chain
+from json import JSONDecoder, JSONEncoder
+from operator import getitem
+from typing import Any
+
+from ....driver import Listener, Value
+from ....driver.bulk.batch import DEFAULT
+from ....errors import DataError, InterfaceError
+from ....sqltext.quoting import fold
+from ....system.shell_command import shell_command
+from ....wording import counted
+from .records import MAX_RECORD_BYTES, Record, Records, RecordsInLines, text_of
+from .text import Text
+
+_READ_BYTES = 1 << 18
+_BLANKS = " \t\r\n"
+_NEAR_END_CHARACTERS = 12  # characters before the end at which an incomplete value may look invalid
+_INEXACT = re.compile(r"[0-9][.eE]|-0")  # in numbers that Python may write in another way
+
+
+class JsonRecords(RecordsInLines):
+    """Reads JSON Lines. Each record is the number of a line and its text, which is parsed later."""
+
+    def __next__(self) -> tuple[int, str]:
+        while True:
+            number = self._lines.number
+            line = next(self._lines)[0].removesuffix(b"\r")
+            if line.strip(b" "):
+                return number, text_of(line)
+
+
+class JsonValues(Records):
+    """Reads JSON whose values span lines. The records are the items of its array, or else the values themselves.
+
+    `columns` has the names of the table's columns, as `fold` makes them, if there is a table. If the records are under
+    a key of a single object, `listener` is told; `key` chooses among several such keys. Raises InterfaceError.
+    """
+
+    def __init__(self, text: Text, columns: set[str], listener: Listener, key: str = "") -> None:
+        self._text = text
+        self._decode = getincrementaldecoder("utf-8")("surrogateescape").decode
+        self._parse = _decoder().raw_decode
+        self._buffer = ""
+        self._offset = 0  # in the buffer
+        self._line = 1  # of that offset in the file
+        self._ended = False
+        mark = self._next_mark()
+        if mark == "{":
+            self._records = self._enter(columns, listener, key)
+        elif mark == "[":
+            self._records = self._items()
+        else:
+            self._records = self._values()
+
+    def __next__(self) -> Record:
+        return next(self._records)
+
+    def _values(self) -> Iterator[Record]:
+        """The values up to the end of the file."""
+        while self._next_mark():
+            yield self._read_record()
+
+    def _items(self, is_inside: bool = False) -> Iterator[Record]:
+        """Yield the items of the array that begins here. If it `is_inside` an object, the rest of that is ignored."""
+        self._offset += 1
+        while (mark := self._next_mark()) != "]":
+            if not mark:
+                raise self._malformed("the file ends inside the array")
+            yield self._read_record()
+            if (mark := self._next_mark()) == ",":
+                self._offset += 1
+            elif mark not in ("", "]"):
+                raise self._malformed(f"a comma or ] was expected, not {mark!r}")
+        if is_inside:
+            self._offset = len(self._buffer)  # `_enter` has parsed the whole object, so its rest is valid
+        else:
+            self._offset += 1
+        if after := self._next_mark():
+            raise self._malformed(f"there is something after the array: {after!r}")
+
+    def _read_record(self) -> Record:
+        line = self._line
+        value, text = self._read_value()
+        return line, _with_digits(value, text)
+
+    def _enter(self, columns: set[str], listener: Listener, wanted: str) -> Iterator[Record]:
+        """Read the first object. If it is the only value, and holds the records, go to their array."""
+        line = self._line
+        value, text = self._read_value()
+        if self._next_mark() or not (path := _path_to_records(value, columns, listener, wanted)):
+            return chain([(line, _with_digits(value, text))], self._values())
+        # Read the object once more, so that each record gets its own line and text.
+        self._buffer, self._offset, self._line = text, 0, line
+        for key in path:
+            self._go_to(key)
+        return self._items(is_inside=True)
+
+    def _go_to(self, wanted: str) -> None:
+        """Go to the value of a key in the object that begins here, and is in memory as a whole."""
+        while True:
+            self._offset += 1  # behind a brace or comma
+            self._next_mark()
+            key, self._offset = self._parse(self._buffer, self._offset)
+            self._next_mark()
+            self._offset += 1  # behind a colon
+            self._next_mark()
+            if key == wanted:
+                return
+            _, end = self._parse(self._buffer, self._offset)
+            self._line += self._buffer.count("\n", self._offset, end)
+            self._offset = end
+            self._next_mark()
+
+    def at_hand(self) -> int:
+        """Whether the next value seems to be in memory."""
+        return self._buffer.find("}", self._offset) >= 0
+
+    def _next_mark(self) -> str:
+        """The next character that is not blank; "" at the end."""
+        while True:
+            begin = self._offset
+            rest = self._buffer[begin : begin + 100]
+            blanks = len(rest) - len(rest.lstrip(_BLANKS))
+            self._line += rest.count("\n", 0, blanks)
+            self._offset += blanks
+            if blanks < len(rest):
+                return rest[blanks]
+            if self._offset == len(self._buffer) and not self._read_more():
+                return ""
+
+    def _read_value(self) -> tuple[object, str]:
+        """The next object or array, and its text."""
+        while True:
+            try:
+                value, end = self._parse(self._buffer, self._offset)
+            except ValueError as error:
+                error_offset = getattr(error, "pos", 0)
+                # The value may only be incomplete, because the buffer ends in the middle of it.
+                is_cut = error_offset >= len(self._buffer) - _NEAR_END_CHARACTERS or str(error).startswith(
+                    "Unterminated string"
+                )
+                if is_cut and self._read_more():
+                    continue
+                self._line += self._buffer.count("\n", self._offset, error_offset)
+                raise InterfaceError(f"line {self._line}: {_reason_of(error)}") from None
+            except RecursionError:
+                raise self._malformed("it is nested too deeply") from None
+            if not isinstance(value, (dict, list)):
+                raise DataError(f"line {self._line}: neither an object nor an array")
+            text = self._buffer[self._offset : end]
+            self._line += text.count("\n")
+            self._offset = end
+            return value, text
+
+    def _read_more(self) -> bool:
+        """Read more of the file into the buffer, and drop what was used. Returns whether there was more."""
+        if self._ended:
+            return False
+        left = len(self._buffer) - self._offset
+        if left > MAX_RECORD_BYTES:
+            raise InterfaceError(f"line {self._line}: a value of more than {MAX_RECORD_BYTES >> 20} MiB")
+        parts = [self._buffer[self._offset :]]
+        self._offset = 0
+        size = 0
+        while size <= left:  # doubles the text, so that long values are not parsed too often
+            data = self._text.read(_READ_BYTES)
+            parts.append(self._decode(data, not data))
+            size += len(data)
+            if not data:
+                self._ended = True
+                break
+        self._buffer = "".join(parts)
+        return size > 0
+
+    def _malformed(self, reason: str) -> InterfaceError:
+        return InterfaceError(f"line {self._line}: not JSON: {reason}")
+
+
+def _path_to_records(value: Any, columns: set[str], listener: Listener, wanted: str) -> tuple[str, ...]:
+    """The keys that lead to the records in a single object; none if it is itself a record. Raises InterfaceError."""
+    candidates = {".".join(path): path for path in _arrays(value, ())}
+    if wanted:
+        if wanted not in candidates:
+            raise InterfaceError(
+                f"there are no records under {wanted!r}",
+                advice=f"The keys that hold records are: {', '.join(candidates) or 'none'}.",
+            )
+        candidates = {wanted: candidates[wanted]}
+    elif columns and columns >= set(map(fold, value)):  # each key names a column, so the object is a row
+        return ()
+    elif (not columns or len(candidates) > 1) and len(value) > 1:  # an empty array may belong to a row
+        candidates = {name: path for name, path in candidates.items() if reduce(getitem, path, value)}
+    if len(candidates) > 1:
+        raise InterfaceError(
+            f"there are records under {' and under '.join(map(repr, candidates))}",
+            advice=f"Choose one, for example:\n  {shell_command('--sheet', next(iter(candidates)))}",
+        )
+    for name, path in candidates.items():
+        listener.caveat(f"the records under {name!r} are imported")
+        return path
+    if not columns and any(isinstance(item, (dict, list)) for item in value.values()):
+        listener.notice("the file is a single record, whose lists and objects are stored as JSON")
+    return ()
+
+
+def _arrays(value: dict[str, object], path: tuple[str, ...]) -> Iterator[tuple[str, ...]]:
+    """The keys that lead to arrays of objects."""
+    for key, item in value.items():
+        if isinstance(item, dict):
+            yield from _arrays(item, (*path, key))
+        elif isinstance(item, list) and all(isinstance(element, dict) for element in item):
+            yield (*path, key)
+
+
+class UnknownKeys(DataError):
+    """An object has keys for which there are no columns."""
+
+    def __init__(self, keys: list[str]) -> None:
+        super().__init__(f"there is no column {keys[0]!r} to import into")
+        self.keys = keys
+
+
+class Objects:
+    """Converts lines of JSON to rows for these `columns`. Their names are compared without regard to case.
+
+    A missing key becomes DEFAULT at the positions `defaults`, and otherwise NULL.
+    """
+
+    def __init__(self, columns: Sequence[str], defaults: Collection[int]) -> None:
+        self._defaults = defaults
+        self._places = {fold(column): place for place, column in enumerate(columns)}
+        self._width = len(columns)
+        self._in_arrays = len(columns)  # the values that an array must have, however many columns are added
+        self._keys: list[str] = []  # of the previous object, because the next one usually has the same
+        self._order: list[int] = []  # their positions
+
+    def add_column(self, name: str) -> None:
+        """Add a column at the end. Arrays have no value for it."""
+        self._places[fold(name)] = self._width
+        self._width += 1
+
+    def row(self, content: str | dict[str, object] | list[object]) -> list[Value]:
+        """Convert an object by its keys, or an array by position, from text or after parsing. Raises DataError."""
+        value = parse(content) if isinstance(content, str) else content
+        if isinstance(value, list):
+            if len(value) != self._in_arrays:
+                raise DataError(f"expected {counted(self._in_arrays, 'value')} but found {len(value)}")
+            return [_as_value(item) for item in value] + [None] * (self._width - len(value))
+        keys = list(value)
+        if keys != self._keys:
+            places = {key: self._place(key) for key in keys}
+            order = [place for place in places.values() if place is not None]
+            if len(order) < len(keys):
+                raise UnknownKeys([key for key, place in places.items() if place is None])
+            if len(set(order)) < len(order):
+                raise DataError("a column is named more than once")
+            self._order, self._keys = order, keys
+        row: list[Value] = [None] * self._width
+        for place in self._defaults:
+            row[place] = DEFAULT
+        for place, item in zip(self._order, value.values(), strict=True):
+            row[place] = _as_value(item)
+        return row
+
+    def _place(self, key: str) -> int | None:
+        place = self._places.get(fold(key))
+        if place is None and not key:
+            return self._places.get("?")  # a new table gives this name to the column for an empty key
+        return place
+
+
+def parse(text: str) -> Any:
+    """The object or array in a line. Raises DataError."""
+    try:
+        value = _decoder().decode(text)
+        if isinstance(value, (dict, list)):
+            return _with_digits(value, text)
+    except (ValueError, RecursionError) as error:
+        raise DataError(_reason_of(error)) from None
+    raise DataError("neither an object nor an array")
+
+
+class Digits:
+    """A JSON number that keeps its digits as they are written."""
+
+    __slots__ = ("text",)
+
+    def __init__(self, text: str) -> None:
+        self.text = text
+
+
+def _with_digits(value: Any, text: str) -> Any:
+    """Return the record that was parsed from the text, parsed again if that is needed to keep its numbers exact.
+
+    Objects and arrays inside a record are stored as text. Python would round some of their numbers, so in such a record
+    all numbers become Digits.
+    """
+    is_flat = text.find("{", 1) < 0 and text.find("[", 1) < 0
+    if is_flat or not _INEXACT.search(text):
+        return value
+    return _decoder(Digits).decode(text)
+
+
+@cache
+def _decoder(number: type[Digits] | None = None) -> JSONDecoder:
+    """Python's JSON decoder without NaN and Infinity, which JSON does not have. `number` makes the numbers."""
+    return JSONDecoder(parse_constant=_refuse, parse_float=number, parse_int=number)
+
+
+def _refuse(constant: str) -> object:
+    raise ValueError(f"{constant} is not a JSON value")
+
+
+def _reason_of(error: ValueError | RecursionError) -> str:
+    """Why a text cannot be parsed."""
+    if "set_int_max_str_digits" in str(error):  # Python stops at 4300 digits
+        return "an integer of more than 64 bits"
+    return f"not JSON: {error}"
+
+
+def _as_value(item: Any) -> Value:
+    """A JSON item as a value. Booleans become 1 and 0; objects and arrays become JSON text."""
+    if isinstance(item, bool):
+        return int(item)
+    if isinstance(item, (dict, list)):
+        try:
+            return json_text(item, _encoder())
+        except RecursionError:
+            raise DataError("it is nested too deeply") from None
+    if isinstance(item, Digits):  # a number of the record itself, not one inside a text
+        return _decoder().decode(item.text)  # type: ignore[no-any-return]
+    return item  # type: ignore[no-any-return]
+
+
+@cache
+def _encoder() -> Callable[[object], str]:
+    return JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
+
+
+def json_text(item: object, encode: Callable[[object], str]) -> str:
+    """Return the item as JSON. `encode` writes all parts of it that have no Digits."""
+    if isinstance(item, Digits):
+        return item.text
+    try:
+        return encode(item)
+    except TypeError:  # there are Digits inside
+        if isinstance(item, dict):
+            members = [f"{encode(key)}:{json_text(value, encode)}" for key, value in item.items()]
+            return "{" + ",".join(members) + "}"
+        assert isinstance(item, list)
+        return f"[{','.join([json_text(element, encode) for element in item])}]"

@@ -1,0 +1,247 @@
+"""Import files as `.import` does in sqlite3: all fields are text, records of the wrong length cause warnings, bad rows
+are left out. Only quotes in wrong places are read as Python's csv reads them.
+
+Unlike sqlite3, it commits in batches, unless a transaction is open. One transaction for everything would block all
+other writers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+from ....driver import Session, Value
+from ....driver.bulk.batch import Rejected
+from ....driver.bulk.pack import JoinedPack, Pack
+from ....driver.quirks.typed_values import needs_fitting
+from ....errors import Cancelled, Error, InterfaceError, Interrupted, Partial, interrupted_behind
+from ....output.console import Console
+from ....render.delimited import c_literal
+from ....render.settings import Settings
+from ....sqltext.quoting import quoted
+from ....system.compression import ending_of, is_compressed
+from ....wording import counted
+from .delimited import ASCII, CSV, DelimitedRecords, Field, OpenFields, Separators
+from .loading import AnyError, Loading
+from .reading import JSON_RECORDS
+from .records import Readable, Record, Records
+from .rows import RowMaker
+from .source import ImportSource
+from .table import TargetTable, check_number, column_names, create_table
+
+
+def end_rows_with_newline(settings: Settings) -> None:
+    """The mode csv writes CR LF, but most files end their rows with a newline alone. The change lasts."""
+    if settings.mode == "csv" and settings.row_separator == "\r\n":
+        settings.row_separator = "\n"
+
+
+def _separators_of_mode(settings: Settings) -> Separators:
+    """Return the separators of the output mode, which `.import` uses by default. Raises InterfaceError."""
+    end_rows_with_newline(settings)
+    for separator, kind in ((settings.separator, "column"), (settings.row_separator, "row")):
+        if len(separator) != 1 or not separator.isascii():
+            raise InterfaceError(f"the {kind} separator must be one character for .import, and is {separator!r}")
+    if settings.separator in "\r\n" or settings.separator == settings.row_separator:
+        raise InterfaceError(f"the column separator cannot be {settings.separator!r} for .import")
+    has_quotes = settings.mode != "ascii" and '"' not in (settings.separator, settings.row_separator)
+    quote = '"' if has_quotes else ""
+    return Separators(settings.separator, settings.row_separator, quote)
+
+
+class DotImport:
+    """One run of `.import`. `run` raises Error if rows were left out, or if the import ended early."""
+
+    def __init__(self, session: Session, console: Console, path: str, table: str, options: Mapping[str, Any]) -> None:
+        self._session = session
+        self._console = console
+        self._path = path
+        self._table = TargetTable(session, table, options.get("schema", ""))
+        self._verbose = options.get("v", 0)
+        self._skip = options.get("skip", 0)
+        named = [{"csv": CSV, "ascii": ASCII}[option] for option in options if option in ("csv", "ascii")]
+        self._is_by_mode = not named
+        if named:
+            self._separators = named[-1]  # the last option wins
+        else:
+            self._separators = _separators_of_mode(console.settings)
+        self._failed = 0
+        self._loading = Loading(self._table, self._skip, self._reject)
+        self._file = ""  # its name in messages
+        self._is_in_transaction = session.transaction.in_progress
+
+    def run(self) -> None:
+        try:
+            with ImportSource.open(self._path) as source:
+                self._run(source)
+        except Cancelled:
+            raise self.interrupted() from None
+        except Interrupted as error:
+            raise self.interrupted(error) from None
+        except Error as error:
+            raise self._with_progress(error) from None
+
+    def _run(self, source: ImportSource) -> None:
+        self._file = source.name
+        if self._verbose >= 2 or (self._verbose and self._is_by_mode):
+            row, column = c_literal(self._separators.row.encode()), c_literal(self._separators.column.encode())
+            self._console.line(f"Column separator {column}, row separator {row}")
+        if self._separators.row == "\n" or not self._separators.quote:  # without quotes, Python's csv is not needed
+            records = DelimitedRecords(source, self._separators)
+        else:
+            records = _RecordsWithOtherEnd(source, self._separators)
+        records.keeps_empty = True
+        for _ in range(self._skip):
+            next(records, None)
+        columns = None
+        if not self._session.is_missing():
+            columns = self._table.columns()
+        self._warn_of_format(source.beginning(), columns)
+        if columns is None:
+            _, header = next(records, (0, None))
+            columns = self._create(header)
+        if columns:
+            kinds = dict(self._table.ordinary_columns() or ())
+            self._load(_TextRowMaker(records, [(name, kinds.get(name, "")) for name in columns], self._warn), source)
+
+    def _warn_of_format(self, head: bytes, columns: list[str] | None) -> None:
+        """Warn of a file whose records will not become rows. `columns` are those of the table, if it exists."""
+        separator = self._separators.column
+        first_line = head.partition(b"\n")[0].decode(errors="replace")
+        is_unsplit = separator not in first_line and any(other in first_line for other in ",;\t")
+        # Scripts load whole lines into one column on purpose, to take them apart with SQL.
+        wants_lines = columns is not None and len(columns) == 1
+        if is_compressed(head):
+            problem = "is compressed or a spreadsheet, but is read as plain text"
+        elif JSON_RECORDS.match(head) and (head.startswith(b"[") or not wants_lines):
+            problem = "is JSON, but its lines are stored as plain text"
+        elif columns is None and is_unsplit and ending_of(self._path) in ("csv", "tsv"):
+            problem = f"becomes a single column, because the separator is {c_literal(separator.encode())}"
+        else:
+            return
+        self._tell(f"{self._file} {problem}, as in sqlite3")
+        undo = "drop the new table" if columns is None else "take these rows out again"
+        self._console.tell("hint", f"To have the format detected, {undo}, and use `.import -H`.", shown=True)
+
+    def _create(self, fields: list[Field] | None) -> list[str]:
+        """Create the table with the columns that the first record names, and return their names."""
+        if fields is None:
+            raise InterfaceError(f"{self._file}: empty file")
+        names, changed = column_names([field and field.partition("\0")[0] for field in fields])
+        if changed:
+            renames = ",\n".join(f"{quoted(before)} to {quoted(after)}" for before, after in changed)
+            self._tell(f"Columns renamed during .import {self._file} due to duplicates:\n{renames}")
+        check_number(len(names))
+        statement = create_table(self._table.sql, names)
+        if self._verbose:
+            self._console.line(statement.replace(f"{quoted('main')}.", "", 1) + "\n")
+        self._loading.create_table(statement)
+        return names
+
+    def _load(self, rows: RowMaker, source: ImportSource) -> None:
+        if self._verbose >= 2:
+            values = ",".join("?" * rows.width)
+            self._console.line(f"Insert using: INSERT INTO {quoted(self._table.name)} VALUES({values})")
+        loading = self._loading
+        loading.run(rows, source, self._console, width=rows.width)
+        loading.settle()
+        inserted, failed = self._inserted, self._failed
+        if self._verbose:
+            self._console.line(f"Added {inserted} rows with {failed} errors using {loading.last_line} lines of input")
+        if failed:
+            raise Error(f"{failed} rows of {self._file} were not inserted, {inserted} were")
+
+    @property
+    def _inserted(self) -> int:
+        """The number of inserted rows, once the loading is complete."""
+        return self._loading.read - self._loading.skipped - self._failed
+
+    def interrupted(self, error: Interrupted | None = None) -> Interrupted:
+        """The error for an interrupt, also for one outside of a statement, or after the end."""
+        if self._is_in_transaction or not self._loading.is_complete:
+            return self._with_progress(error or Interrupted("interrupted"))
+        too_late = interrupted_behind(".import")
+        if not self._failed:
+            return too_late
+        # Rows were left out, so it is not a success, however late the interrupt came.
+        partial = Partial(
+            done=f"{counted(self._inserted, 'row')} inserted", left=f"{counted(self._failed, 'row')} of {self._file}"
+        )
+        return too_late.amended(reason="interrupted", partial=partial, advice="The whole file was read.")
+
+    def _with_progress(self, error: AnyError) -> AnyError:
+        """The error, with how far the import came if it has committed a part by itself."""
+        loading = self._loading
+        has_begun = loading.bulk is not None or loading.skipped != self._skip  # creating the table skips a record
+        if self._is_in_transaction or not has_begun or loading.is_complete:
+            return error
+        return loading.with_progress(error)
+
+    def _reject(self, rejected: Rejected) -> None:
+        self._failed += 1
+        self._warn(rejected.line, f"INSERT failed: {rejected.error}")
+
+    def _warn(self, line: int, problem: str) -> None:
+        self._tell(f"{self._file}:{line}: {problem}")
+
+    def _tell(self, text: str) -> None:
+        self._console.tell("warning", text, shown=True)
+
+
+class _RecordsWithOtherEnd(DelimitedRecords):
+    """Reads records that end with another character than a newline.
+
+    Python's csv cannot do that. So the two characters change places in its input, and change back in the fields.
+    """
+
+    def __init__(self, file: Readable, separators: Separators) -> None:
+        self._file = file
+        self._swapped = bytes.maketrans(f"\n{separators.row}".encode(), f"{separators.row}\n".encode())
+        self._back = {ord("\n"): separators.row, ord(separators.row): "\n"}
+        super().__init__(self, Separators(separators.column, quote=separators.quote))
+
+    def read(self, size: int) -> bytes:
+        return self._file.read(size).translate(self._swapped)
+
+    def __next__(self) -> tuple[int, list[Field]]:
+        line, fields = super().__next__()
+        fields[:] = [field and field.translate(self._back) for field in fields]
+        return line, fields
+
+    def take(self, most: int, width: int) -> None:
+        """Always read records one by one."""
+
+
+class _TextRowMaker(RowMaker):
+    """Makes rows as sqlite3 does: records are padded or cut to the table's width, and texts end at a NUL."""
+
+    def __init__(
+        self, records: Records, columns: Sequence[tuple[str, str]], warn: Callable[[int, str], object]
+    ) -> None:
+        # sqlite3 inserts texts into every column. So do we, except where the declared type would make servers crash.
+        kinds = [(name, kind if needs_fitting(kind) else "TEXT") for name, kind in columns]
+        super().__init__(records, kinds, "csv", None)
+        self._warn = warn
+        self._line = 0  # of the last record
+
+    def _fields(self, record: Record) -> Sequence[str | None]:
+        line, fields = record
+        width = self.width
+        if line > self._line:  # a record may be converted twice
+            self._line = line
+            if isinstance(fields, OpenFields):
+                self._warn(fields.line, 'unterminated "-quoted field')
+            if len(fields) != width:
+                rest = "extras ignored"
+                if len(fields) < width:
+                    rest = "filling the rest with NULL"
+                self._warn(line, f"expected {width} columns but found {len(fields)} - {rest}")
+        return [*fields, *[None] * width][:width]  # padded with NULL, or cut
+
+    def _pack(self, taken: Pack) -> Pack:
+        if isinstance(taken, JoinedPack) and not self._converters and b"\0" not in taken.data:
+            return taken
+        return Pack(self._values(taken.values), self.width, taken.origin)  # type: ignore[arg-type]  # texts
+
+    def _values(self, fields: Sequence[str | None]) -> Sequence[Value]:
+        return self._apply_converters([field and field.partition("\0")[0] for field in fields])

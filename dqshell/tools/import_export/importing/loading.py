@@ -1,0 +1,361 @@
+"""Load records into a table, batch by batch, and keep track of how far that came.
+
+`dqshell import` and `.import` share this. They differ in how they read a file, handle bad records, and report. Records
+are read in advance while the servers are busy.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
+from typing import Any, NoReturn, TypeVar
+
+from ....driver.bulk.batch import Rejected, most_rows
+from ....driver.bulk.insert import MAX_BATCH_BYTES, MAX_BATCH_ROWS, Bulk
+from ....driver.bulk.pack import Pack
+from ....driver.bulk.self_references import SelfReference
+from ....driver.sessions.large_loads import LoadStopped
+from ....driver.sessions.schema_changes import change_schema
+from ....errors import DataError, Error, IntegrityError, LocalProtocolError, Outcome, Partial
+from ....output.console import Console
+from ....output.progress import ProgressLine
+from ....sqltext.quoting import fold, quoted
+from ....wording import counted
+from .application import restart_warning
+from .index_pages import IndexPages
+from .json_records import UnknownKeys
+from .orphans import has_orphan
+from .records import Record
+from .rows import Chunk, RowMaker
+from .source import ImportSource
+from .stray_records import StrayRecords
+from .table import MAX_COLUMNS, TargetTable
+
+AnyError = TypeVar("AnyError", bound=Error)
+
+# Returns the next records as a chunk, given their number and whether it may wait for the file. It returns None if there
+# are no more, or if it would have to wait and may not.
+Take = Callable[[int, bool], Chunk | None]
+
+Widen = Callable[[Sequence[str]], None]  # adds columns with these names
+
+ORDER_ADVICE = "If the order of the rows is the cause, put the parents first, or see `man dqshell-data`."
+
+
+class Loading:
+    """The loading of one file.
+
+    --skip counts records, but Bulk counts rows, and never sees a record that could not be converted to one. `done`
+    translates between the two. Such a record is reported only when all rows before it are settled, because until then,
+    a resumed import would come to it again.
+
+    `reject` is called for each bad record, in order. Without it, the first one is an error.
+    """
+
+    def __init__(self, table: TargetTable, skipped: int, reject: Callable[[Rejected], object] | None) -> None:
+        self._table = table
+        self.skipped = skipped  # records before the first row: left out, or used as names of columns
+        self.read = 0  # records so far
+        self.last_line = 0  # the line of the last of them
+        self.stray_records = StrayRecords()
+        self.bulk: Bulk | None = None
+        # Is called for each column that is added for a new key of JSON. Without it, such a key makes a bad record.
+        self.added: Callable[[str], object] | None = None
+        self.resuming: Callable[[int], str] | None = None  # writes the whole command for a value of --skip
+        self.updates = False  # whether a record that is not new changes its row
+        self._reject = reject
+        self._bad: list[int] = []  # numbers of records that were not rows
+        # Rejected records, each with the number of rows that must be settled before it is reported.
+        self._waiting: deque[tuple[int, Rejected]] = deque()
+        self._has_read_all = False
+        self._references: Sequence[SelfReference] = ()
+
+    def create_table(self, statement: str) -> None:
+        """Create a table whose columns are named by the first record. Raises Error with advice for resuming.
+
+        The next run must also skip that record if the table exists, because it no longer names columns.
+        """
+        try:
+            self._table.session.run(statement)
+        except Error as error:
+            table = self._table.shown
+            advice = f"run the import with `--skip {self.skipped + 1}`"
+            if error.outcome is Outcome.APPLIED:  # an interrupt came after the statement
+                created = Partial(done=f"the table {table} was created")
+                raise error.amended(reason="interrupted", partial=created, advice=f"To resume, {advice}.") from None
+            if error.outcome is Outcome.UNKNOWN:
+                in_doubt = Partial(done="", unknown=f"the creation of the table {table}")
+                advice += f" if there is a table {table}, with `--skip {self.skipped}` if not"
+                raise error.amended(partial=in_doubt, advice=f"{error.advice} Then {advice}.") from None
+            raise
+        self.skipped += 1
+
+    def run(
+        self, rows: RowMaker, source: ImportSource, console: Console, batch: int = MAX_BATCH_ROWS, **bulk_options: Any
+    ) -> None:
+        """Load all records.
+
+        Raises Error; `bulk` says how far the load came, and `done` where to resume.
+        """
+        table = self._table
+        chunks = ReadAhead(rows.take, most_rows(rows.width), batch, source)
+        make_bulk = partial(
+            Bulk, table.session, table.sql, rows=batch, reject=self._reject, meanwhile=chunks.read_on, **bulk_options
+        )
+        self._references = table.self_references(rows.names)
+        bulk = make_bulk(references=self._references, has_orphan=partial(has_orphan, table, rows.names))
+        bulk.check()
+        warning = restart_warning(table)
+        self.bulk = bulk
+        columns = list(bulk_options.get("columns", ()))
+
+        def widen(names: Sequence[str]) -> None:
+            self._add_columns(names, rows)
+            columns.extend(map(quoted, names))
+            chunks.limit(most_rows(rows.width))
+            self._go_on_with(make_bulk(columns=columns))
+
+        progress = ProgressLine(console, source.name.rpartition("/")[2], "rows", source.total)
+        self.read = self.skipped
+        load, index_pages = table.session.load, IndexPages(table, self.updates)
+        try:
+            with load.running(source.total - source.size):
+                for chunk in chunks:
+                    if size := index_pages.size_for(chunk.count):
+                        load.add(size)
+                    self._add(chunk, rows, widen)
+                    progress.update(chunk.size, self.read - self.skipped)
+                self._has_read_all = True
+                self.bulk.flush()
+        finally:
+            progress.finish()
+            if warning and (self.imported or self.bulk.doubtful):
+                console.warning(warning)
+
+    def _add(self, chunk: Chunk, rows: RowMaker, widen: Widen) -> None:
+        assert self.bulk is not None
+        self.stray_records.see(chunk)
+        if chunk.pack is None or chunk.pack.width != rows.width:  # it was read before a column was added
+            self._add_one_by_one(map(chunk.record, range(chunk.count)), rows, widen)
+        else:
+            self.read += chunk.count
+            self.last_line = chunk.record(chunk.count - 1)[0]
+            self.bulk.extend(chunk.pack)
+        self.settle()
+
+    def _add_columns(self, names: Sequence[str], rows: RowMaker) -> None:
+        assert self.bulk is not None
+        assert self.added is not None
+        self.bulk.flush()
+        for name in names:
+            change_schema(self._table.session, f"ALTER TABLE {self._table.sql} ADD COLUMN {quoted(name)}")
+            rows.add_column(name)
+            self.added(name)
+
+    def _go_on_with(self, bulk: Bulk) -> None:
+        """Replace the Bulk by one for more columns, and keep its counters."""
+        assert self.bulk is not None
+        bulk.applied, bulk.settled = self.bulk.applied, self.bulk.settled
+        self.bulk = bulk
+
+    def _row(self, record: Record, rows: RowMaker, widen: Widen) -> Pack | DataError:
+        """The row for a record, or why it is bad. Raises Error if a column cannot be added."""
+        while True:
+            try:
+                return rows.pack_records([record])
+            except UnknownKeys as error:
+                # Keys that differ only in case share a column, and an empty one is named "?".
+                names = list({fold(key): key or "?" for key in error.keys}.values())
+                are_possible = rows.width + len(names) <= MAX_COLUMNS and "\0" not in "".join(names)
+                if self.added is None or not are_possible:
+                    return error
+            except DataError as error:
+                return error
+            widen(names)
+
+    def _add_one_by_one(self, records: Iterable[Record], rows: RowMaker, widen: Widen) -> None:
+        """Add records of which some are bad, or need more columns."""
+        for record in records:
+            row = self._row(record, rows, widen)
+            bulk = self.bulk  # adding a column has replaced it
+            assert bulk is not None
+            self.read += 1
+            self.last_line = record[0]
+            if isinstance(row, DataError):
+                if self._reject is None:
+                    self._stop_at(Rejected(record, (), row), bulk)
+                rows_before = self.read - 1 - self.skipped - len(self._bad)
+                # Before the next step, because reporting it twice is better than never.
+                self._waiting.append((rows_before, Rejected(record, (), row)))
+                self._bad.append(self.read)
+                if len(self._waiting) >= MAX_BATCH_ROWS:
+                    bulk.flush()
+                self.settle()
+            elif row.lookalikes:  # only a pack keeps them
+                bulk.extend(row)
+            else:
+                bulk.add(row.values, record)
+
+    def _stop_at(self, bad: Rejected, bulk: Bulk) -> NoReturn:
+        """Commit the rows before a record that is no row, and raise its error."""
+        try:
+            bulk.flush()
+        except IntegrityError as error:
+            # A row whose parent may come after the bad record is not to blame, so that record is reported instead.
+            if not self.may_be_out_of_order(error):
+                raise
+            bulk.fell_short = True
+        bulk.stopped_at = bad
+        raise bad.error
+
+    def may_be_out_of_order(self, error: Error) -> bool:
+        """Whether a row may have failed only because it refers to one that comes later in the file."""
+        return bool(self._references) and error.reason.startswith("FOREIGN KEY")
+
+    def settle(self) -> None:
+        """Report bad records that the next run may skip."""
+        assert self.bulk is not None
+        while self._reject and self._waiting and self._waiting[0][0] <= self.bulk.settled + self.bulk.doubtful:
+            self._reject(self._waiting[0][1])
+            self._waiting.popleft()  # only now, for the same reason
+
+    @property
+    def imported(self) -> int:
+        """How many records have certainly become a row, or have updated one."""
+        assert self.bulk is not None
+        return self.bulk.applied + (self.bulk.not_new if self.updates else 0)
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether an interrupt now would be too late."""
+        return self._has_read_all and self.bulk is not None and self.done(self.bulk.settled) == self.read
+
+    def done(self, settled: int) -> int:
+        """How many records the next run can skip after this many settled rows."""
+        # Walk from one bad record to the next, and use up the settled rows that lie between them.
+        position = self.skipped
+        for bad in self._bad:
+            rows = bad - position - 1
+            if rows > settled:
+                break
+            settled -= rows
+            position = bad
+        return position + settled
+
+    def with_progress(self, error: AnyError) -> AnyError:
+        """A copy of the error that says how far the loading came, and how to resume it."""
+        applied = settled = doubtful = 0
+        if self.bulk is not None:
+            applied, settled, doubtful = self.imported, self.bulk.settled, self.bulk.doubtful
+        advice = self._how_to_resume(error, settled, doubtful)
+        imported = f"{counted(applied, 'row')} certainly imported into {self._table.shown}"
+        # Records that were skipped count as progress, too: the first one may have created the table.
+        if self.done(settled) + doubtful == 0:
+            return error.amended(detail=imported, advice=advice, stays=False)
+        unknown = ""
+        if error.outcome is Outcome.UNKNOWN:
+            unknown = f"the next {counted(doubtful, 'row')}"
+        return error.amended(partial=Partial(imported, unknown), advice=advice)
+
+    def _how_to_resume(self, error: Error, settled: int, doubtful: int) -> str:
+        done = self.done(settled)
+        advice = error.advice
+        if error.outcome is Outcome.UNKNOWN:
+            advice += (
+                f" Then run the import with `--skip {self.done(settled + doubtful)}` if those rows were imported, "
+                f"with `--skip {done}` if not."
+            )
+        elif isinstance(error, LoadStopped) and self.resuming:
+            advice += f" To resume, run:\n  {self.resuming(done)}"
+        elif isinstance(error, LoadStopped):
+            advice += f" To resume, run the import with `--skip {done}`."
+        elif done:
+            advice = f"To resume, run the import with `--skip {done}`."
+        if self.bulk is not None and self.bulk.stopped_at is not None:
+            line = self.bulk.stopped_at.line
+            first_step = f"Correct line {line} first."
+            if self.may_be_out_of_order(error):
+                first_step = f"Line {line} refers to a row that is missing, or comes in a later batch. {ORDER_ADVICE}"
+            advice = f"{first_step} {advice}".rstrip()
+            if not self.bulk.fell_short:
+                advice += f" To leave out line {line} instead, use `--skip {done + 1}`."
+        return advice.lstrip()
+
+
+class ReadAhead:
+    """Yields all records in chunks, and can read some in advance while the servers work.
+
+    A chunk has `chunk_size` records, unless they are large, or it is the last one of a batch.
+    """
+
+    def __init__(self, take: Take, chunk_size: int, batch: int, source: ImportSource) -> None:
+        self._take = take
+        self._usual_count = min(chunk_size, batch)  # records in a chunk
+        self._next_count = self._usual_count  # records in the next one
+        self._batch = batch  # records in a batch
+        self._left = batch  # records that the present batch still lacks
+        self._source = source
+        self._waiting: deque[Chunk] = deque()  # read in advance
+        self._ahead = 0  # the number of records in them
+        self._taken = 0  # bytes of the file up to the end of the last chunk that was yielded
+        self._read = 0  # the same for the last chunk that was read
+        self._error: Exception | None = None
+
+    def __iter__(self) -> Iterator[Chunk]:
+        while True:
+            if self._waiting:
+                chunk = self._waiting.popleft()
+                self._ahead -= chunk.count
+            elif self._error is not None:
+                raise self._error
+            elif (following := self._next(may_wait=True)) is not None:
+                chunk = following
+            else:
+                return
+            self._taken = chunk.size
+            yield chunk
+
+    def limit(self, chunk_size: int) -> None:
+        """Take at most so many records in each further chunk."""
+        self._usual_count = min(self._usual_count, chunk_size)
+        self._next_count = min(self._next_count, chunk_size)
+
+    def read_on(self) -> bool:
+        """Read one more chunk, unless the batch is complete. Returns whether there may be more.
+
+        Never waits, and never raises: errors are raised when their record is reached.
+        """
+        has_enough = self._ahead >= min(self._batch, MAX_BATCH_ROWS) or self._read - self._taken > MAX_BATCH_BYTES
+        if self._error is not None or has_enough:
+            return False
+        self._source.is_ahead = True
+        try:
+            chunk = self._next(may_wait=self._source.total > 0)  # only a pipe, whose size is unknown, can stall
+        except Exception as error:
+            self._error = error
+            return False
+        finally:
+            self._source.is_ahead = False
+        if chunk is None:
+            return False
+        if chunk.pack is not None:
+            try:
+                chunk.pack.encode()
+            except LocalProtocolError:  # it is raised again when the pack is sent
+                pass
+        self._waiting.append(chunk)
+        self._ahead += chunk.count
+        return True
+
+    def _next(self, may_wait: bool) -> Chunk | None:
+        chunk = self._take(min(self._next_count, self._left), may_wait)
+        if chunk is not None:
+            self._left -= chunk.count
+            if self._left == 0:
+                self._left = self._batch
+            chunk.size = self._source.size
+            # After a chunk of large records, take them singly, so that a statement stays small.
+            self._next_count = self._usual_count if chunk.size - self._read < MAX_BATCH_BYTES else 1
+            self._read = chunk.size
+        return chunk

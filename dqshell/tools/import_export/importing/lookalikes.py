@@ -1,0 +1,138 @@
+r"""Recognise the value of a row in a field, although an import would store another value for that field.
+
+`export` writes some different values alike: the blob x'41' and the text '\x41', or in csv the number 1 and the text
+'1'. An import must choose one of the two. The other is the field's lookalike. With --on-conflict, it travels beside the
+value, so that a row that has it is found by it, and keeps it. Most fields have none.
+
+Outside of keys, 2.50 has the lookalike 2.5, too, so that it can replace a number. As a key, it finds no such row.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Mapping, Sequence
+from math import isfinite
+
+from ....driver import Value
+from ....driver.bulk.pack import JoinedPack, Pack
+from ....render.values import MIN_ROUNDED_INTEGER, real_text
+from ....sqltext.chains import joined
+from ....sqltext.quoting import quoted
+from ..column_kinds import converts_nothing, is_for_numbers
+from .dialect import Form
+from .table import is_quantity
+
+_HEX_DIGITS = re.compile(r"\\x[0-9a-fA-F]*").fullmatch
+_INTEGER = re.compile(r"0|-?[1-9][0-9]{0,18}").fullmatch
+_NUMBER = re.compile(r"-?[0-9]+(?:\.[0-9]+)?(?:e[-+]?[0-9]+)?").fullmatch
+_LINE_LIKE_A_NUMBER = re.compile(r"\n[-+ ]*[0-9.]+(?:\n|[eE ][-+]?[0-9]* *\n)").search
+
+
+def is_hex_blob(value: Value) -> bool:
+    """Whether this is a text in the form in which `export` writes a blob."""
+    return isinstance(value, str) and len(value) % 2 == 0 and _HEX_DIGITS(value) is not None
+
+
+class Lookalikes:
+    """Finds the lookalikes of the fields for columns of these declared types.
+
+    `null` is the text that means NULL, and `keys` has the places of the columns by which a record finds its row.
+    """
+
+    def __init__(self, kinds: Sequence[str], form: Form, null: str | None, keys: Collection[int]) -> None:
+        self._width = len(kinds)
+        self._keys = keys
+        self._form = form
+        self._null = null
+        self._untyped = {place for place, kind in enumerate(kinds) if converts_nothing(kind)}
+        self._numeric = {place for place, kind in enumerate(kinds) if is_for_numbers(kind)} - self._untyped
+
+    def may_be_in(self, pack: JoinedPack, texts: Sequence[str]) -> bool:
+        """A quick test for rows that need no conversion, and have no blobs. `texts` are their fields."""
+        if self._form.is_assumed_cp1252 or (pack.has_nulls and self._form.is_like_list):
+            return True
+        for place in self._untyped:
+            lines = "\n".join(texts[place :: self._width])  # one search is much faster than one for each field
+            if _LINE_LIKE_A_NUMBER(f"\n{lines}\n"):
+                return True
+        return False
+
+    def add_to(self, pack: Pack, fields: Sequence[Value]) -> None:
+        """Give a pack the lookalikes of the fields from which its values were made."""
+        for place in range(self._width):
+            pairs = zip(fields[place :: self._width], pack.values[place :: self._width], strict=True)
+            column = [self._lookalike(field, value, place) for field, value in pairs]
+            if column.count(None) < pack.count:
+                pack.lookalikes[place] = column
+
+    def _lookalike(self, field: Value, value: Value, place: int) -> Value:
+        """The value that `export` would also write as this field, which has become `value`; None if there is none."""
+        form = self._form
+        if field is None:
+            return "" if form.is_like_list else None
+        if not isinstance(field, str):
+            # A spreadsheet does not tell 1.0 from 1.
+            is_whole = form.format == "xlsx" and isinstance(field, int) and place in self._untyped
+            return float(field) if is_whole and float(field) == field else None
+        if field == self._null:
+            return None
+        if not isinstance(value, str):
+            # A numeric column cannot have the text of a number.
+            return None if place in self._numeric and _NUMBER(field) else field
+        if is_hex_blob(field):
+            return bytes.fromhex(field[2:])
+        if form.is_assumed_cp1252 and not field.isascii():  # `export` writes a text that is not UTF-8 as it is
+            return field.encode("cp1252", "replace").decode("utf-8", "surrogateescape")
+        if place in self._untyped and not form.is_json:
+            return self._number(field, place)
+        return None
+
+    def _number(self, text: str, place: int) -> int | float | None:
+        number = _number_written_as(text)
+        if not self._form.has_only_texts:  # a spreadsheet gets a text only for a number that it cannot hold
+            return number if number is not None and abs(number) >= MIN_ROUNDED_INTEGER else None
+        return _quantity(text) if number is None and place not in self._keys else number
+
+
+def _number_written_as(text: str) -> int | float | None:
+    if _INTEGER(text) and -(1 << 63) <= int(text) < 1 << 63:
+        return int(text)
+    if _NUMBER(text) and real_text(float(text)) == text:
+        return float(text)
+    return None
+
+
+def _quantity(text: str) -> int | float | None:
+    """The number of a text such as 2.50 or 1e3. A code such as 007 has none, because it would lose digits."""
+    if not is_quantity(text) or not isfinite(float(text)):
+        return None
+    return float(text) if any(mark in text for mark in ".eE") else int(text)
+
+
+def _bare(column: str) -> str:
+    """The SQL for its value without its affinity and collation. COLLATE would spread to the comparisons around it."""
+    return f"ifnull({column}, NULL)"
+
+
+def are_same(values: Mapping[str, str]) -> str:
+    """The SQL for whether these columns have exactly these values, whatever their affinities and collations are."""
+    columns = {quoted(name): value for name, value in values.items()}
+    same = [f"{_bare(old)} IS {value} AND typeof({old}) = typeof({value})" for old, value in columns.items()]
+    return f"({joined(' AND ', same)})"
+
+
+def is_number_text(value: str) -> str:
+    """The SQL for whether a value is a number as a text, also with commas. The comparison converts only such a text."""
+    digits = f"replace({value}, ',', '')"
+    return f"(typeof({value}) = 'text' AND {digits} = CAST({digits} AS NUMERIC))"
+
+
+def is_garbled_to(old: str, value: str, form: Form) -> str:
+    """The SQL for whether `export` writes the text in a column as this other text. No field tells what it has lost."""
+    if form.is_json:  # each byte that is not UTF-8 has become U+FFFD
+        return f"""(instr({value}, char(65533)) AND typeof({old}) = 'text'
+            AND length(CAST({old} AS BLOB)) = length(CAST(replace({value}, char(65533), '?') AS BLOB))
+            AND hex({old}) GLOB replace(hex({value}), 'EFBFBD', '[89A-F]?'))"""
+    # It is cut off at a NUL, as by printf. A text sorts after its own beginning, which rules out most values quickly.
+    return f"""({_bare(old)} > {value} AND typeof({old}) = 'text' AND instr({old}, char(0))
+        AND printf('%s', {old}) = {value} || '')"""

@@ -1,0 +1,74 @@
+"""What the user has asked `dqshell import` to do."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Sequence
+
+from ....driver.bulk.insert import MAX_BATCH_ROWS
+from ....errors import InterfaceError
+from .dialect import Form
+from .reading import form_of
+
+DETECTED = "detected"
+_TYPE = re.compile(r"(?is) *(?:(.+?) *= *)??(detected|text|numeric) *(?:,|$)")  # a name may have commas
+
+
+def _read_types(options: Sequence[str]) -> dict[str, str]:
+    """The type that --types gives each column; under "", that of all others. Raises InterfaceError."""
+    types = {"": DETECTED}
+    for option in options:
+        if not option or _TYPE.sub("", option):
+            raise InterfaceError(
+                f"--types: expected detected, text or numeric, not {option!r}",
+                advice="For single columns, write `--types price=numeric,postcode=text`.",
+            )
+        types.update((name, kind.lower()) for name, kind in _TYPE.findall(option))
+    return types
+
+
+class ImportPlan:
+    """What to import, and how. Raises InterfaceError if the options contradict each other."""
+
+    def __init__(
+        self,
+        file: str,
+        table: str,
+        *,
+        form: Form | None = None,
+        columns: Sequence[str] = (),
+        header: bool = False,
+        skip: int = 0,
+        null: str | None = None,
+        batch: int = MAX_BATCH_ROWS,
+        stops: bool = True,
+        reject: str = "",
+        types: Sequence[str] = (),
+        on_conflict: str | None = None,
+    ) -> None:
+        self.file = file
+        self.table = table
+        self.form = form or form_of(file)  # what is known about the file; by default, its name decides
+        self.columns = list(columns)  # the columns for the fields; by default, all columns
+        self.header = header  # the first record names the columns
+        self.skip = skip  # records to skip after the header
+        self.null = null  # the text that means NULL
+        self.form.has_nulls = null is None
+        self.batch = batch  # rows that are committed together
+        self.stops = stops  # a bad record ends the import
+        self.reject = reject  # a file for bad records; with `skip`, they are appended to it
+        self.named_types = _read_types(types)  # of single columns of a new table: text, numeric, or detected
+        self.types = self.named_types.pop("")  # of its other columns, if the file has no types
+        self.on_conflict = on_conflict  # update or ignore; without it, a duplicate is a bad record
+        self.updates = on_conflict == "update"
+        if not table:
+            raise InterfaceError("the table has no name")
+        if header and columns:
+            raise InterfaceError("the header and --columns both name the columns", advice="Use one of the two.")
+        if null is not None and self.form.is_json:
+            raise InterfaceError("--null is for csv and tsv, because JSON has null")
+        if reject and stops:
+            raise InterfaceError("--reject saves skipped records, but with `--on-error stop` none is skipped")
+        if os.path.exists(reject) and os.path.exists(file) and os.path.samefile(reject, file):
+            raise InterfaceError("--reject would overwrite the imported file", advice="Give --reject another file.")

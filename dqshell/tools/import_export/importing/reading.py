@@ -1,0 +1,168 @@
+"""Open a file, and return its records: unpack it, convert it to UTF-8, and split it by its dialect."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection
+from typing import Any
+
+from ....driver import Listener
+from ....errors import InterfaceError
+from ....sqltext.quoting import fold
+from ....system.shell_command import shell_command
+from ..exporting import format_of
+from . import dialect
+from .backslashes import is_like_csv, open_delimited
+from .dialect import Form
+from .escaped import EscapedRecords
+from .json_records import JsonRecords, JsonValues
+from .records import BehindMargin, Records
+from .sheet import SheetRecords, is_workbook
+from .source import ImportSource
+from .text import Text
+
+FORMATS = ("csv", "tsv", "jsonl", "json", "xlsx")
+JSON_RECORDS = re.compile(rb'\s*(?:\[\s*\{|\{\s*")')  # how they begin
+_PACKED = (".gz", ".bz2", ".xz", ".zip")
+
+
+def form_of(file: str, format: str = "", **known: Any) -> Form:
+    """Return a Form with the `known` attributes. Without `format`, the file's name tells it. Raises InterfaceError."""
+    if format:
+        return Form(format, **known)
+    name = file.lower()
+    for ending in _PACKED:
+        name = name.removesuffix(ending)
+    ending = name.rpartition(".")[2]
+    if ending == "sql":
+        advice = f"Type:\n  {shell_command('dqshell', 'DATABASE', '--read', 'FILE')}"
+        raise InterfaceError("a script must be run, not imported", advice=advice)
+    guessed = "xlsx" if ending == "xlsm" else format_of(name)
+    if guessed not in FORMATS:  # an export in another format
+        raise InterfaceError(
+            f"a .{ending} file cannot be imported",
+            advice="Export it as csv, tsv, json or xlsx, or name its format with -f.",
+        )
+    return Form(guessed, is_guessed=True, **known)
+
+
+def open_records(
+    source: ImportSource, form: Form, width: int, names_columns: bool, listener: Listener, columns: Collection[str] = ()
+) -> Records:
+    """Return the records of a file. Sets `form.format` to the detected format.
+
+    width          the number of fields, 0 if unknown
+    names_columns  the first record is a header
+    listener       is told what was detected
+    columns        the names of the table's columns; none if there is no table
+
+    Raises InterfaceError if the file cannot be read, or can be read in several ways.
+    """
+    if form.format == "xlsx" or (form.is_guessed and is_workbook(source.path)):
+        form.format = "xlsx"
+        return SheetRecords(source, form, width, names_columns, listener)
+    text = Text(source, form.encoding, listener)
+    form.is_assumed_cp1252 = text.encoding == "cp1252" and not form.encoding
+    _detect_json(text.head, source, form, listener)
+    if form.format == "json":
+        return JsonValues(text, set(map(fold, columns)), listener, form.sheet)
+    if form.format == "jsonl":
+        return JsonRecords(text)
+    if _is_drawn(text.head):
+        raise InterfaceError(
+            "the table is drawn with lines, as for a terminal",
+            advice="Save it as csv or tsv: `psql --csv`, `mysql --batch`, `sqlite3 -csv`.",
+        )
+    delimiter = form.delimiter
+    if _is_tsv(text.head, form, width):
+        if delimiter or not is_like_csv(text.head, form):
+            return _open_tsv(text, form, names_columns, delimiter or "\t", listener)
+        listener.caveat(
+            "the file is read as from a spreadsheet: quotes around fields are removed, and backslashes are data"
+        )
+        delimiter = "\t"
+    form.format = "csv"
+    separators = dialect.find(text.head, form, delimiter, width, names_columns, listener)
+    records = open_delimited(text, separators, form, source.name, listener)
+    form.is_like_list = separators.column == "|"
+    form.has_gaps = _quotes_needlessly(text.head, separators.column)
+    records.skip_lines(form.skip_lines)
+    if form.margin:
+        return BehindMargin(records, form.margin)
+    return records
+
+
+def _detect_json(head: bytes, source: ImportSource, form: Form, listener: Listener) -> None:
+    """Correct `form.format` if the file is JSON, or another kind of JSON than its name or the user has said."""
+    if form.is_guessed and form.format == "csv" and JSON_RECORDS.match(head):
+        # A single line may be the answer of a web service, with the records under a key.
+        may_be_all = source.size == source.total or re.search(rb'"\s*:\s*\[\s*\{', head)
+        is_one_line = b"\n" not in head.strip()
+        form.format = "json" if may_be_all and is_one_line else "jsonl"
+        listener.notice(f"the file is read as JSON, as with `-f {form.format}`")
+    if form.format == "jsonl" and _is_one_value(head):
+        form.format = "json"
+
+
+def _is_tsv(head: bytes, form: Form, width: int) -> bool:
+    """Whether the file is to be taken for tsv, which has escapes instead of quotes."""
+    if form.format != "tsv" or form.quote is not None:
+        return False
+    if not form.is_guessed:
+        return True
+    # Only the ending of its name says so, and that may be wrong.
+    return form.delimiter is None and (width == 1 or _has_tabs(head) or not dialect.is_table(head))
+
+
+def _open_tsv(text: Text, form: Form, names_columns: bool, column: str, listener: Listener) -> Records:
+    """Return the records of a tsv file, and tell what the user may have meant in another way."""
+    if names_columns:
+        first_lines = text.head.decode("utf-8", "replace").split("\n")[form.skip_lines :][:20]
+        numbered = enumerate([line.rstrip("\r").split(column) for line in first_lines], form.skip_lines + 1)
+        dialect.check_header(
+            [(line, fields) for line, fields in numbered if any(map(str.strip, fields))], form, listener
+        )
+    form.has_gaps = True
+    empty_field = rb"(?m)\t\t|^\t|\t\r?$"
+    if form.has_nulls and rb"\N" not in text.head and re.search(empty_field, text.head):
+        listener.notice(
+            "empty fields are NULL in numeric columns, and empty texts in others; for NULL in all, use `--null ''`"
+        )
+    if re.search(rb'(?m)(?:^|\t)"[^"\t\n]*"(?:\t|\r?$)', text.head):
+        listener.notice("quotes around fields are imported as part of the text; to remove them, use `--quote '\"'`")
+    # Do not refuse this: `export` writes the same bytes for a text that begins with \section and a line end.
+    if path := re.search(rb"(?m)(?:^|\t)(\\\\[\w.-]+\\[bfnrtv])", text.head):
+        listener.caveat(f"{path[1].decode()} is read as escapes; if it begins a network path, use `--quote '\"'`")
+    # MySQL escapes a separator or line end by a backslash before it, and a zero byte by `\0` before any character.
+    only_mysql = rb"(?<!\\)(?:\\\\)*\\(?:%b|\n|0[0-7]?[^0-7])" % re.escape(column.encode())
+    records = EscapedRecords(text, column, is_mysql=re.search(only_mysql, text.head) is not None)
+    records.skip_lines(form.skip_lines)
+    return records
+
+
+def _quotes_needlessly(head: bytes, column: str) -> bool:
+    """Whether a plain word or number is in quotes. Programs that quote everything write a missing value as "", too."""
+    separator = re.escape(column.encode())
+    return re.search(rb'(?m)(?:^|%b)"[A-Za-z0-9]+"(?:%b|\r?$)' % (separator, separator), head) is not None
+
+
+def _has_tabs(head: bytes) -> bool:
+    """Whether tabs separate the fields, or would if there were several: then the first other separator is escaped."""
+    return b"\t" in head or re.match(rb"[^,;|]*\\[,;|]", head) is not None
+
+
+def _is_drawn(head: bytes) -> bool:
+    """Whether one of the first lines consists of the borders of several columns."""
+    lines = [line.replace(b" ", b"") for line in head.split(b"\n", 3)[:3]]
+    return any(
+        re.fullmatch(rb"[+|]?:?--+:?(?:[+|]:?--+:?)*[+|]?\r?", line) and re.search(rb"[+|]", line) for line in lines
+    )
+
+
+def _is_one_value(head: bytes) -> bool:
+    """Whether JSON begins with an array of objects, or with a value that continues on the next line."""
+    text = head.lstrip()
+    if text[:1] == b"[" and text[1:].lstrip()[:1] == b"{":
+        return True
+    first = text.split(b"\n", 1)[0].strip()
+    return first in (b"[", b"{")

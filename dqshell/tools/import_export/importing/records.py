@@ -1,0 +1,169 @@
+"""Read a file as records: what the readers of all formats have in common.
+
+Text is read in large blocks. Its lines are taken one by one, or many at once, which is faster.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any, Protocol
+
+from ....driver.bulk.pack import Pack
+from ....errors import DataError, InterfaceError
+
+Record = tuple[int, Any]  # its line, and its fields, its text, or a JSON value
+
+
+class Readable(Protocol):
+    """A file that can be read once."""
+
+    def read(self, size: int) -> bytes: ...
+
+
+_READ_BYTES = 1 << 18
+_MARK = b"\xef\xbb\xbf"  # a byte order mark in UTF-8
+MAX_RECORD_BYTES = 128 << 20  # a longer record has a quote that was never closed
+
+
+class Records:
+    """Iterates over the records of a file. Skips blank lines, unless it `keeps_empty`."""
+
+    keeps_empty = False
+
+    def __iter__(self) -> Iterator[Record]:
+        return self
+
+    def __next__(self) -> Record:
+        raise NotImplementedError
+
+    def fields(self, record: Record) -> Sequence[Any]:
+        """The fields of a record, if it has any without names. Raises DataError."""
+        return ()
+
+    def at_hand(self) -> int:
+        """The number of lines in memory. `take` does not read from the file for fewer."""
+        raise NotImplementedError
+
+    def take(self, most: int, width: int) -> Pack | None:
+        """Take several records together, with their texts as they are in the file.
+
+        Returns None unless each has `width` fields and nothing unusual. Then they must be read one by one.
+        """
+        return None
+
+
+class RecordsInLines(Records):
+    """The base of the readers of text files, whose records consist of lines."""
+
+    def __init__(self, file: Readable, separator: bytes = b"\n") -> None:
+        self._lines = LineReader(file, separator)
+
+    def skip_lines(self, number: int) -> None:
+        for _ in range(number):
+            next(self._lines, None)
+
+    def at_hand(self) -> int:
+        return self._lines.at_hand()
+
+
+class BehindMargin(Records):
+    """Reads the records of a table that does not begin in the first column, without the empty fields left of it."""
+
+    def __init__(self, records: Records, margin: int) -> None:
+        self._records = records
+        self._margin = margin
+
+    def __next__(self) -> Record:
+        return next(self._records)
+
+    def fields(self, record: Record) -> Sequence[Any]:
+        fields = self._records.fields(record)
+        if any(fields[: self._margin]):
+            raise DataError("it has a value left of the table: give that column a name in the file")
+        return fields[self._margin :]
+
+    def at_hand(self) -> int:
+        return self._records.at_hand()
+
+
+class LineReader:
+    """Iterates over the lines of a file. Each comes without its separator, and with whether it had one.
+
+    A file that ends with a separator has no empty line after it. Raises InterfaceError if a line is too long.
+    """
+
+    def __init__(self, file: Readable, separator: bytes) -> None:
+        self.number = 1  # of the next line
+        self._blocks = _blocks(file, separator)
+        self._separator = separator
+        self._lines: list[bytes] = []
+        self._next = 0  # position in them
+        self._ended = True  # whether a separator follows the last one
+
+    def __iter__(self) -> Iterator[tuple[bytes, bool]]:
+        return self
+
+    def __next__(self) -> tuple[bytes, bool]:
+        if self._next == len(self._lines) and not self._fill():
+            raise StopIteration
+        line = self._lines[self._next]
+        self._next += 1
+        self.number += 1
+        return line, self._ended or self._next < len(self._lines)
+
+    def at_hand(self) -> int:
+        """The number of complete lines in memory."""
+        # A last line without a separator does not count. This is called for each record, so it avoids a branch.
+        return len(self._lines) - self._next - (not self._ended)
+
+    def peek(self, most: int) -> list[bytes]:
+        """Look at the next complete lines. Empty only if there are no more."""
+        if self.at_hand() < most and self._ended:
+            self._fill()
+        return self._lines[self._next : self._next + min(most, self.at_hand())]
+
+    def rest(self) -> Iterator[bytes]:
+        """The remaining complete lines in memory."""
+        return map(self._lines.__getitem__, range(self._next, self._next + self.at_hand()))
+
+    def skip(self, number: int) -> int:
+        """Skip lines that were looked at, and return the number of the first."""
+        first = self.number
+        self._next += number
+        self.number += number
+        return first
+
+    def _fill(self) -> bool:
+        """Read another block. Returns False at the end of the file."""
+        block = next(self._blocks, None)
+        if block is None:
+            return False
+        data, self._ended = block
+        self._lines = self._lines[self._next :] + data.split(self._separator)
+        self._next = 0
+        return True
+
+
+def _blocks(file: Readable, separator: bytes) -> Iterator[tuple[bytes, bool]]:
+    """The file in pieces of whole lines. Each comes without its last separator, and with whether there was one."""
+    parts: list[bytes] = []  # of an incomplete line
+    size = 0
+    mark = _MARK  # removed only from the first block
+    while data := file.read(_READ_BYTES):
+        block, ends, data = data.rpartition(separator)
+        if ends:
+            yield b"".join([*parts, block]).removeprefix(mark), True
+            parts = []
+            size = 0
+            mark = b""
+        parts.append(data)
+        size += len(data)
+        if size > MAX_RECORD_BYTES:
+            raise InterfaceError(f"a record of more than {MAX_RECORD_BYTES >> 20} MiB cannot be imported")
+    if data := b"".join(parts).removeprefix(mark):
+        yield data, False
+
+
+def text_of(data: bytes) -> str:
+    """Decode UTF-8. Invalid bytes become lone surrogates, which encode to the same bytes again."""
+    return data.decode("utf-8", "surrogateescape")

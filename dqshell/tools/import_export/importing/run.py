@@ -1,0 +1,315 @@
+"""Import a file into a table for `dqshell import`, batch by batch, even if the leader changes."""
+
+from __future__ import annotations
+
+import gc
+from collections.abc import Callable
+from contextlib import suppress
+
+from ....driver import Session
+from ....driver.bulk.batch import Rejected
+from ....driver.bulk.insert import Bulk
+from ....errors import Cancelled, DataError, Error, ExitCode, InterfaceError, Interrupted, LocalProtocolError, Outcome
+from ....output.console import Console
+from ....render.literals import identifier
+from ....sqltext.quoting import quoted
+from ....wording import counted, plural
+from ..marks import HEADERLESS, has_mark
+from .columns import ColumnChoice, Columns
+from .conflicts import BLOB, EMPTY, NUMBER, Conflicts
+from .json_records import UnknownKeys
+from .loading import ORDER_ADVICE, Loading
+from .lookalikes import Lookalikes
+from .plan import DETECTED, ImportPlan
+from .reading import open_records
+from .records import Record, Records
+from .rejects import RejectFile
+from .rows import RowMaker
+from .source import ImportSource
+from .table import TargetTable, drop_if_empty, named_columns
+
+_MAX_SHOWN_RECORDS = 5  # bad records that are shown if no file collects them
+_DUPLICATE = "UNIQUE constraint failed"
+_GC_THRESHOLD_OBJECTS = 200_000  # objects before Python searches for reference cycles, which rows do not have
+
+
+class Import:
+    """One run of a plan. Raises Error, which says how many rows are in the table, and how to resume.
+
+    `resuming` writes the command that goes on with a given --skip.
+    """
+
+    def __init__(
+        self, session: Session, console: Console, plan: ImportPlan, resuming: Callable[[int], str] | None = None
+    ) -> None:
+        self._session = session
+        self._console = console
+        self._plan = plan
+        self._table = TargetTable(session, plan.table)
+        reject = None if plan.stops else self._reject
+        self._loading = Loading(self._table, plan.skip, reject)
+        self._loading.resuming = resuming
+        self._choice = ColumnChoice(plan, self._table, self._loading, console)
+        self._conflicts: Conflicts | None = None
+        self._rows: RowMaker | None = None
+        self._is_in_transaction = session.transaction.in_progress  # that of the user, who commits it
+        self._rejected = 0
+        self._may_be_out_of_order = False  # whether a rejected row may refer to one that came later
+        self._rejects = RejectFile(plan.reject, appends=plan.skip > 0)
+
+    def run(self, source: ImportSource) -> ExitCode:
+        """Import everything. Returns FAILED if records were rejected."""
+        begun = self._console.clock()
+        thresholds = gc.get_threshold()
+        gc.set_threshold(_GC_THRESHOLD_OBJECTS)
+        with self._rejects:
+            try:
+                self._run(source)
+                self._conclude(self._console.clock() - begun)
+            except (Error, Cancelled) as error:
+                # After the last commit, an interrupt is no failure: whoever ran it again would have all rows twice.
+                is_too_late = self._loading.is_complete and isinstance(error, (Cancelled, Interrupted))
+                if not is_too_late:
+                    self._report_surprises()
+                    raise self._with_progress(error) from None
+                self._conclude(self._console.clock() - begun)
+            finally:
+                gc.set_threshold(*thresholds)
+        return ExitCode.FAILED if self._rejected else ExitCode.OK
+
+    def _run(self, source: ImportSource) -> None:
+        plan = self._plan
+        known = None  # the columns of the table, if it exists
+        if not self._session.is_missing():
+            known = self._table.ordinary_columns()
+        if plan.on_conflict:
+            self._conflicts = Conflicts(self._table, plan)
+        if known is not None and plan.named_types and not plan.skip:
+            self._console.caveat(f"--types has no effect, because the table {self._table.shown} exists already")
+        has_header = plan.header or (known is None and not plan.columns)
+        records = self._open(source, known or [], has_header)
+        if has_header:
+            columns, already_read = self._choice.with_header(records, known, source)
+        else:
+            columns, already_read = self._choice.without_header(records, known, source)
+        if columns is None:
+            return
+        if self._conflicts and plan.form.is_json and not plan.columns:
+            already_read = self._conflicts.check_objects(already_read, records)
+        self._load(source, records, columns, already_read)
+
+    def _load(self, source: ImportSource, records: Records, columns: Columns, already_read: list[Record]) -> None:
+        plan = self._plan
+        number_places = []
+        if plan.form.has_only_texts and not self._choice.has_created_table:
+            number_places = self._table.untyped_with_numbers(columns)
+        merge = None
+        if self._conflicts:
+            merge = self._conflicts.merge([name for name, _ in columns], number_places)
+            self._loading.updates = bool(merge.updated)
+        required: frozenset[str] = frozenset()
+        if plan.form.format == "csv" and plan.null is None:  # only then does an empty field mean NULL
+            required = self._table.required
+        defaults: dict[int, str] = {}
+        if plan.form.is_json:  # only there can a record leave out a column
+            declared = self._table.defaults
+            defaults = {place: declared[name] for place, (name, _) in enumerate(columns) if name in declared}
+        # An update keeps each column that a record leaves out, whether it has a default or not.
+        optional = range(len(columns)) if merge and plan.form.is_json else defaults
+        rows = self._rows = RowMaker(records, columns, plan.form.format, plan.null, required, already_read, optional)
+        if self._conflicts:
+            keys = {rows.names.index(name) for name in self._conflicts.key_columns}
+            rows.lookalikes = Lookalikes([kind for _, kind in columns], plan.form, plan.null, keys)
+        else:
+            rows.number_places = number_places
+        self._skip_records(rows)
+        selected = [quoted(name) for name, _ in columns]
+        self._loading.run(
+            rows,
+            source,
+            self._console,
+            plan.batch,
+            columns=selected,
+            defaults=defaults,
+            merge=merge,
+            is_view=self._table.is_view,
+        )
+
+    def _open(self, source: ImportSource, known: Columns, has_header: bool) -> Records:
+        """Return the records of the file. `known` has the columns of the table, if it exists."""
+        plan = self._plan
+        if has_header and not plan.header and has_mark(source.path, HEADERLESS):
+            raise InterfaceError(
+                f"line 1 is a row: {source.name} was exported without a header",
+                advice="Name the columns with `--columns NAME,...` or export the file again with -H.",
+            )
+        width = 0 if has_header else len(plan.columns or known)
+        names = [name for name, _ in known]
+        records = open_records(source, plan.form, width, has_header, self._console, names)
+        records.keeps_empty = width == 1 and plan.form.has_only_texts  # then every line is a value
+        return records
+
+    def _skip_records(self, rows: RowMaker) -> None:
+        """Carry out --skip, and correct the number of skipped records: the file may have fewer."""
+        # Without -H, the header is one of the records to skip, and it is already read.
+        header = 1 if self._choice.has_found_header else 0
+        skipped = header + rows.skip(max(self._plan.skip - header, 0))
+        self._loading.skipped += skipped - self._plan.skip
+
+    def _reject(self, rejected: Rejected) -> None:
+        """Handle a row that could not be inserted."""
+        self._rejected += 1
+        self._may_be_out_of_order |= self._loading.may_be_out_of_order(rejected.error)
+        if self._rejected <= _MAX_SHOWN_RECORDS and not self._plan.reject:
+            self._console.caveat(f"line {rejected.line} is skipped: {rejected.error.message}")
+        self._rejects.add(rejected)
+
+    def _conclude(self, seconds: float) -> None:
+        """Report an import that has reached the end of its file."""
+        bulk, rows = self._loading.bulk, self._rows
+        if bulk is None or rows is None:
+            self._console.notice(f"{self._plan.file} has no records: nothing was imported")
+            return
+        self._loading.settle()
+        self._report_surprises()
+        self._report_oddities(rows)
+        speed = f"in {seconds:.1f} s"
+        if seconds >= 1:
+            speed += f" ({(bulk.applied + bulk.not_new) / seconds:,.0f} a second)"
+        summary = f"{counted(self._loading.imported, 'row')} imported into {self._table.shown} {speed}"
+        if self._conflicts:
+            # To tell these two apart would make the leader do about 15 % more work.
+            fate = "updated or unchanged" if self._loading.updates else "already there"
+            summary += f": {bulk.applied:,} new, {bulk.not_new:,} {fate}"
+            if self._conflicts.has_ignoring_trigger and bulk.not_new:
+                summary += " or ignored by a trigger"
+        if self._rejected:
+            summary += f", {self._rejected:,} rejected"
+        if self._rejected > _MAX_SHOWN_RECORDS and not self._plan.reject:
+            summary += " (`--reject FILE` saves all of them, with reasons)"
+        tell = self._console.caveat if self._rejected else self._console.conclude
+        tell(summary)
+        if self._may_be_out_of_order:
+            cause = "A rejected row refers to one that is missing, or comes in a later batch."
+            self._console.tell("hint", f"{cause} {ORDER_ADVICE}", shown=True)
+
+    def _report_surprises(self) -> None:
+        """Say what was stored in another way than the user expects. That also holds for an import that ends early."""
+        rows, table = self._rows, self._table.shown
+        if rows is None or self._loading.bulk is None or not self._loading.imported:
+            return
+        blobs, numbers = rows.hex_texts, rows.number_texts
+        if self._conflicts:
+            blobs, numbers = map(self._conflicts.stored_instead_of, (BLOB, NUMBER))
+        if blobs:
+            warning = (
+                rf"fields that look like blobs (\x and hex digits) were stored as texts in the {named_columns(blobs)}. "
+                "If all such texts there are blobs, run this SQL, which needs SQLite 3.41 on the server:"
+            )
+            repairs = [_turning_into_blobs(table, identifier(name)) for name in sorted(blobs)]
+            self._console.warning("\n  ".join([warning, *repairs]))
+        if numbers:
+            notice = (
+                f"numbers were stored as texts in the untyped {named_columns(numbers)}, where other rows have numbers. "
+                "There, the text '9' is greater than 10. The following SQL converts such texts, also in older rows. "
+                "It skips codes such as 007, very long numbers, and numbers with a comma:"
+            )
+            repairs = [_turning_into_numbers(table, identifier(name)) for name in sorted(numbers)]
+            self._console.caveat("\n  ".join([notice, *repairs]))
+        if self._conflicts and self._conflicts.has_added_keyless_rows:
+            self._console.caveat(
+                f"records with NULL in the key ({named_columns(self._conflicts.key_columns)}) find no row, and were "
+                f"added as new rows. The table {table} already had rows with an empty key, so check it for duplicates"
+            )
+
+    def _report_oddities(self, rows: RowMaker) -> None:
+        """Point out what was imported, but may not be what the user wanted."""
+        caveat = self._console.caveat
+        for line in self._loading.stray_records.suspicious_lines(rows.records):
+            caveat(f"line {line} is unlike its neighbours, but was imported; check that it is not a total or a note")
+        if rows.odd:
+            texts = f"{counted(rows.odd, 'text')} {plural(rows.odd, 'is', 'are')}"
+            caveat(f"{texts} in a numeric column, but not a number; the first is {rows.example}")
+        if rows.rounded:
+            caveat(
+                f"{rows.rounded:,} integers of more than 64 bits were rounded; to keep all digits, use a TEXT column"
+            )
+        if self._conflicts:
+            rows.emptied &= self._conflicts.stored_instead_of(EMPTY)
+        if rows.emptied:
+            emptied = f"empty fields became NULL in the numeric {named_columns(rows.emptied)}"
+            if self._choice.has_created_table and self._plan.types == DETECTED:
+                caveat(f"{emptied}; if they are texts, drop the table and import again with `--types text`")
+            elif self._plan.form.format == "tsv":  # it has another notation for NULL
+                caveat(emptied)
+
+    # An import that ends early.
+
+    def _with_progress(self, cause: Error | Cancelled) -> Error:
+        """The error to report: it also says how far the import came, and how to resume it."""
+        error = Interrupted("interrupted") if isinstance(cause, Cancelled) else cause
+        bulk = self._loading.bulk  # None if the loading has not begun
+        if bulk is not None:
+            with suppress(Error):  # a failure to report rejected records must not hide the first error
+                self._loading.settle()
+            error = _error_about_file(error, bulk)
+        if self._is_in_transaction:
+            if self._loading.may_be_out_of_order(error):
+                error = error.amended(advice=ORDER_ADVICE)
+            if bulk is not None and self._session.transaction.is_open:
+                rows = f"{counted(bulk.applied, 'row')} before it {plural(bulk.applied, 'belongs', 'belong')}"
+                return error.amended(detail=f"the {rows} to the open transaction")
+            return error
+        is_empty = (bulk is None or not bulk.applied) and error.outcome is not Outcome.UNKNOWN
+        if self._choice.has_created_table and is_empty:
+            return self._without_table(error)
+        if bulk is not None:
+            error = self._loading.with_progress(error)
+        if isinstance(error, UnknownKeys) and not (self._plan.columns or self._table.is_view):
+            # Only a table that this import has created gets new columns by itself.
+            adding = "; ".join(f"ALTER TABLE {self._table.sql} ADD COLUMN {quoted(key)}" for key in error.keys)
+            error = error.amended(advice=f"{error.advice} To import that line, first run:\n  {adding}".lstrip())
+        if error.reason.startswith(_DUPLICATE) and not (self._conflicts or self._table.is_view):
+            how = "add" if self._loading.resuming else "use the import subcommand with"
+            advice = f"To update or keep rows that exist, {how} `--on-conflict update` or `--on-conflict ignore`."
+            error = error.amended(advice=f"{error.advice} {advice}".lstrip())
+        if line := self._rejects.first_missing:
+            error = error.amended(detail=f"records rejected from line {line} on are missing in {self._plan.reject}")
+        return error
+
+    def _without_table(self, error: Error) -> Error:
+        """Drop a table that was created in vain, and return the error to report. The next run creates it again."""
+        table = self._table.shown
+        try:
+            if drop_if_empty(self._session, self._table.sql):
+                return error.amended(detail=f"nothing was imported, and the table {table} was dropped again")
+        except Error as failure:
+            if failure.outcome is Outcome.UNKNOWN:
+                return error.amended(
+                    detail=f"nothing was imported, and the table {table} may still exist",
+                    advice="If it exists, drop it. Then run the import again from the beginning.",
+                )
+        return self._loading.with_progress(error)
+
+
+def _turning_into_blobs(table: str, column: str) -> str:
+    blob = f"unhex(substr({column}, 3))"
+    return rf"UPDATE {table} SET {column} = {blob} WHERE substr({column}, 1, 2) = '\x' AND {blob} NOT NULL;"
+
+
+def _turning_into_numbers(table: str, column: str) -> str:
+    number = f"CAST({column} AS NUMERIC)"
+    is_number = f"typeof({column}) = 'text' AND {column} = {number}"
+    is_no_code = f"{column} NOT GLOB '0[0-9]*' AND {column} NOT GLOB '+*' AND length({column}) <= 15"
+    return f"UPDATE {table} SET {column} = {number} WHERE {is_number} AND {is_no_code};"
+
+
+def _error_about_file(error: Error, bulk: Bulk) -> Error:
+    """Turn the error of one statement into an error about the file, with the line of the record that caused it."""
+    if type(error) is Interrupted:  # the number of rows will say what it meant for the batch
+        error = Interrupted("interrupted")
+    if isinstance(error, LocalProtocolError):  # the problem is in the file, not in the command
+        error = error.converted(DataError)
+    if bulk.stopped_at is not None:
+        error = error.amended(context=f"line {bulk.stopped_at.line}")
+    return error

@@ -1,0 +1,288 @@
+"""Read spreadsheets (.xlsx) with openpyxl, an optional dependency."""
+
+from __future__ import annotations
+
+import re
+import warnings
+from collections.abc import Iterable, Iterator, Sequence
+from datetime import datetime, time, timedelta
+from functools import partial
+from itertools import chain, islice
+from typing import IO, Any
+from zipfile import BadZipFile, ZipFile, is_zipfile
+
+from ....driver import Listener, Value
+from ....errors import InterfaceError
+from ....output.output_file import OUR_SHEET
+from ....system.atomic_file import MachineError
+from ....system.interrupts import raise_if_interrupted
+from ....wording import counted
+from .dialect import Form, check_header
+from .records import Record, Records
+from .source import ImportSource
+from .strict_sheet import is_strict, translate
+from .text import check_kind
+
+_GET_IT = (
+    "Save the sheet as csv. Or install openpyxl 3.1.3 or newer: `pip install -U openpyxl`, "
+    "`pipx inject dqshell openpyxl`, or, from Debian 13 on, `apt install python3-openpyxl`."
+)
+_MAX_TEXTS_BYTES = 1 << 28  # bytes of unpacked texts, which are loaded together
+_MAX_SHEET_BYTES = 1 << 30
+_SLOW_SHEET_BYTES = 1 << 26  # bytes that take several seconds
+_SAMPLE_ROWS = 20  # at the beginning of a sheet, in which a header or values are looked for
+_PROPERTIES = "docProps/app.xml"
+_PIECE_BYTES = 1 << 20
+_MAX_FORMULA_CELL_BYTES = 1 << 14
+# An empty text (t="str") is a result, too.
+_NO_RESULT = re.compile(
+    rb'<(?:\w+:)?c (?![^>]*t="str")(?:[^>]* )?r="(\w+)"[^>]*><(?:\w+:)?f(?:[^>]*/>|[^>]*>[^<]*</[^>]*>)'
+    rb"(?:<(?:\w+:)?v ?/>|<(?:\w+:)?v></[^>]*>)?</"
+)
+_ESCAPE = re.compile("_x([0-9A-Fa-f]{4})_")  # of characters that XML cannot contain, and of texts that look like it
+
+
+def is_workbook(path: str) -> bool:
+    """Whether the file is such a spreadsheet, regardless of its name."""
+    try:
+        with open(path, "rb") as file:
+            if file.read(4) != b"PK\x03\x04":
+                return False
+    except (OSError, ValueError):
+        return False
+    try:
+        with ZipFile(path) as archive:
+            return "xl/workbook.xml" in archive.namelist()
+    except (BadZipFile, OSError):
+        return False
+
+
+class SheetRecords(Records):
+    """Iterates over the rows of a sheet: number and values, without blank columns left of the table.
+
+    A row without values is a row of NULLs in a file that we wrote. Elsewhere, it is skipped, and reported if
+    it is between others. The arguments are those of `open_records`. Raises InterfaceError.
+    """
+
+    def __init__(self, source: ImportSource, form: Form, width: int, names_columns: bool, listener: Listener) -> None:
+        records = _reporting_damage(_read(source, form.sheet, form.skip_lines, width, listener), source.name)
+        first = list(islice(records, _SAMPLE_ROWS))
+        if names_columns:
+            check_header(first, form, listener)
+        self._records = chain(first, records)
+
+    def __next__(self) -> Record:
+        return next(self._records)
+
+    def fields(self, record: Record) -> Sequence[Value]:
+        return record[1]  # type: ignore[no-any-return]
+
+    def at_hand(self) -> int:
+        return 1 << 20  # it never has to be waited for
+
+
+def _reporting_damage(records: Iterator[Record], name: str) -> Iterator[Record]:
+    """Yield the records, and turn the many kinds of errors that damaged files cause into InterfaceError."""
+    try:
+        yield from records
+    except (InterfaceError, MachineError):
+        raise
+    except Exception as error:
+        reason = str(error).removesuffix(" The cell will be treated as an error.")
+        raise InterfaceError(f"{name} cannot be read as a spreadsheet: {reason}") from None
+
+
+def _read(source: ImportSource, name: str, skip_lines: int, width: int, listener: Listener) -> Iterator[Record]:
+    """Open the workbook, check it, and yield the records of the chosen sheet."""
+    if not source.path:
+        raise InterfaceError("a spreadsheet must be a file, not a stream")
+    head = source.beginning()
+    check_kind(source.name, head)
+    if not head.startswith(b"PK") and not is_zipfile(source.path):
+        raise InterfaceError(
+            f"{source.name} cannot be read as a spreadsheet: it is not in the format xlsx",
+            advice="If it is text, name its format, as with `-f csv`.",
+        )
+    try:
+        from openpyxl import __version__
+        from openpyxl.utils import get_column_letter
+    except ImportError:
+        raise InterfaceError("reading spreadsheets needs openpyxl, which is not installed", advice=_GET_IT) from None
+    # openpyxl warns about parts that it ignores, and about a number that it replaces with the text #VALUE!.
+    warnings.filterwarnings("ignore", module="openpyxl")
+    warnings.filterwarnings("error", r"Cell \w+ is marked as a date")
+    size, is_ours = _inspect_archive(source.path)
+    if size > _SLOW_SHEET_BYTES:
+        listener.notice(f"{source.name} has {size >> 20} MiB when unpacked, which takes a while to read")
+    book = _open_workbook(source)
+    is_old = [int(part) for part in re.findall(r"\d+", __version__)] < [3, 1, 3]
+    if is_old and getattr(book, "_timedelta_formats", True):  # the styles of cells that hold durations
+        raise InterfaceError(f"openpyxl {__version__} is too old: it reads durations as dates", advice=_GET_IT)
+    sheet = _chosen_sheet(book.worksheets, name, listener)
+    with sheet._get_source() as part:
+        _check_formulas(part)
+    sheet.reset_dimensions()  # some programs write wrong ones, and openpyxl would read no further
+    read_rows = partial(sheet.iter_rows, min_row=skip_lines + 1, values_only=True)
+    margin = 0 if is_ours else _margin(read_rows(), width)  # our exports have none, but may begin with NULLs
+    if margin:
+        listener.notice(f"the table begins in column {get_column_letter(margin + 1)}")
+    yield from _records(enumerate((row[margin:] for row in read_rows()), skip_lines + 1), is_ours, listener)
+
+
+def _in_usual_format(source: ImportSource) -> IO[bytes]:
+    """The workbook, or a translation if it is in the Strict format. It is closed with the source."""
+    with ZipFile(source.path) as workbook:
+        if not is_strict(workbook):
+            return source.again()
+        file = source.replacement()
+        translate(workbook, file)
+        return file
+
+
+def _open_workbook(source: ImportSource) -> Any:
+    """Like openpyxl's load_workbook. But that deletes each "x005F_" from the shared texts, which garbles escapes."""
+    from openpyxl.cell.text import Text
+    from openpyxl.reader.excel import ExcelReader
+    from openpyxl.xml.constants import SHARED_STRINGS, SHEET_MAIN_NS
+    from openpyxl.xml.functions import iterparse
+
+    class Reader(ExcelReader):
+        def read_strings(self) -> None:
+            part = self.package.find(SHARED_STRINGS)  # type: ignore[no-untyped-call]
+            if part is None:
+                return
+            with self.archive.open(part.PartName[1:]) as file:
+                for _, node in iterparse(file):
+                    if node.tag == f"{{{SHEET_MAIN_NS}}}si":
+                        self.shared_strings.append(Text.from_tree(node).content)  # type: ignore[union-attr]
+                        node.clear()
+
+    reader = Reader(_in_usual_format(source), read_only=True, data_only=True)
+    reader.read()
+    return reader.wb
+
+
+def _chosen_sheet(sheets: Sequence[Any], name: str, listener: Listener) -> Any:
+    """The sheet with this name or number. Without one, the first visible sheet with values. Raises InterfaceError."""
+    if not sheets:
+        raise InterfaceError("no sheet with cells was found in the workbook", advice="Save the table as csv.")
+    names = [sheet.title for sheet in sheets]
+    if name and name in names:
+        return sheets[names.index(name)]
+    if name.isdecimal() and 1 <= int(name) <= len(sheets):
+        return sheets[int(name) - 1]
+    if name:
+        raise InterfaceError(f"there is no sheet {name!r}", advice=f"The sheets are: {', '.join(names)}.")
+    visible = [sheet for sheet in sheets if sheet.sheet_state == "visible"]
+    chosen = next(filter(_has_values, visible), (visible or sheets)[0])
+    if len(sheets) > 1:
+        listener.caveat(f"the sheet {chosen.title!r} is imported, one of {len(sheets)}; --sheet chooses another")
+    return chosen
+
+
+def _margin(rows: Iterable[Sequence[object]], width: int) -> int:
+    """How many blank columns there are left of the table. Those that it needs to have `width` columns are its own."""
+    first: int | None = None  # the leftmost column with a value
+    end = 0  # behind the rightmost one
+    for row in rows:
+        raise_if_interrupted()
+        filled = [place for place, value in enumerate(row) if value is not None]
+        if not filled:
+            continue
+        if first is None or filled[0] < first:
+            first = filled[0]
+        end = max(end, filled[-1] + 1)
+        if first == 0:  # no other row can change that
+            break
+    return max(min(first or 0, end - width), 0)
+
+
+def _has_values(sheet: Any) -> bool:
+    """Whether there are any at its beginning. New workbooks have an empty sheet, which many programs leave there."""
+    sheet.reset_dimensions()
+    return any(value is not None for row in islice(sheet.iter_rows(values_only=True), _SAMPLE_ROWS) for value in row)
+
+
+def _records(rows: Iterable[tuple[int, Sequence[object]]], is_ours: bool, listener: Listener) -> Iterator[Record]:
+    """Yield the rows without their empty cells at the end. Blank rows are skipped, unless we wrote the file."""
+    last = 0  # the number of the last row that was yielded
+    skipped = 0
+    for number, row in rows:
+        values = list(map(_as_value, row))
+        while values and values[-1] is None:
+            values.pop()
+        if values or (is_ours and row):
+            if last:  # blank rows above the table are not worth a notice
+                skipped += number - last - 1
+            last = number
+            yield number, values
+    if skipped:
+        listener.caveat(f"skipped {counted(skipped, 'blank row')} inside the table")
+
+
+def _inspect_archive(path: str) -> tuple[int, bool]:
+    """Return the size of the largest part when unpacked, and whether we wrote the file.
+
+    Raises InterfaceError if a part is too large.
+    """
+    largest = 0
+    with ZipFile(path) as archive:
+        for part in archive.infolist():
+            content, limit = "data", _MAX_SHEET_BYTES
+            if part.filename == "xl/sharedStrings.xml":
+                content, limit = "texts", _MAX_TEXTS_BYTES
+            if part.file_size > limit:
+                raise InterfaceError(
+                    f"the spreadsheet has {part.file_size >> 20} MiB of {content}, which is too much to import",
+                    advice="Save it as csv.",
+                )
+            largest = max(largest, part.file_size)
+        is_ours = _PROPERTIES in archive.namelist() and OUR_SHEET.encode() in archive.read(_PROPERTIES)
+    return largest, is_ours
+
+
+def _check_formulas(part: IO[bytes]) -> None:
+    """Raises InterfaceError if a formula has no result, since the program that wrote it does not calculate."""
+    text = b""
+    while piece := part.read(_PIECE_BYTES):
+        raise_if_interrupted()
+        text = text[-_MAX_FORMULA_CELL_BYTES:] + piece  # overlap, because a cell may span two pieces
+        if match := _NO_RESULT.search(text):
+            raise InterfaceError(
+                f"the formula in cell {match[1].decode()} has no result",
+                advice="Open the file in a spreadsheet program, which calculates it, and save it there.",
+            )
+
+
+def _as_value(cell: object) -> Value:
+    """Convert dates and durations to SQLite's text format, and whole floats to integers."""
+    if isinstance(cell, bool):
+        return int(cell)
+    if cell is None or isinstance(cell, int):
+        return cell
+    if isinstance(cell, str):
+        if "_x" not in cell:
+            return cell
+        text = _ESCAPE.sub(lambda match: chr(int(match[1], 16)), cell)
+        return text.encode("utf-16", "surrogatepass").decode("utf-16", "surrogatepass")  # joins surrogate pairs
+    if isinstance(cell, float):
+        # Beyond 2**53, a float does not hold every integer, so its last digits mean nothing.
+        return int(cell) if cell.is_integer() and abs(cell) < 1 << 53 else cell
+    if isinstance(cell, timedelta):
+        return _duration_text(cell)
+    if not isinstance(cell, datetime):
+        return str(cell)
+    if cell.time() == time():  # a spreadsheet stores a date as its midnight
+        return cell.date().isoformat()
+    return cell.isoformat(" ")
+
+
+def _duration_text(duration: timedelta) -> str:
+    """A duration as a spreadsheet shows it: "26:03:00"."""
+    size = abs(duration)
+    minutes, second = divmod(size.days * 86400 + size.seconds, 60)
+    fraction = ""
+    if size.microseconds:
+        fraction = f".{size.microseconds:06}".rstrip("0")
+    sign = "-" if duration.days < 0 else ""
+    return f"{sign}{minutes // 60:02}:{minutes % 60:02}:{second:02}{fraction}"

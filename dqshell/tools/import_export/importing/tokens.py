@@ -1,0 +1,54 @@
+"""Use commit tokens during an import, so that no row is lost or inserted twice if a COMMIT has no answer."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from ....driver import Session
+from ....driver.sessions.exactly_once.token import CREATE_FOR_LOAD, TABLE, TABLE_EXISTS, TABLE_IS_OF_LOAD, end_session
+from ....errors import Cancelled, Error, Interrupted, NodeUnreachable, NoLeader, Outcome
+from .table import ask, drop_if_empty
+
+_CLEANUP_STEP_SECONDS = 0.5  # seconds for each cleanup step after an interrupt
+
+
+class Tokens:
+    """A context manager that turns commit tokens on for the session.
+
+    Afterwards it turns them off and removes their table, unless an outcome is still unknown.
+    """
+
+    def __init__(self, session: Session) -> None:
+        self._session = session
+        self._are_ours = False  # we have turned them on, not the user
+
+    def __enter__(self) -> None:
+        if not self._session.exactly_once:
+            self._session.exactly_once = self._are_ours = True
+            if self._session.tokens is not None:  # a read-only session has none
+                self._session.tokens.create = CREATE_FOR_LOAD
+
+    def __exit__(self, kind: object, error: BaseException | None, trace: object) -> None:
+        is_unknown = isinstance(error, Error) and error.outcome is Outcome.UNKNOWN
+        if not self._are_ours or is_unknown or isinstance(error, (NoLeader, NodeUnreachable)):
+            return  # at worst, a row and its table remain, which `dqshell sessions` can remove
+        if isinstance(error, Interrupted):  # a user who interrupts does not want to wait for a leader
+            limits = self._session.limits
+            limits.wait = limits.busy = limits.statement = _CLEANUP_STEP_SECONDS
+        with suppress(Error, Cancelled):  # the progress of the import must still be reported
+            self._session.connect()
+            self._clean_up()
+
+    def _clean_up(self) -> None:
+        session, tokens = self._session, self._session.tokens
+        if tokens is None or session.transaction.in_progress:
+            return
+        row = tokens.release()
+        session.exactly_once = False
+        if not row and not ask(session, TABLE_IS_OF_LOAD):
+            return
+        with session.atomic(write=True):  # which waits for other writers as long as each batch did
+            if ask(session, TABLE_EXISTS):
+                session.run(end_session(row))
+            if ask(session, TABLE_IS_OF_LOAD):
+                drop_if_empty(session, f"main.{TABLE}")  # if it has rows, another session uses it

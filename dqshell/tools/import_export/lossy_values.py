@@ -1,0 +1,87 @@
+"""Find the values of an export that an import into a table of the same definition would not give back.
+
+The conditions mirror what importing/rows.py does with a field. tests/cli/test_value_pairs.py holds the two together.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Sequence
+
+from ...driver.quirks.typed_values import needs_fitting
+from ...output.console import Console
+from ...render.settings import Settings
+from ...render.values import MIN_ROUNDED_INTEGER
+from .column_kinds import STRICT_ANY, converts_nothing, is_for_numbers, takes_blobs
+from .importing.table import named_columns
+from .nul_texts import Conditions, Found, WholeTexts
+
+_WITHOUT_TYPES = ("csv", "tsv", "list")
+_JSON = ("json", "jsonl")
+_IMPORTED_MODES = (*_WITHOUT_TYPES, *_JSON, "xlsx")
+
+_ALL, _NONE = "1", "0"
+_IS_REAL = "typeof({0}) = 'real'"
+_IS_EMPTY = "{0} = '' COLLATE BINARY"
+_IS_LIKE_A_BLOB = r"{0} GLOB '\x*' AND length({0}) % 2 = 0 AND substr({0}, 3) NOT GLOB '*[^0-9a-fA-F]*'"
+_IS_LIKE_A_REAL = "{0} GLOB '*[.eE]*' AND {0} = CAST({0} AS REAL)"
+_IS_LIKE_INFINITY = "lower(ltrim({0}, '+-')) IN ('inf', 'infinity')"
+# A long integer and infinity are written as texts, and a whole REAL is read as an integer.
+_CHANGES_IN_A_SHEET = f"""CASE typeof({{0}}) WHEN 'integer' THEN abs({{0}} * 1.0) >= {MIN_ROUNDED_INTEGER}
+    ELSE abs({{0}}) = 9e999 OR abs({{0}}) < {1 << 53} AND {{0}} = CAST({{0}} AS INTEGER) END"""
+
+
+def lossy_values(kind: str, is_required: bool, settings: Settings) -> Conditions:
+    """The conditions for such values in a column of this declared type, which may be NOT NULL."""
+    mode = settings.mode
+    if mode not in _IMPORTED_MODES:
+        return Conditions()
+    # Whoever has chosen another form for blobs has another reader in mind.
+    blobs = _NONE if settings.blobs or takes_blobs(kind, mode in _JSON) else _ALL
+    return Conditions(_numbers(kind, mode), " OR ".join(_texts(kind, is_required, mode)) or _NONE, blobs)
+
+
+def _numbers(kind: str, mode: str) -> str:
+    if needs_fitting(kind):
+        return _IS_REAL
+    if mode in _JSON or not converts_nothing(kind):
+        return _NONE
+    if mode == "xlsx":
+        return _CHANGES_IN_A_SHEET
+    return f"NOT {_IS_REAL} OR abs({{0}} * 1.0) = 9e999" if kind == STRICT_ANY else _ALL
+
+
+def _texts(kind: str, is_required: bool, mode: str) -> Sequence[str]:
+    if kind == "BOOLEAN":
+        return [_ALL]
+    if needs_fitting(kind):
+        return [_IS_EMPTY] if mode in ("csv", "list") else []
+    conditions = []
+    if takes_blobs(kind, mode in _JSON):
+        conditions.append(_IS_LIKE_A_BLOB)
+    if mode in _WITHOUT_TYPES and is_for_numbers(kind):
+        conditions += [_IS_EMPTY, _IS_LIKE_INFINITY]
+        if kind == STRICT_ANY:
+            conditions.append(_IS_LIKE_A_REAL)
+    elif mode == "list" and not is_required:
+        conditions.append(_IS_EMPTY)
+    return conditions
+
+
+def report(whole: WholeTexts, settings: Settings, console: Console) -> None:
+    """Say in one message which columns have such values."""
+    names: dict[Found, list[str]] = defaultdict(list)
+    for name, found in zip(whole.names, whole.found, strict=True):
+        for one in found:
+            names[one].append(name)
+    effects = {
+        Found.BLOB: "turn the blobs in the {} into texts",
+        Found.NUMBER: "not keep the type of numbers in the {}",
+        Found.TEXT: "take texts in the {} for NULL, numbers or blobs",
+    }
+    if settings.mode in _JSON:  # the other formats cut such texts off, which has a message of its own
+        effects[Found.NUL] = "refuse texts with a NUL in the {}"
+    if parts := [effect.format(named_columns(names[found])) for found, effect in effects.items() if names[found]]:
+        tell = console.warning if names[Found.BLOB] else console.notice
+        all_effects = ". It would also ".join(parts)
+        tell(f"an import of these rows as new ones would {all_effects}. For an exact copy, export to .sql")

@@ -1,0 +1,111 @@
+"""Read texts that contain a NUL. Servers cut them off there, so a second query finds them and fetches them whole.
+
+That query reads all rows, so it also looks for other values that the caller asks about.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from enum import IntEnum
+from typing import Any, NamedTuple
+
+from ...driver import Result, Session, Value
+from ...driver.quirks.releases import RUNS_ALONE, needs_cleanup
+from ...sqltext.chains import joined
+from ...sqltext.subquery import Subquery
+from .consistent_read import Reader
+
+_TEXT_AS_HEX = "CASE typeof({0}) WHEN 'text' THEN hex({0}) ELSE {0} END"
+_ENCODINGS = {"61": "utf-8", "6100": "utf-16le", "0061": "utf-16be"}  # by the bytes of the letter a
+
+
+class Found(IntEnum):
+    """What a column has: a text with a NUL, or a value for which one of its Conditions holds."""
+
+    NUL = 1
+    NUMBER = 2
+    TEXT = 3
+    BLOB = 4
+
+
+class Conditions(NamedTuple):
+    """The SQL for the values of each type to look for in a column, which is written as {0}."""
+
+    number: str = "0"
+    text: str = "0"
+    blob: str = "0"
+
+    def test(self, column: str) -> str:
+        """The SQL for what is Found in one value; 0 or NULL for nothing."""
+        number, text, blob = (condition.format(column) for condition in self)
+        # Numbers sort before all texts, and blobs after them. These comparisons are quicker than typeof().
+        return (
+            f"CASE WHEN {column} < '' THEN ({number}) * {Found.NUMBER:d} "
+            f"WHEN {column} >= x'' THEN ({blob}) * {Found.BLOB:d} "
+            f"WHEN instr({column}, char(0)) THEN {Found.NUL:d} "
+            f"WHEN ({text}) AND {column} NOT NULL THEN {Found.TEXT:d} END"
+        )
+
+
+class WholeTexts:
+    """Runs a query so that its texts arrive whole. If none has a NUL, the original query is run."""
+
+    def __init__(self, reader: Reader, sql: str, names: Sequence[str], conditions: Sequence[Conditions] = ()) -> None:
+        self._reader = reader
+        self.names = names  # of the query's columns; without them, no NUL is looked for
+        self._query = Subquery(sql, len(names))
+        self._places = self._query.columns
+        self._encoding = "utf-8"  # of the database, and so of a text that arrives as hex digits
+        self._conditions = conditions or [Conditions()] * len(names)
+        self.found = self._find()  # for each column
+        # The positions of the columns in which servers would cut a text off.
+        self.cut = [place for place, found in enumerate(self.found) if Found.NUL in found]
+        if self.cut:
+            # A new connection knows the encoding only once it has read the schema.
+            [(letter,)] = reader.run("SELECT hex('a') FROM sqlite_master LIMIT 1").fetchall()
+            self._encoding = _ENCODINGS[str(letter)]
+
+    def _find(self) -> list[set[Found]]:
+        if not self.names:
+            return []
+        seen: list[set[Value]] = [set() for _ in self.names]
+        for page in self._reader.run(self._search()).pages:
+            for place, flags in enumerate(zip(*page, strict=True)):
+                seen[place].update(flags)
+        return [{found for found in Found if found in flags} for flags in seen]
+
+    def _search(self) -> str:
+        """A query with a flag for each column. All that is Found in the column is its flag in at least one row."""
+        tests = list(map(Conditions.test, self._conditions, self._places))
+        flags = ", ".join(f"{test} AS _" for test in tests)  # each message repeats the names
+        any_flag = joined(" OR ", tests)
+        reader = self._reader
+        if isinstance(reader, Session) and reader.kind.may(RUNS_ALONE) and not needs_cleanup(reader.kind):
+            # These older servers serve nobody else until a query has filled a message. A sample of the other rows
+            # fills one for about each 4,000 rows, or fewer. For newer servers, a long result is the greater risk.
+            return f"{self._query.select(flags)} WHERE {any_flag} OR random() % 16 = 0"
+        return f"{self._query.select(f'DISTINCT {flags}')} WHERE {any_flag}"
+
+    def run(self) -> Result:
+        """Run the query, whose rows are for `pages`."""
+        if not self.cut:
+            return self._reader.run(self._query.sql)
+        values = self._places.copy()
+        for place in self.cut:
+            values[place] = _TEXT_AS_HEX.format(values[place])
+        return self._reader.run(self._query.select(", ".join(f"{value} AS _" for value in values)))
+
+    def pages(self, result: Result, form: Callable[[], Any]) -> Iterator[list[tuple[Value, ...]] | str]:
+        """Return the pages of the result: lists of rows, or text as from `Result.pages_made_by`."""
+        if not self.cut:
+            return result.pages_made_by(form)
+        return (list(map(self._with_whole_texts, page)) for page in result.pages)
+
+    def _with_whole_texts(self, row: tuple[Value, ...]) -> tuple[Value, ...]:
+        """Turn the hex digits back into texts."""
+        errors = "surrogateescape" if self._encoding == "utf-8" else "replace"
+        cells = list(row)
+        for place in self.cut:
+            if isinstance(cell := cells[place], str):
+                cells[place] = bytes.fromhex(cell).decode(self._encoding, errors)
+        return tuple(cells)

@@ -1,0 +1,118 @@
+"""Tell what will be different in a new cluster that is made from exported manifests."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+
+from ...wording import listed
+from .catalog import LAST_APPLIED, Stored
+from .kubectl import kubectl
+from .protobuf import Object
+from .resources import BUILT_IN, ObjectKey
+from .values import dig, records
+
+MAX_NAMED_OBJECTS = 10
+
+_IPV4 = re.compile(r"(?<![\d.])\d{1,3}(?:\.\d{1,3}){3}(?![./]?\d)")  # but no range, as 10.0.0.0/8
+_DELETE = '{"spec":{"persistentVolumeReclaimPolicy":"Delete"}}'
+
+# Each is followed by the objects that it concerns.
+_KEPT_ADDRESS = (
+    "these Services keep their addresses, so the new cluster needs the same Service CIDR, and must not "
+    "already have them with other addresses"
+)
+_NEW_ADDRESS = "these Services get new cluster addresses"
+_BALANCED = "the addresses that a load balancer gave to these Services are not kept"
+_HAS_OLD_ADDRESS = "these objects contain the old address of a Service that gets a new one"
+_VOLUMES = "the data in these volumes are not copied, so the new nodes must reach the same storage"
+_RETAINED = "these volumes get the policy Retain, so that the new cluster never erases their data"
+_NO_VOLUME = "the volumes of these claims are not exported, so the claims will stay Pending"
+_UNFINISHED = "these objects had not finished, and will run again from the beginning"
+_FINISHED = "these objects had finished, but their status is not exported, so their operators may run them again"
+_WARNINGS = (_BALANCED, _HAS_OLD_ADDRESS, _NO_VOLUME, _UNFINISHED, _FINISHED)
+
+
+def keeps_address(service: Object) -> bool:
+    """Whether something relies on the address of a Service: it is in each kubelet's settings, or was chosen by hand."""
+    metadata = dig(service, "metadata", of=dict)
+    if metadata.get("namespace") == "kube-system" and (
+        any(port.get("port") == 53 for port in records(service, "spec", "ports")) or metadata.get("name") == "kube-dns"
+    ):
+        return True
+    # An address that the API server has allocated is managed by nobody, and is in no applied manifest.
+    specs = [dig(entry, "fieldsV1", "f:spec", of=dict) for entry in records(metadata, "managedFields")]
+    if any("f:clusterIP" in spec or "f:clusterIPs" in spec for spec in specs):
+        return True
+    try:
+        applied = json.loads(dig(metadata, "annotations", LAST_APPLIED, of=str))
+    except (ValueError, RecursionError):
+        return False
+    return bool(dig(applied, "spec", "clusterIP") or dig(applied, "spec", "clusterIPs"))
+
+
+def address_of(service: Object) -> str:
+    """The cluster address of a Service; "" if it has none, as a headless one."""
+    address: str = dig(service, "spec", "clusterIP", of=str)
+    return "" if address == "None" else address
+
+
+class Caveats:
+    """Collects the caveats of the objects that are exported. `services` are all those of the old cluster."""
+
+    def __init__(self, services: Iterable[Stored]) -> None:
+        self._changing = {address_of(one.object) for one in services if not keeps_address(one.object)}
+        self._concerned: dict[str, list[str]] = defaultdict(list)  # the names of objects, by caveat
+        self._volumes: set[str] = set()
+        self._claims: dict[ObjectKey, str] = {}  # the volume of each
+
+    def note(self, stored: Stored) -> None:
+        """Look at an object as it is stored."""
+        key, obj = stored.key, stored.object
+        spec = dig(obj, "spec", of=dict)
+        match key.resource.name:
+            case "services":
+                self._note_service(f"{key.namespace}/{key.name}", obj)
+            case "persistentvolumes":
+                self._volumes.add(key.name)
+                self._concerned[_VOLUMES].append(key.name)
+                if spec.get("persistentVolumeReclaimPolicy", "Retain") != "Retain":
+                    self._concerned[_RETAINED].append(key.name)
+            case "volumesnapshotcontents.snapshot.storage.k8s.io" if spec.get("deletionPolicy") != "Retain":
+                self._concerned[_RETAINED].append(str(key))
+            case "persistentvolumeclaims":
+                self._claims[key] = dig(spec, "volumeName", of=str)
+            case "jobs" | "pods" if spec.get("restartPolicy", "Never") != "Always" and dig(obj, "status", "startTime"):
+                self._concerned[_UNFINISHED].append(str(key))
+            case _ if key.path not in BUILT_IN and dig(obj, "status", "phase") in ("Succeeded", "Completed", "Failed"):
+                self._concerned[_FINISHED].append(str(key))
+
+    def _note_service(self, name: str, service: Object) -> None:
+        if address := address_of(service):
+            if keeps_address(service):
+                self._concerned[_KEPT_ADDRESS].append(f"{name} ({address})")
+            else:
+                self._concerned[_NEW_ADDRESS].append(name)
+        for ingress in records(service, "status", "loadBalancer", "ingress"):
+            outside = ingress.get("ip") or ingress.get("hostname")
+            if outside and outside != dig(service, "spec", "loadBalancerIP"):
+                self._concerned[_BALANCED].append(f"{name} ({outside})")
+
+    def note_manifest(self, key: ObjectKey, text: str) -> None:
+        """Look at an object as it is written."""
+        if old := self._changing.intersection(_IPV4.findall(text)):
+            self._concerned[_HAS_OLD_ADDRESS].append(f"{key} ({', '.join(sorted(old))})")
+
+    def messages(self) -> Iterator[tuple[bool, str]]:
+        """Yield each caveat with its objects, after whether it is a warning."""
+        missing = [str(claim) for claim, volume in self._claims.items() if volume and volume not in self._volumes]
+        for caveat, names in {**self._concerned, _NO_VOLUME: missing}.items():
+            if not names:
+                continue
+            message = f"{caveat}: {listed(names, MAX_NAMED_OBJECTS)}"
+            if caveat == _RETAINED:
+                command = kubectl("patch", "pv", "NAME", "-p", _DELETE)
+                message += f". To have a volume deleted with its claim again:\n  {command}"
+            yield caveat in _WARNINGS, message

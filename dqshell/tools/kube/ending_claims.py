@@ -1,0 +1,142 @@
+"""Find the claims that are being deleted, and say how to keep them.
+
+Such a claim stays until its last pod ends, which may be weeks later. Until then, the application works as ever.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from ...system.shell_command import shell_command
+from ...wording import listed, plural
+from .kine import END
+from .protobuf import Object
+from .resources import BUILT_IN, NAMESPACES, ObjectKey, Resource, split
+from .stall import Query
+from .values import MAX_VALUE_BYTES, ValueDecoder, dig, is_being_deleted, records
+
+_MAX_NAMED_CLAIMS = 10
+_KEYS_PER_QUERY = 250
+_NEWEST = f"""SELECT name, deleted, substr(CAST(value AS BLOB), 1, {MAX_VALUE_BYTES + 1}) FROM kine WHERE id IN (
+    SELECT max(id) FROM kine WHERE name > ? AND name < ? GROUP BY name ORDER BY name LIMIT ?) ORDER BY name"""
+
+
+@dataclass(frozen=True)
+class EndingClaim:
+    """A claim that has a volume, and is being deleted: by itself, with its namespace, or both."""
+
+    key: ObjectKey
+    volume: str  # its name
+    policy: str  # the volume's reclaim policy; "" if that cannot be read
+    is_terminating: bool
+    namespace_is_terminating: bool
+    gets_retain: bool = False  # a plan is about to protect the volume
+
+    @property
+    def loses_data(self) -> bool:
+        return self.policy != "Retain"
+
+
+@dataclass
+class EndingClaims:
+    """What a look at all claims has found."""
+
+    found: dict[str, EndingClaim] = field(default_factory=dict)  # by their keys
+    unreadable: int = 0  # claims that are encrypted or damaged
+
+
+class Rescue(NamedTuple):
+    """What will happen to some claims, and the one command that prevents it."""
+
+    what: str
+    cure: str
+    command: str
+    loses_data: bool
+
+    def __str__(self) -> str:
+        return f"{self.what} {self.cure}\n  {self.command}"
+
+
+def ending_claims(query: Query) -> EndingClaims:
+    """Takes one query if there are no claims, and reads the volumes only if a claim ends. Raises Error."""
+    claims = dict(_objects(query, BUILT_IN["persistentvolumeclaims"]))
+    result = EndingClaims(unreadable=sum(not claim for claim in claims.values()))
+    if not claims:
+        return result
+    namespaces = {key.name for key, namespace in _objects(query, NAMESPACES) if is_being_deleted(namespace)}
+    ending = {key: claim for key, claim in claims.items() if is_being_deleted(claim) or key.namespace in namespaces}
+    if not ending:
+        return result
+    volumes = {key.name: volume for key, volume in _objects(query, BUILT_IN["persistentvolumes"])}
+    for key, claim in ending.items():
+        name = dig(claim, "spec", "volumeName", of=str)
+        if name in volumes and _holds_lasting_data(claim, volumes[name]):
+            policy = dig(volumes[name], "spec", "persistentVolumeReclaimPolicy", of=str)
+            found = EndingClaim(key, name, policy, is_being_deleted(claim), key.namespace in namespaces)
+            result.found[key.resource.key(key.namespace, key.name)] = found
+    return result
+
+
+def _holds_lasting_data(claim: Object, volume: Object) -> bool:
+    if any(owner.get("kind") == "Pod" for owner in records(claim, "metadata", "ownerReferences")):
+        return False  # an ephemeral volume is meant to end with its pod
+    return dig(volume, "spec", "claimRef", "uid", of=str) in (dig(claim, "metadata", "uid"), "")
+
+
+def _objects(query: Query, resource: Resource) -> Iterator[tuple[ObjectKey, Object]]:
+    """Yield the objects of a resource; {} for one that cannot be decoded. `health` has no session for a `Kine`."""
+    decoder, after = ValueDecoder(), resource.prefix
+    while True:
+        page = query(_NEWEST, after, resource.prefix + END, _KEYS_PER_QUERY)
+        for name, deleted, value in page:
+            if not deleted and (key := split(name)):
+                yield key, decoder.peek(value)
+        if len(page) < _KEYS_PER_QUERY:
+            return
+        after = page[-1][0]
+
+
+def rescues(claims: Iterable[EndingClaim]) -> list[Rescue]:
+    """Return a rescue for each claim, or for each namespace that is being deleted. The urgent ones come first."""
+    found = []
+    by_namespace: dict[str, list[EndingClaim]] = {}
+    for claim in claims:
+        if claim.namespace_is_terminating:
+            by_namespace.setdefault(claim.key.namespace, []).append(claim)
+        else:
+            found.append(_of_claim(claim))
+    for namespace, inside in by_namespace.items():
+        if endangered := [claim for claim in inside if claim.loses_data]:
+            found.append(_of_namespace(namespace, endangered))
+    return sorted(found, key=lambda rescue: not rescue.loses_data)
+
+
+def _of_claim(claim: EndingClaim) -> Rescue:
+    namespace, name = claim.key.namespace, claim.key.name
+    if not claim.loses_data:
+        fate = f"Retain keeps the data in its volume {claim.volume}, but no new pod can use them."
+    elif claim.gets_retain:
+        fate = f"This plan keeps its volume {claim.volume} from being erased, but no new pod can use it."
+    elif claim.policy:
+        fate = f"Kubernetes will erase its volume {claim.volume} when its last pod ends."
+    else:
+        fate = f"Kubernetes may erase its volume {claim.volume}, whose reclaim policy cannot be read."
+    command = shell_command("dqshell", "kube", "undelete", "pvc", name, "-n", namespace)
+    what = f"The claim {namespace}/{name} is being deleted. {fate}"
+    return Rescue(what, "To keep the claim:", command, claim.loses_data)
+
+
+def _of_namespace(namespace: str, claims: list[EndingClaim]) -> Rescue:
+    names = listed([claim.key.name for claim in claims], _MAX_NAMED_CLAIMS)
+    volumes = f"the {plural(len(claims), 'volume')} of its {plural(len(claims), 'claim')} {names}"
+    if all(claim.gets_retain for claim in claims):
+        fate = f"This plan keeps {volumes} from being erased."
+    elif all(claim.policy for claim in claims):
+        fate = f"Kubernetes will erase {volumes}."
+    else:
+        fate = f"Kubernetes may erase {volumes}."
+    what = f"The namespace {namespace} is being deleted. {fate}"
+    command = shell_command("dqshell", "kube", "undelete", "namespace", namespace)
+    return Rescue(what, "To keep the namespace:", command, loses_data=True)

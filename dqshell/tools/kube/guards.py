@@ -1,0 +1,83 @@
+"""Warn of changes to the table `kine` that would break Kubernetes without an error, and name the command to use."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from ...errors import Refused
+from ...sqltext.statement import Statement
+from ...sqltext.tokens import tokens
+from ...system.shell_command import shell_command
+from .kine import is_kine
+
+if TYPE_CHECKING:
+    from ..history.changes import Change
+
+
+@dataclass(frozen=True)
+class Danger:
+    """The harm that a kind of change does to Kubernetes, and what to do instead."""
+
+    what: str
+    instead: str  # with a {} for each of the commands
+    commands: tuple[str, ...]
+
+    @property
+    def advice(self) -> str:
+        commands = [f"`{shell_command('dqshell', *command.split())}`" for command in self.commands]
+        return self.instead.format(*commands)
+
+
+_NEW_ROWS = "Kubernetes notices only new rows in kine"
+_WRITERS = ("kube delete", "kube undelete", "kube restore")
+
+DELETES = Danger(
+    f"{_NEW_ROWS}. An object whose rows are deleted stays listed, but is not found, and cannot be deleted",
+    "{} deletes an object. If the table is too large, see {}.",
+    ("kube delete RESOURCE NAME", "kube top"),
+)
+REWRITES = Danger(
+    f"{_NEW_ROWS}. After this, its lists and controllers go on with the old values",
+    "Use kubectl, or {}, {} or {}.",
+    _WRITERS,
+)
+RESTORES = Danger(
+    f"{_NEW_ROWS}. After this, its lists and controllers are frozen until k8s-dqlite and then the API server are "
+    "restarted on each node",
+    "{} needs no restart.",
+    ("kube restore FILE",),
+)
+UNDOES = Danger(
+    f"{_NEW_ROWS}. After an undo, objects are listed but not found, or found but not listed",
+    "Use {} for a deleted object, or {}.",
+    ("kube undelete RESOURCE NAME", "kube restore DIR --at ENTRY"),
+)
+LOCKS = Danger(
+    "this is Kubernetes' database. While a write transaction is open, Kubernetes' writes fail after 0.6 s",
+    "{}, {} and {} hold the lock only for a moment.",
+    _WRITERS,
+)
+
+
+def unnoticed(statement: Statement) -> Danger | None:
+    """The danger of a statement that removes or rewrites rows of a table called kine, or None."""
+    if not statement.mentions("kine"):
+        return None
+    target = statement.target
+    if target is None or target.kind != "table" or not target.is_named("kine"):
+        return None
+    if statement.verb in ("DELETE", "DROP"):
+        return DELETES
+    if statement.verb in ("UPDATE", "ALTER") or target.on_conflict == "REPLACE":
+        return REWRITES
+    if statement.verb == "INSERT" and "UPDATE" in tokens(statement.sql):  # an upsert: the word is reserved
+        return REWRITES
+    return None
+
+
+def check_undo(changes: Iterable[Change]) -> None:
+    """Raise Refused if one of these changes is of Kubernetes' table."""
+    if any(is_kine(change.table, change.after or change.before or ()) for change in changes):
+        raise Refused(f"--undo is refused: {UNDOES.what}", advice=UNDOES.advice)

@@ -1,0 +1,253 @@
+"""Query the table `kine`. Each query reads a bounded number of rows, so that none holds up the leader.
+
+No transaction spans the queries. On a running cluster, each key is as it was at some moment of the reading.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any, NamedTuple, TypeVar
+
+from ...driver import Session, Value
+from ...driver.routing.database_names import which_databases
+from ...errors import Error, ProgrammingError
+from ...system.interrupts import raise_if_interrupted
+from .values import MAX_VALUE_BYTES
+
+COLUMNS = ("id", "name", "created", "deleted", "create_revision", "prev_revision", "lease", "value", "old_value")
+MARK_KEY = "compact_rev_key"
+
+_ROWS_PER_QUERY = 10_000  # that one query reads without their values
+_FETCHED_ROWS, _FETCHED_BYTES = 250, 2_000_000  # rows and bytes in one result; old servers take 255 parameters
+_HIGHEST_ID = 2**63 - 1
+END = "\U0010ffff"  # after the last key with any prefix
+
+_Item = TypeVar("_Item")
+
+
+class NewestRow(NamedTuple):
+    """The newest row of a key, without its value, and the totals of all rows of that key."""
+
+    name: str
+    id: int
+    deleted: bool
+    lease: int
+    size: int  # bytes of the newest value
+    rows: int  # the number of all rows of the key
+    bytes: int  # of the values and old values in all those rows
+
+
+class Row(NamedTuple):
+    """One write to a key."""
+
+    id: int  # the revision
+    name: str  # the key
+    created: bool
+    deleted: bool
+    prev_revision: int  # the id of the key's previous row
+    lease: int  # the lifetime in seconds, or 0
+    value: bytes
+    old_value: bytes  # the value that this write replaced
+
+
+_SIZES = "ifnull(length(value), 0) + ifnull(length(old_value), 0)"
+# With max(), SQLite takes the other columns from the row that has the maximum.
+_HEAD = f"name, max(id), ifnull(deleted, 0), ifnull(lease, 0), ifnull(length(value), 0), count(*), sum({_SIZES})"
+
+
+def _value_sql(column: str) -> str:
+    """Return SQL that reads a value. Of a value beyond the limit, it reads just enough to tell that."""
+    blob = f"CAST(ifnull({column}, '') AS BLOB)"
+    return (
+        f"CASE WHEN length({column}) > {MAX_VALUE_BYTES} THEN substr({blob}, 1, {MAX_VALUE_BYTES + 1}) ELSE {blob} END"
+    )
+
+
+_ROW = (
+    "id, name, ifnull(created, 0), ifnull(deleted, 0), ifnull(prev_revision, 0), ifnull(lease, 0), "
+    f"{_value_sql('value')}, {_value_sql('old_value')}"
+)
+
+
+def is_kine(table: str, columns: Iterable[str]) -> bool:
+    """Whether this is Kubernetes' table."""
+    return table.lower() == "kine" and {name.lower() for name in columns} >= set(COLUMNS)
+
+
+def has_kine(session: Session) -> bool:
+    """Whether the database has Kubernetes' table. Raises Error."""
+    if session.is_missing():
+        return False
+    rows = session.run("PRAGMA table_info(kine)").fetchall()
+    return is_kine("kine", [str(row[1]) for row in rows])
+
+
+class Kine:
+    """The table in the database of a session. Everything raises Error."""
+
+    def __init__(self, session: Session, shown: str = "") -> None:
+        """Check that the table exists. `shown` is how messages name the database, if it is not the cluster's."""
+        self.session = session
+        self._shown = shown or "the database"
+        if has_kine(session):
+            return
+        if shown:
+            raise ProgrammingError(f"{shown} has no table kine of Kubernetes")
+        others = which_databases(session.known_databases, session.database)
+        raise ProgrammingError(
+            f"the database {session.database!r} has no table kine of Kubernetes",
+            advice=f"If Kubernetes uses another database, name it with --database. {others}",
+        )
+
+    def query(self, sql: str, *params: Value) -> Sequence[Sequence[Any]]:
+        raise_if_interrupted()
+        return self.session.run(sql, params).fetchall()
+
+    def _check_order(self, has_advanced: bool) -> None:
+        """End a loop of queries that would be endless. SQLite trusts the order of its rows, and does not check it."""
+        if not has_advanced:
+            raise Error(f"{self._shown} is damaged: the rows of the table kine are out of order")
+
+    def revision(self) -> int:
+        """The highest id."""
+        return int(self.query("SELECT ifnull(max(id), 0) FROM kine")[0][0])
+
+    def mark(self) -> int:
+        """The revision up to which compaction has removed replaced rows and tombstones."""
+        return int(self.query("SELECT ifnull(max(prev_revision), 0) FROM kine WHERE name = ?", MARK_KEY)[0][0])
+
+    def first_key(self, least: str, below: str) -> str | None:
+        """Return the first key in a range, or None if there is none."""
+        name: str | None = self.query("SELECT min(name) FROM kine WHERE name >= ? AND name < ?", least, below)[0][0]
+        return name
+
+    def heads(self, prefix: str = "") -> Iterator[NewestRow]:
+        """Yield each key with this prefix, in order, also the deleted ones."""
+        after, comparison = prefix, ">="
+        end = prefix + END
+        while True:
+            # GROUP BY has no limit on the rows that it reads. So first find the key at which there are enough.
+            among = f"FROM kine WHERE name {comparison} ? AND name < ?"
+            beyond = self.query(f"SELECT name {among} ORDER BY name LIMIT 1 OFFSET {_ROWS_PER_QUERY}", after, end)
+            edge = beyond[0][0] if beyond else end
+            self._check_order(not beyond or edge > after or comparison == ">=")
+            yield from map(
+                NewestRow._make, self.query(f"SELECT {_HEAD} {among} GROUP BY name ORDER BY name", after, edge)
+            )
+            if not beyond:
+                return
+            if head := self.head(edge):  # it may have any number of rows
+                yield head
+            after, comparison = edge, ">"
+
+    def head(self, name: str) -> NewestRow | None:
+        """The newest row of one key, with the totals of all its rows, which are counted from the newest backwards."""
+        newest: NewestRow | None = None
+        rows = size = 0
+        below = _HIGHEST_ID
+        while True:
+            ids = "FROM kine WHERE name = ? AND id < ?"
+            beyond = self.query(f"SELECT id {ids} ORDER BY id DESC LIMIT 1 OFFSET {_ROWS_PER_QUERY}", name, below)
+            least = beyond[0][0] if beyond else 0
+            part = NewestRow(*self.query(f"SELECT {_HEAD} {ids} AND id >= ?", name, below, least)[0])
+            if part.rows:
+                newest = newest or part
+                rows += part.rows
+                size += part.bytes
+            if not beyond:
+                return newest and newest._replace(rows=rows, bytes=size)
+            self._check_order(least < below)
+            below = least
+
+    def latest(self, name: str) -> Row | None:
+        """The newest row of a key, which may be a tombstone."""
+        return self._first_row("id = (SELECT max(id) FROM kine WHERE name = ?)", name)
+
+    def latest_rows(self, names: Sequence[str]) -> dict[str, Row]:
+        """The newest rows of a few keys, by key."""
+        newest = f"SELECT max(id) FROM kine WHERE name IN ({','.join('?' * len(names))}) GROUP BY name"
+        return {row[1]: Row(*row) for row in self.query(f"SELECT {_ROW} FROM kine WHERE id IN ({newest})", *names)}
+
+    def _first_row(self, where: str, *params: Value) -> Row | None:
+        rows = self.query(f"SELECT {_ROW} FROM kine WHERE {where}", *params)
+        return Row(*rows[0]) if rows else None
+
+    def living(self, name: str) -> Row | None:
+        """The newest row of a key, unless it is deleted."""
+        row = self.latest(name)
+        if row is None or row.deleted:
+            return None
+        return row
+
+    def with_values(self, heads: Iterable[NewestRow]) -> Iterator[tuple[NewestRow, bytes]]:
+        """Yield the keys that are not deleted, with their values."""
+        for batch in _batches((head, head.size) for head in heads if not head.deleted):
+            values = dict(map(tuple, self._by_ids(f"id, {_value_sql('value')}", [head.id for head in batch])))
+            for head in batch:
+                if head.id in values:
+                    yield head, values[head.id]
+                elif row := self.living(head.name):  # it was replaced and compacted in the meantime
+                    yield head._replace(id=row.id, lease=row.lease, size=len(row.value)), row.value
+
+    def rows(self, ids: Iterable[tuple[int, int]]) -> Iterator[Row]:
+        """Yield the rows with these ids and sizes, in this order. Skips those that were compacted in the meantime."""
+        for batch in _batches(ids):
+            by_id = {row[0]: row for row in self._by_ids(_ROW, batch)}
+            yield from [Row(*by_id[id]) for id in batch if id in by_id]
+
+    def _by_ids(self, columns: str, ids: Sequence[int]) -> Sequence[Sequence[Any]]:
+        return self.query(f"SELECT {columns} FROM kine WHERE id IN ({','.join('?' * len(ids))})", *ids)
+
+    def outline(self, backwards: bool = False, after: int = 0) -> Iterator[tuple[int, str, int]]:
+        """Yield the id, the key and the size of each row after an id, up to the present revision."""
+        low, high = after, self.revision() + 1
+        count = 500  # many callers need only the first few
+        order = _sql_order(backwards)
+        sql = f"SELECT id, name, {_SIZES} FROM kine WHERE id > ? AND id < ? ORDER BY id {order} LIMIT ?"
+        while page := self.query(sql, low, high, count):
+            self._check_order(low < page[-1][0] < high)
+            yield from [(id, name, size) for id, name, size in page]
+            if backwards:
+                high = page[-1][0]
+            else:
+                low = page[-1][0]
+            count = _ROWS_PER_QUERY
+
+    def past(self, name: str, backwards: bool = False, after: int = 0) -> Iterator[Row]:
+        """Yield the rows of a key after an id."""
+        low, high = after, _HIGHEST_ID
+        count = 4  # many callers need only the first few
+        order = _sql_order(backwards)
+        sql = f"SELECT id, {_SIZES} FROM kine WHERE name = ? AND id > ? AND id < ? ORDER BY id {order} LIMIT ?"
+        while page := self.query(sql, name, low, high, count):
+            self._check_order(low < page[-1][0] < high)
+            yield from self.rows((id, size) for id, size in page)
+            if backwards:
+                high = page[-1][0]
+            else:
+                low = page[-1][0]
+            count = _FETCHED_ROWS
+
+    def nearest(self, prefix: str, start: int, stop: int) -> Row | None:
+        """The first row with this prefix, going up or down from one id to another."""
+        order = _sql_order(backwards=start > stop)
+        where = f"id BETWEEN ? AND ? AND +name >= ? AND +name < ? ORDER BY id {order} LIMIT 1"  # + rules the index out
+        return self._first_row(where, *sorted((start, stop)), prefix, prefix + END)
+
+
+def _sql_order(backwards: bool) -> str:
+    return "DESC" if backwards else "ASC"
+
+
+def _batches(sized: Iterable[tuple[_Item, int]]) -> Iterator[list[_Item]]:
+    """Group items by their sizes, so that the values of each group make a result of moderate size."""
+    batch: list[_Item] = []
+    total = 0
+    for item, size in sized:
+        if batch and (total + size > _FETCHED_BYTES or len(batch) == _FETCHED_ROWS):
+            yield batch
+            batch, total = [], 0
+        batch.append(item)
+        total += size
+    if batch:
+        yield batch

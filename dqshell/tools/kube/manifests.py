@@ -1,0 +1,204 @@
+"""Turn objects into manifests that `kubectl apply` takes on a new cluster."""
+
+from __future__ import annotations
+
+import os
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, field
+from itertools import groupby
+from urllib.parse import quote
+
+from ...errors import Error, Refused, reason_of
+from ...system.scratch_folder import temporary_folder
+from .built_in import OF_MACHINES, is_default, is_kept_by_control_plane
+from .catalog import LAST_APPLIED, Stored
+from .caveats import Caveats, address_of, keeps_address
+from .printing import as_yaml
+from .protobuf import Object
+from .resources import DEFINITIONS, SERVICES, SHORT_LIVED_RESOURCES, ObjectKey
+from .values import dig, is_being_deleted, records
+
+DEFINITIONS_FILE = f"1-{DEFINITIONS.plural}.yaml"
+
+_MAX_MANIFEST_CHARACTERS = 200_000  # `kubectl apply` repeats a manifest in an annotation of at most 256 KiB
+
+# kubectl applies files in the order of their names. Stage 4 has the rest. Quotas and admission come last, because they
+# refuse objects until their controllers and servers run.
+_STAGES = {
+    1: "customresourcedefinitions",
+    2: "namespaces priorityclasses runtimeclasses storageclasses ingressclasses csidrivers servicecidrs",
+    3: "serviceaccounts secrets configmaps persistentvolumes persistentvolumeclaims clusterroles roles services",
+    5: "limitranges resourcequotas apiservices mutatingwebhookconfigurations validatingwebhookconfigurations "
+    "validatingadmissionpolicybindings mutatingadmissionpolicybindings",
+}
+_STAGE_OF = {name: stage for stage, names in _STAGES.items() for name in names.split()}
+
+# Resources whose data no owner can make again.
+_WITH_DATA = ("secrets", "configmaps", "persistentvolumeclaims", "persistentvolumes")
+# Fields of the metadata, annotations and labels that the old cluster has added.
+_OF_THE_SERVER = (
+    "uid resourceVersion creationTimestamp generation managedFields selfLink ownerReferences deletionGracePeriodSeconds"
+)
+_ANNOTATIONS = (
+    LAST_APPLIED,
+    "deployment.kubernetes.io/revision",
+    "pv.kubernetes.io/bind-completed",
+    "pv.kubernetes.io/bound-by-controller",
+)
+_JOB_LABELS = ("controller-uid", "batch.kubernetes.io/controller-uid")
+
+
+@dataclass
+class Exported:
+    """The result of an export."""
+
+    caveats: Caveats
+    written: int = 0
+    cluster_wide: list[ObjectKey] = field(default_factory=list)  # those of the written objects that have no namespace
+    has_definitions: bool = False  # DEFINITIONS_FILE was written
+    has_large: bool = False  # a manifest may be too large for a plain `kubectl apply`
+    left_out: Counter[str] = field(default_factory=Counter)  # numbers of objects, by reason
+    problems: list[str] = field(default_factory=list)  # a sentence for each object that is missing or incomplete
+
+
+def why_left_out(key: ObjectKey, obj: Object, selecting: set[tuple[str, str]]) -> str:
+    """Return why a new cluster must not get this object, or "" if it should.
+
+    `selecting` has the namespace and name of each Service with a selector, whose Endpoints a controller makes.
+    """
+    is_controlled = any(owner.get("controller") for owner in records(obj, "metadata", "ownerReferences"))
+    if key.path in SHORT_LIVED_RESOURCES:
+        return "leases and events"
+    if key.path in OF_MACHINES or key.path == "minions":
+        return "objects that describe the old nodes and addresses"
+    if is_being_deleted(obj):
+        return "objects that are being deleted"
+    if is_kept_by_control_plane(key, obj) or is_default(key, obj):
+        return "objects that are built into Kubernetes"
+    if is_controlled and key.path not in _WITH_DATA:
+        return "objects that a controller creates, such as the pods of a Deployment"
+    if key.path == "services/endpoints" and (key.namespace, key.name) in selecting:
+        return "objects that a controller creates, such as the pods of a Deployment"
+    if key.path == "jobs" and _has_finished(obj):
+        return "finished jobs, which would run again"
+    if key.path == "pods" and dig(obj, "status", "phase") in ("Succeeded", "Failed"):
+        return "finished pods, which would run again"
+    return ""
+
+
+def _has_finished(job: Object) -> bool:
+    """Whether the outcome of a Job is certain, even if its last pods are still ending."""
+    completions = dig(job, "spec", "completions", of=int)
+    if 0 < completions <= dig(job, "status", "succeeded", of=int):
+        return True
+    return any(
+        condition.get("type") in ("Complete", "Failed", "SuccessCriteriaMet", "FailureTarget")
+        and condition.get("status") == "True"
+        for condition in records(job, "status", "conditions")
+    )
+
+
+def make_portable(obj: Object) -> None:
+    """Remove what the old cluster has added to an object, or has allocated for it."""
+    metadata, spec = obj["metadata"], dig(obj, "spec", of=dict)
+    # This comes first, because the fields that are removed next tell who has chosen the address.
+    if (obj["apiVersion"], obj["kind"]) == ("v1", "Service") and address_of(obj) and not keeps_address(obj):
+        _remove(spec, "clusterIP", "clusterIPs")
+    _remove(obj, "status")
+    _remove(metadata, *_OF_THE_SERVER.split())
+    annotations = dig(metadata, "annotations", of=dict)
+    _remove(annotations, *_ANNOTATIONS)
+    match obj["apiVersion"], obj["kind"]:
+        case "v1", "Pod":
+            _remove(spec, "nodeName", "ephemeralContainers", "priority", "preemptionPolicy", "overhead")
+        case "v1", "PersistentVolume":
+            # With the old uid, the claim would count as deleted. Without it, the volume waits for a claim of that name.
+            _remove(dig(spec, "claimRef", of=dict), "uid", "resourceVersion")
+            # The old cluster may still use the same storage, while a trial of the new one is deleted.
+            spec["persistentVolumeReclaimPolicy"] = "Retain"
+        case "snapshot.storage.k8s.io/v1", "VolumeSnapshotContent":  # the same
+            _remove(dig(spec, "volumeSnapshotRef", of=dict), "uid", "resourceVersion")
+            spec["deletionPolicy"] = "Retain"
+        case "v1", "Secret" if obj.get("type") == "kubernetes.io/service-account-token":
+            _remove(obj, "data")  # the new cluster issues its own token
+            _remove(annotations, "kubernetes.io/service-account.uid")
+        case "batch/v1", "Job" if not spec.get("manualSelector"):
+            _remove(spec, "selector")  # it names the uid of the old Job
+            for holder in (metadata, dig(spec, "template", "metadata", of=dict)):
+                _remove(dig(holder, "labels", of=dict), *_JOB_LABELS)
+        case "apps/v1", "StatefulSet":
+            for claim in records(spec, "volumeClaimTemplates"):
+                _remove(claim, "status")
+    _remove(metadata, *[name for name in ("annotations", "labels") if not metadata.get(name)])
+
+
+def _remove(holder: Object, *names: str) -> None:
+    for name in names:
+        holder.pop(name, None)
+
+
+def _file_name(stored: Stored) -> str:
+    key = stored.key
+    if key.path == SERVICES.path and address_of(stored.object) and keeps_address(stored.object):
+        return "2-services-with-addresses.yaml"  # before the other Services, which might be given these addresses
+    stage = _STAGE_OF.get(key.resource.name, 4)
+    content = key.resource.name
+    if key.namespace:
+        content = f"{key.namespace}_{content}"
+    return quote(f"{stage}-{content}"[:240], safe="") + ".yaml"  # a file's name has at most 255 bytes
+
+
+def export(
+    objects: Iterable[Stored], services: Sequence[Stored], path: str, progress: Callable[[str], None]
+) -> Exported:
+    """Write a file for each resource and namespace into a new directory, which only its owner can read.
+
+    The directory gets its name when it is complete. Raises Error.
+    """
+    try:
+        if os.path.lexists(path) and (not os.path.isdir(path) or os.listdir(path)):
+            raise Refused(f"{path} already exists, and is not an empty directory", advice="Choose another name.")
+        target = os.path.realpath(path)
+        os.makedirs(os.path.dirname(target), exist_ok=True)
+        with temporary_folder(os.path.dirname(target), f"{os.path.basename(target)}.partial-dqshell-") as partial:
+            exported = _write(objects, services, partial, progress)
+            os.rename(partial, target)
+    except OSError as error:
+        raise Error(f"cannot write {path}: {reason_of(error)}") from None
+    return exported
+
+
+def _write(
+    objects: Iterable[Stored], services: Sequence[Stored], directory: str, progress: Callable[[str], None]
+) -> Exported:
+    exported = Exported(Caveats(services))
+    selecting = {(one.key.namespace, one.key.name) for one in services if dig(one.object, "spec", "selector")}
+
+    def is_wanted(stored: Stored) -> bool:
+        if reason := why_left_out(stored.key, stored.object, selecting):
+            exported.left_out[reason] += 1
+        elif stored.problem:
+            exported.problems.append(f"{stored.key} is not exported: {stored.problem}")
+        elif stored.lacks:
+            exported.problems.append(f"{stored.key} is incomplete: {stored.lacks}")
+        return not (reason or stored.problem)
+
+    for name, group in groupby(filter(is_wanted, objects), _file_name):
+        exported.has_definitions |= name == DEFINITIONS_FILE
+        # Only the owner may read the files, because Secrets are among them.
+        descriptor = os.open(os.path.join(directory, name), os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
+        with open(descriptor, "w", encoding="utf-8") as file:
+            for stored in group:
+                exported.caveats.note(stored)
+                make_portable(stored.object)
+                text = as_yaml(stored.object)
+                exported.caveats.note_manifest(stored.key, text)
+                if not stored.key.namespace:
+                    exported.cluster_wide.append(stored.key)
+                file.write(f"---\n{text}")
+                exported.written += 1
+                exported.has_large |= len(text) > _MAX_MANIFEST_CHARACTERS
+        progress(f"wrote {exported.written:,} objects")
+    progress("")
+    return exported

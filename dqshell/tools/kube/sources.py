@@ -1,0 +1,242 @@
+"""Open the table without a cluster: in a node's directory, an archive, a backup, or a file of `microk8s dbctl`."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, closing, contextmanager
+from dataclasses import dataclass, field
+from time import time
+from typing import NamedTuple
+
+from ...driver import Listener
+from ...errors import ConfigurationError, Error, InterfaceError
+from ...system.atomic_file import scratch_error
+from ..backups.compressed import check_head, is_sqlite_file
+from ..history.changes import INSERT, Change
+from ..history.history import history
+from ..history.log import Log, open_newest
+from ..history.opened import FileNode, open_file, open_moment, session_on
+from ..history.reach import shown_time
+from ..history.selection import during, entry_of, estimate_notice, time_span, warning_if_later
+from ..recovery.data_places import DataPlace, find_data
+from ..recovery.packed import PackedFolder
+from ..recovery.page_file import is_machine_failure, scratch_database
+from . import dbctl
+from .clock import MAX_RENEWAL_GAP_SECONDS, renewal
+from .kine import COLUMNS, MARK_KEY, Kine, is_kine
+
+_TIME_MARGIN_SECONDS = 1800  # seconds by which the times in an archive may be off
+
+
+@dataclass(frozen=True)
+class Past:
+    """How much of what compaction has removed is wanted from an archive. Without a limit, all of it is read."""
+
+    since: float | None = None  # back to this time
+    entries: int | None = None  # or so many entries of the raft log
+
+
+class Removal(NamedTuple):
+    """How a row has left the table.
+
+    The oldest part of a node's log has only some pages. So it may show a row, but not the tombstone that followed it.
+    """
+
+    entry: int  # the last one of the raft log that shows the row
+    is_compaction: bool  # so a later row had replaced it. After a DELETE by hand, it may have been the newest
+
+
+@dataclass
+class Source:
+    """A table `kine`, in a cluster or in files, and what is known about its origin."""
+
+    kine: Kine
+    node: FileNode | None = None  # what reads the files; None for a running cluster
+    is_running: bool = False  # it is the table of a running cluster
+    has_revisions: bool = True  # its ids are Kubernetes' revisions; a backup of `microk8s dbctl` has none
+    is_damaged: bool = False  # the newest entries are lost
+    has_earlier: bool = False  # an archive reaches further back than it was read
+    notices: list[str] = field(default_factory=list)  # what the user should know of it
+    caveats: list[str] = field(default_factory=list)  # that it may lack transactions
+    warning: str = ""  # that it may be later than the time that was asked for
+    entries: dict[int, int] = field(default_factory=dict)  # the entry of the raft log that wrote each revision
+    removals: dict[int, Removal] = field(default_factory=dict)  # of the revisions that only the log has
+
+    def complete_after(self) -> int:
+        """The revision after which no row is missing. Raises Error."""
+        return min(self.kine.mark(), min(self.entries, default=2**63) - 1)
+
+
+def moment(text: str) -> float:
+    """A time as people type it, in seconds since 1970. Raises InterfaceError."""
+    return time_span(text, time())[0]
+
+
+@contextmanager
+def open_source(path: str, database: str, at: str | None, past: Past | None = None) -> Iterator[Source]:
+    """Open the table at a path, as it was at the entry or time `at`, or else in its newest state. Raises Error.
+
+    With `past`, the rows that compaction has removed are added, as far as a raft log has them.
+    """
+    with ExitStack() as stack:
+        check_head(path, path)
+        is_file = is_sqlite_file(path)
+        if not (is_file or dbctl.is_dbctl_backup(path)):
+            yield _from_log(stack, path, database, at, past)
+            return
+        if at is not None:
+            raise ConfigurationError(f"--at needs a node's data directory or an archive, and {path} is a backup")
+        if is_file:
+            node = stack.enter_context(open_file(path, "file"))
+        else:
+            node = _from_dbctl(stack, path)
+        yield Source(_table(stack, node, database, path), node, has_revisions=is_file, caveats=node.damage_caveats())
+
+
+def _table(stack: ExitStack, node: FileNode, database: str, path: str) -> Kine:
+    if any(item.name == "kine" for item in node.unknown):  # any SQLite can read the real definition
+        raise Error(f"{node.name} is damaged: SQLite cannot read the definition of the table kine")
+    return Kine(stack.enter_context(session_on(node, database, Listener())), path)
+
+
+def _from_dbctl(stack: ExitStack, path: str) -> FileNode:
+    try:
+        file, connection = scratch_database("mode=rw")
+        stack.enter_context(file)
+        dbctl.load(path, stack.enter_context(closing(connection)))
+    except (OSError, sqlite3.Error) as error:
+        raise scratch_error(error) from None
+    return FileNode(connection, "file", file, path)
+
+
+def _from_log(stack: ExitStack, path: str, database: str, at: str | None, past: Past | None) -> Source:
+    places = _parts_to_read(stack.enter_context(find_data([path])), at, past)
+    log = stack.enter_context(open_newest(places))
+    index = log.last
+    notices = []
+    warning = ""
+    if at is not None:
+        index, remark, warning = _entry_at(log, database, at)
+        notices.append(f"{database} as it was after entry {index}{remark}")
+    node = stack.enter_context(open_moment(log, database, index, "file"))
+    caveats = log.left_out() + node.damage_caveats()
+    source = Source(_table(stack, node, database, path), node, notices=notices, caveats=caveats, warning=warning)
+    if log.loss and at is None:
+        source.is_damaged = True
+        source.notices.append(f"lost because of damage: {log.loss.described(database)}")
+    if past:
+        source.has_earlier = isinstance(log.files, PackedFolder) and log.files.has_before(log.first)
+        try:
+            _add_compacted(source, node.connection, log, database, index)
+        except sqlite3.Error as error:
+            if is_machine_failure(error):
+                raise scratch_error(error) from None
+            raise Error(f"{node.name} is damaged, or is not as Kubernetes makes it: {error}") from None
+    return source
+
+
+def _parts_to_read(places: Sequence[DataPlace], at: str | None, past: Past | None) -> Sequence[DataPlace]:
+    """Return the same places, but of archives only the part that must be read."""
+    first = last = at
+    if at is not None and not at.isdecimal():
+        first, last = (
+            f"@{max(moment(at) + margin, 0):.0f}" for margin in (-_TIME_MARGIN_SECONDS, _TIME_MARGIN_SECONDS)
+        )
+    if past and past.since is not None:
+        return during(places, f"@{max(past.since - _TIME_MARGIN_SECONDS, 0):.0f}", last)
+    if past:
+        entries = past.entries if first == last else None  # a time is no entry to count from
+        return during(places, None, last, entries)
+    if at is None:
+        return places
+    return during(places, first, last)
+
+
+class _Renewal(NamedTuple):
+    """An entry of the raft log that renews a lease, and its time."""
+
+    entry: int
+    time: float
+
+
+def _entry_at(log: Log, database: str, at: str) -> tuple[int, str, str]:
+    """The last entry at a moment, a remark on its time, and a warning. Leases tell the time better than files do."""
+    if at.isdecimal():
+        return log.check(int(at)), "", ""
+    wanted = moment(at)
+    before: _Renewal | None = None
+    for renewed in _renewals(log, database):
+        if renewed.time <= wanted:
+            before = renewed
+        elif before is None:
+            advice = f"Its first lease is from {shown_time(renewed.time)}."
+            raise InterfaceError(f"the log has nothing from {at}", advice=advice)
+        else:
+            index = _interpolated(before, renewed, wanted)
+            span = f"between {shown_time(before.time)} and {shown_time(renewed.time)}"
+            return index, f", which leases place {span}", warning_if_later(log, database, index, wanted, before.entry)
+    if before is not None:
+        index = log.last if wanted > before.time else before.entry
+        warning = warning_if_later(log, database, index, wanted, before.entry)
+        return index, f"; the last lease is from {shown_time(before.time)}", warning
+    index, warning = entry_of(log, database, at)
+    return index, "" if warning else f"; {estimate_notice()}", warning
+
+
+def _interpolated(before: _Renewal, after: _Renewal, wanted: float) -> int:
+    """The entry at a time between two renewals, if the writes came at a steady rate."""
+    span = after.time - before.time
+    if span > MAX_RENEWAL_GAP_SECONDS:  # Kubernetes did not run in between
+        return before.entry
+    return before.entry + int((after.entry - before.entry) * ((wanted - before.time) / span))
+
+
+def _renewals(log: Log, database: str) -> Iterator[_Renewal]:
+    """Yield each entry of the raft log that renews a lease, in order."""
+    for step in history(log, log.first, log.last, database):
+        for change in step.changes:
+            row = change.after
+            if change.change == INSERT and row and is_kine(change.table, row):
+                renewed_at = renewal(str(row["name"]), _blob(row["value"]), _blob(row["old_value"]))
+                if renewed_at is not None:
+                    yield _Renewal(step.event.index, renewed_at)
+
+
+def _blob(value: object) -> bytes:
+    return value if isinstance(value, bytes) else b""
+
+
+def _add_compacted(source: Source, connection: sqlite3.Connection, log: Log, database: str, last: int) -> None:
+    """Put each row that the log has written or removed back into a copy of the table, and note it in `source`."""
+    revision = 2**63  # higher ones are from before a restore of the whole table
+    if connection.execute("SELECT 1 FROM sqlite_master WHERE name = 'sqlite_sequence'").fetchall():
+        [(revision,)] = connection.execute("SELECT ifnull(max(seq), 0) FROM sqlite_sequence WHERE name = 'kine'")
+    connection.execute("BEGIN")
+    connection.execute("DROP INDEX IF EXISTS kine_name_prev_revision_uindex")  # only true of rows that coexist
+    insert = (
+        f"INSERT OR IGNORE INTO kine({', '.join(COLUMNS)}) VALUES ({', '.join(f':{column}' for column in COLUMNS)})"
+    )
+    for step in history(log, log.first, last, database):
+        mark = _advanced_mark(step.changes)
+        for change in step.changes:
+            row = change.after or change.before
+            if not row or not is_kine(change.table, row):
+                continue
+            id = row["id"]
+            if isinstance(id, int) and id <= revision:
+                if connection.execute(insert, dict(row)).rowcount or id in source.removals:
+                    source.removals[id] = Removal(step.event.index, is_compaction=not change.after and id <= mark)
+                if change.change == INSERT:
+                    source.entries[id] = step.event.index
+    connection.execute("COMMIT")
+
+
+def _advanced_mark(changes: Sequence[Change]) -> int:
+    """The revision up to which a transaction has compacted the table; 0 if it was no compaction."""
+    for change in changes:
+        if change.after and change.after.get("name") == MARK_KEY and is_kine(change.table, change.after):
+            old, new = (change.before or {}).get("prev_revision", 0), change.after["prev_revision"]
+            if isinstance(old, int) and isinstance(new, int) and new > old:
+                return new
+    return 0

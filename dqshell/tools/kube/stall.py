@@ -1,0 +1,279 @@
+"""Tell from the table that parts of Kubernetes do not react to changes, and why.
+
+Each k8s-dqlite passes new rows on to its API server, and that to the controllers, the scheduler and the kubelets. This
+watch can stall after a node has failed, on one node or on all. Reading and writing single objects goes on, so all
+leases are renewed, and everything looks healthy.
+
+Each of those programs answers a change within seconds, by writing the object's status. So the sign is a change that
+has had no answer for long, while the program renews its lease. Times come from the leases in the table, never from our
+clock, so that a backup is judged as of the moment when it was made.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from ...applications import Application
+from ...applications.kubernetes import Kubernetes
+from ...wording import duration, listed
+from .clock import LEASE_SEARCH_REVISIONS
+from .kine import END, Kine, Row
+from .protobuf import Object
+from .resources import BUILT_IN, LEASES, split
+from .values import ValueDecoder, dig, is_being_deleted, peek, records, seconds
+
+Query = Callable[..., Sequence[Sequence[Any]]]  # takes SQL and its parameters
+
+NO_MANAGER = "whether Kubernetes' controllers react to changes: the controller manager has no lease"
+
+_MAX_RENEWAL_AGE_SECONDS = 300.0  # seconds without any renewal; by our clock, which may differ from those of the nodes
+_MAX_REACTION_SECONDS = 90.0  # a controller manager that has just taken over needs up to 30 to fill its caches
+_ROWS_PER_ATTEMPT = (1, 20, 200)  # rows of workloads to read; in a healthy cluster, the newest one is an answer
+
+_MANAGER = LEASES.key("kube-system", "kube-controller-manager")
+_SCHEDULER = LEASES.key("kube-system", "kube-scheduler")
+
+
+def _keys_of(path: str) -> str:
+    prefix = BUILT_IN[path].prefix
+    return f"FROM kine WHERE name > '{prefix}' AND name < '{prefix}{END}'"
+
+
+_ROWS = """SELECT id, name, created, deleted, prev_revision, lease,
+    CAST(ifnull(value, '') AS BLOB), CAST(ifnull(old_value, '') AS BLOB) FROM kine WHERE id IN ({}) ORDER BY id DESC"""
+
+# The following queries select ids for _ROWS. A + decides between the index and the order of the table.
+_LATEST = "SELECT max(id) FROM kine WHERE name = ?"
+_NEIGHBOURS = """SELECT max(id) FROM kine WHERE name = ?1 AND id < ?2
+    UNION ALL SELECT min(id) FROM kine WHERE name = ?1 AND id > ?2"""
+_NEWEST_LEASES = f"""SELECT max(id) FROM kine WHERE name = '{_MANAGER}' UNION ALL SELECT * FROM (
+    SELECT id FROM kine WHERE id > (SELECT max(id) FROM kine) - {LEASE_SEARCH_REVISIONS}
+    AND +name GLOB '{LEASES.prefix}*' ORDER BY id DESC LIMIT 1)"""
+# Only these have a controller that is sure to exist. The operator of a custom resource may be absent.
+_WORKLOADS = " UNION ALL ".join(
+    f"SELECT +id {_keys_of(path)} AND +id < ?1" for path in ("deployments", "replicasets", "statefulsets", "daemonsets")
+)
+# Among the last rows of pods, those that may be of a pending pod as it is now.
+_PENDING_PODS = f"""SELECT id FROM kine AS pod WHERE id IN (
+        SELECT id FROM kine WHERE id > (SELECT max(id) FROM kine) - {LEASE_SEARCH_REVISIONS}
+        AND +name GLOB '{BUILT_IN["pods"].prefix}*' ORDER BY id DESC LIMIT 200)
+    AND instr(value, CAST('Pending' AS BLOB)) AND NOT deleted
+    AND id = (SELECT max(id) FROM kine WHERE name = pod.name) ORDER BY id DESC LIMIT 10"""
+
+
+@dataclass(frozen=True)
+class Cause:
+    """A reason why Kubernetes is stuck or slow, and what to do about it."""
+
+    what: str
+    cure: str = ""
+    command: str = ""  # to which the cure leads up, if one is known
+    restarts_nodes: bool = False  # the cure restarts dqlite
+
+    @property
+    def advice(self) -> str:
+        return f"{self.cure}\n  {self.command}".rstrip()
+
+
+@dataclass(frozen=True)
+class Pulse:
+    """What the newest leases tell."""
+
+    time: float | None = None  # of the last renewal, in seconds since 1970
+    has_manager: bool = False  # the controller manager has a lease, without which its stall does not show
+
+    def silence(self, now: float) -> Cause | None:
+        """What to say of a running cluster if all of Kubernetes has stopped."""
+        if self.time is None or now - self.time < _MAX_RENEWAL_AGE_SECONDS:
+            return None
+        return Cause(
+            f"Kubernetes has renewed no lease for {duration(now - self.time)}, by the clock of this machine. "
+            "Its API servers are stopped, or cannot write to the database.",
+            "If you have not stopped them, read their log and that of k8s-dqlite.",
+        )
+
+
+def pulse_of(query: Query) -> Pulse:
+    """Read the newest leases, with a single query. Raises Error."""
+    leases = _rows(query, _NEWEST_LEASES)
+    times = [time for time in map(_renewed, leases) if time is not None]
+    return Pulse(max(times, default=None), any(row.name == _MANAGER and _renewed(row) for row in leases))
+
+
+def stalled_watch(kine: Kine) -> Cause | None:
+    """Find a stalled watch, or a controller manager that has stopped while the rest goes on. Raises Error."""
+    return stall_of(kine.query, kine.session.network.application)
+
+
+def stall_of(query: Query, application: Application | None) -> Cause | None:
+    """The same for a caller that has no session."""
+    leases = _rows(query, _NEWEST_LEASES)
+    if not leases:
+        return None
+    if manager := next((row for row in leases if row.name == _MANAGER), None):
+        waiting, answer = _unanswered(query)
+        if waiting and (waited := _waited(query, waiting[-1], manager)) >= _MAX_REACTION_SECONDS:
+            return _stalled("the controller manager", waiting, waited, application)
+        if stall := _stopped(query, manager, leases[0], answer):
+            return stall
+    return _ignored_pods(query, application)
+
+
+def _stalled(program: str, waiting: list[Row], waited: float, application: Application | None) -> Cause:
+    names = list(dict.fromkeys(str(split(row.name)) for row in reversed(waiting)))
+    what = (
+        f"Kubernetes' watch has stalled: {program} renews its lease, but for at least {duration(waited)} it has not "
+        f"reacted to {listed(names, 2)}. Changes do not reach it."
+    )
+    cure = "Restart k8s-dqlite and then the API server on each node of the control plane, one node at a time"
+    if isinstance(application, Kubernetes):
+        return Cause(what, f"{cure}:", application.restart_watch_command(), restarts_nodes=True)
+    return Cause(what, f"{cure}.", restarts_nodes=True)
+
+
+def _stopped(query: Query, manager: Row, newest: Row, answer: Row | None) -> Cause | None:
+    """The stall, if another lease has been renewed for long since that of the controller manager."""
+    renewed, now = _renewed(manager), _renewed(newest)
+    if renewed is None or now is None or now - renewed < _MAX_REACTION_SECONDS:
+        return None
+    if answer and _last_managed(peek(answer.value)) > renewed + _MAX_REACTION_SECONDS:
+        return None  # it works without its lease, because its leader election was switched off
+    since = _written_by(query, manager, newest, renewed)  # the clocks of two nodes may differ
+    if since is None or now - since < _MAX_REACTION_SECONDS:
+        return None
+    return Cause(
+        f"Kubernetes' controller manager has not renewed its lease for at least {duration(now - since)}, while other "
+        "leases are renewed. It has stopped, or cannot reach its API server, so no controller reacts to changes.",
+        "Read the log of kube-controller-manager on the nodes of the control plane, and start it again. "
+        "In MicroK8s, it is a part of kubelite. A new one takes over only when the old lease has run out.",
+    )
+
+
+def _unanswered(query: Query) -> tuple[list[Row], Row | None]:
+    """The changes of workloads that wait since the last answer of a controller, the newest first; and that answer.
+
+    A change raises a workload's `generation`, and its controller copies that to `observedGeneration`. One workload
+    that lags while others are answered has a problem of its own.
+    """
+    decoder = ValueDecoder()
+    waiting: list[Row] = []
+    settled = set()  # keys with a newer row that does not wait
+    for row in _workload_rows(query):
+        old = decoder.peek(row.old_value)
+        new = {} if row.deleted else decoder.peek(row.value)
+        if old and new and _generation(old) == _generation(new) and old.get("status") != new.get("status"):
+            return waiting, row
+        if not _lags(new):
+            settled.add(row.name)
+        elif row.name not in settled:
+            waiting.append(row)
+    return waiting, None
+
+
+def _workload_rows(query: Query) -> Iterator[Row]:
+    """Yield the last rows of workloads, the newest first."""
+    below = 2**63 - 1
+    for count in _ROWS_PER_ATTEMPT:
+        page = _rows(query, f"{_WORKLOADS} ORDER BY 1 DESC LIMIT {count}", below)
+        yield from page
+        if len(page) < count:
+            return
+        below = page[-1].id
+
+
+def _generation(workload: Object) -> int:
+    return int(dig(workload, "metadata", "generation", of=int))
+
+
+def _lags(workload: Object) -> bool:
+    """Whether a workload has a change that its controller has to answer."""
+    if is_being_deleted(workload) or dig(workload, "spec", "paused"):
+        return False
+    # If a quota forbids a new ReplicaSet, the controller says so once, and leaves observedGeneration behind.
+    if any(one.get("reason") == "ReplicaSetCreateError" for one in records(workload, "status", "conditions")):
+        return False
+    return bool(_generation(workload) > dig(workload, "status", "observedGeneration", of=int))
+
+
+def _ignored_pods(query: Query, application: Application | None) -> Cause | None:
+    """The stall, if the scheduler or a kubelet has not even looked at a new pod. They may use another API server."""
+    decoder = ValueDecoder()
+    by_node: dict[str, list[Row]] = {}  # under "" are those that have no node yet
+    for row in _rows(query, _PENDING_PODS):
+        pod = decoder.peek(row.value)
+        node = dig(pod, "spec", "nodeName", of=str)
+        if _is_untouched(pod) and node.isprintable():  # a damaged name could not be sent in a query
+            by_node.setdefault(node, []).append(row)
+    for node, waiting in by_node.items():
+        program, key = "the scheduler", _SCHEDULER
+        if node:
+            program, key = f"the kubelet of {node}", LEASES.key("kube-node-lease", node)
+        for lease in _rows(query, _LATEST, key):
+            waited = _waited(query, waiting[-1], lease)
+            # A kubelet without its container runtime starts nothing either.
+            if node and waited >= _MAX_REACTION_SECONDS:
+                waited = min(waited, _ready_for(query, node, lease))
+            if waited >= _MAX_REACTION_SECONDS:
+                return _stalled(program, waiting, waited, application)
+    return None
+
+
+def _is_untouched(pod: Object) -> bool:
+    """Whether a pod waits for its kubelet or for the usual scheduler, and that has not said why."""
+    spec, status = dig(pod, "spec", of=dict), dig(pod, "status", of=dict)
+    if status.get("phase") != "Pending" or is_being_deleted(pod):
+        return False
+    if spec.get("nodeName"):
+        return not (status.get("startTime") or status.get("containerStatuses"))
+    is_held_back = spec.get("schedulingGates") or spec.get("resourceClaims") or status.get("conditions")
+    return spec.get("schedulerName", "default-scheduler") == "default-scheduler" and not is_held_back
+
+
+def _ready_for(query: Query, node: str, lease: Row) -> float:
+    """The seconds for which a node had been ready at the last renewal of its lease."""
+    for row in _rows(query, _LATEST, BUILT_IN["minions"].key("", node)):
+        for condition in records(peek(row.value), "status", "conditions"):
+            if (condition.get("type"), condition.get("status")) == ("Ready", "True"):
+                return (_renewed(lease) or 0.0) - (seconds(condition.get("lastTransitionTime")) or 0.0)
+    return 0.0
+
+
+def _waited(query: Query, change: Row, lease: Row) -> float:
+    """For how many seconds after a change, at least, the present holder of a lease has renewed it."""
+    # A change of the scale notes no time, so the newest time in the object may be that of an earlier change.
+    own = _last_managed(peek(change.value))
+    is_fresh = own > _last_managed(peek(change.old_value))
+    changed, renewed = _written_by(query, change, lease, own if is_fresh else None), _renewed(lease)
+    if changed is None or renewed is None:
+        return 0.0
+    acquired = seconds(dig(peek(lease.value), "spec", "acquireTime")) or 0.0
+    return renewed - max(changed, acquired)
+
+
+def _written_by(query: Query, row: Row, lease: Row, own: float | None) -> float | None:
+    """A time at which a row had been written, by the next renewal of a lease; None if there is none yet.
+
+    `own` is the time that the object claims. That of a restored object is far too early, so it counts only if
+    compaction has removed the renewals before the row.
+    """
+    neighbours = _rows(query, _NEIGHBOURS, lease.name, row.id)
+    times = [_renewed(one) for one in neighbours if one.id > row.id]
+    if all(one.id > row.id for one in neighbours):
+        times.append(own)
+    return min((time for time in times if time is not None), default=None)
+
+
+def _renewed(lease: Row) -> float | None:
+    return None if lease.deleted else seconds(dig(peek(lease.value), "spec", "renewTime"))
+
+
+def _last_managed(obj: Object) -> float:
+    """When a program has last changed an object; 0 if it does not say."""
+    return max((seconds(entry.get("time")) or 0.0 for entry in records(obj, "metadata", "managedFields")), default=0.0)
+
+
+def _rows(query: Query, ids_sql: str, *params: str | int) -> list[Row]:
+    """The rows whose ids a query selects, the newest first."""
+    return [Row(*row) for row in query(_ROWS.format(ids_sql), *params)]

@@ -1,0 +1,161 @@
+"""Measure what takes the space in the table, and who writes to it."""
+
+from __future__ import annotations
+
+import heapq
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, field
+from itertools import groupby, islice
+from operator import attrgetter
+from time import time
+
+from ...system import clock
+from ...system.deadline import Deadline
+from .changes import writer
+from .clock import nearest_tick
+from .compaction import Compaction, compaction_of
+from .contents import CurrentKeys
+from .kine import Kine, NewestRow, Row
+from .resources import split
+from .values import ValueDecoder
+
+MAX_SHOWN_KEYS = 10  # keys, by rows and by bytes
+UNNAMED, DELETIONS = "(not recorded)", "(deletions)"
+
+_SAMPLE_ROWS, _SAMPLE_BYTES = 2_000, 10_000_000  # of the newest rows, in which writers are counted
+_KEYS_AT_ONCE = 5_000  # keys that are counted and ranked at a time
+_RATE_SPAN_REVISIONS = 5_000
+_MAX_RENEWAL_AGE_SECONDS = 60.0  # seconds since the last renewal of a lease, if Kubernetes runs
+_WATCH_SECONDS = 1.0  # seconds for which writes are counted if no lease tells the time
+
+
+@dataclass
+class Share:
+    """The space that some keys take in the table."""
+
+    objects: int = 0  # keys that are not deleted
+    rows: int = 0
+    bytes: int = 0  # of the values and old values in all rows
+
+    def add(self, other: Share) -> None:
+        self.objects += other.objects
+        self.rows += other.rows
+        self.bytes += other.bytes
+
+
+@dataclass
+class Activity:
+    """Who made some writes, and to which keys."""
+
+    writers: Counter[str] = field(default_factory=Counter)
+    keys: Counter[str] = field(default_factory=Counter)
+
+    def add(self, rows: Iterable[Row]) -> None:
+        decoder = ValueDecoder()
+        for row in rows:
+            if key := split(row.name):
+                if row.deleted:
+                    program = DELETIONS
+                else:
+                    program = writer(decoder.peek(row.old_value), decoder.peek(row.value))
+                self.writers[program or UNNAMED] += 1
+                self.keys[str(key)] += 1
+
+
+@dataclass
+class Usage:
+    """What `kube top` measures of the table without reading all values."""
+
+    compaction: Compaction
+    size: int  # bytes of the database
+    free: int  # bytes of its free pages
+    total: Share = field(default_factory=Share)
+    current: int = 0  # bytes of the newest values
+    gap_rows: int = 0  # rows with which old releases fill missing revisions
+    rate: float | None = None  # writes a second
+    resources: dict[str, Share] = field(default_factory=lambda: defaultdict(Share))
+    namespaces: dict[str, Share] = field(default_factory=lambda: defaultdict(Share))
+    busiest: list[NewestRow] = field(default_factory=list)  # the keys with the most rows
+    largest: list[NewestRow] = field(default_factory=list)  # the keys with the most bytes
+    activity: Activity = field(default_factory=Activity)
+    keys: CurrentKeys = field(default_factory=CurrentKeys)  # for `read_contents`
+
+
+def page_bytes(kine: Kine) -> tuple[int, int]:
+    """The bytes of the database, and of its free pages. Raises Error."""
+    pages, free, size = (kine.query(f"PRAGMA {name}")[0][0] for name in ("page_count", "freelist_count", "page_size"))
+    return pages * size, free * size
+
+
+def survey(kine: Kine, is_running: bool, progress: Callable[[str], None], has_revisions: bool = True) -> Usage:
+    """Count all rows, and find out who writes. Raises Error.
+
+    `is_running` says that it is a cluster, not a file. Without `has_revisions`, the ids tell nothing of the writes.
+    """
+    watched = Deadline(_WATCH_SECONDS)
+    compaction = Compaction(0, 0, None)
+    if has_revisions:
+        compaction = compaction_of(kine.query)
+    usage = Usage(compaction, *page_bytes(kine))
+    heads = kine.heads()
+    while part := list(islice(heads, _KEYS_AT_ONCE)):
+        _count_keys(usage, part)
+        progress(f"read {usage.total.rows:,} rows")
+    if has_revisions:
+        usage.activity.add(kine.rows(newest(kine, usage.compaction.mark)))
+        usage.rate = _rate_by_leases(kine, usage.compaction.revision, is_running)
+    if usage.rate is None and is_running:  # no lease tells it, so count the writes ourselves
+        clock.sleep(watched.left)
+        usage.rate = (kine.revision() - usage.compaction.revision) / watched.elapsed
+    progress("")
+    return usage
+
+
+def _count_keys(usage: Usage, heads: list[NewestRow]) -> None:
+    """Add keys to the usage."""
+    ranked = []
+    for _, neighbours in groupby(heads, _folder):  # splitting each key would be slow
+        group = list(neighbours)
+        share = Share(0, sum(head.rows for head in group), sum(head.bytes for head in group))
+        if key := split(group[0].name):
+            living = [head for head in group if not head.deleted]
+            share.objects = len(living)
+            usage.current += sum(head.size for head in living)
+            usage.keys.add(living)
+            usage.resources[key.resource.name].add(share)
+            if key.namespace:
+                usage.namespaces[key.namespace].add(share)
+            ranked += group
+        else:  # their rows count, but they are no objects
+            usage.gap_rows += sum(head.rows for head in group if head.name.startswith("gap-"))
+        usage.total.add(share)
+    usage.busiest = heapq.nlargest(MAX_SHOWN_KEYS, usage.busiest + ranked, key=attrgetter("rows", "bytes"))
+    usage.largest = heapq.nlargest(MAX_SHOWN_KEYS, usage.largest + ranked, key=attrgetter("bytes"))
+
+
+def _folder(head: NewestRow) -> tuple[str, bool]:
+    """What keys of one resource and namespace have in common. One that ends with a slash names no object."""
+    folder, _, name = head.name.rpartition("/")
+    return folder, not name
+
+
+def newest(kine: Kine, after: int) -> Iterator[tuple[int, int]]:
+    """Yield the ids and sizes of a sample: the newest rows after a revision. Raises Error."""
+    total = 0
+    for id, _, size in islice(kine.outline(backwards=True, after=after), _SAMPLE_ROWS):
+        yield id, size
+        total += size
+        if total > _SAMPLE_BYTES:
+            return
+
+
+def _rate_by_leases(kine: Kine, revision: int, is_running: bool) -> float | None:
+    """Revisions are numbered without gaps, so two renewals tell the rate between them, even after a compaction."""
+    last = nearest_tick(kine, revision, -1)
+    if last is None or (is_running and abs(time() - last.time) > _MAX_RENEWAL_AGE_SECONDS):
+        return None
+    first = nearest_tick(kine, max(last.revision - _RATE_SPAN_REVISIONS, min(kine.mark(), last.revision - 100), 1), 1)
+    if first is None or last.time - first.time < 1:
+        return None
+    return (last.revision - first.revision) / (last.time - first.time)

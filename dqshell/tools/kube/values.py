@@ -1,0 +1,206 @@
+"""Turn a stored value into an object, whether it is protobuf, JSON or CBOR."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any
+
+from ...wording import readable_size
+from . import cbor
+from .protobuf import SPECIAL, Decoder, Object, Undecodable, encode_field, fields, is_known, parse_json, parts
+from .resources import ObjectKey
+
+MAX_VALUE_BYTES = 8_000_000  # the API server accepts no request of more than 3 MB
+PROTOBUF = b"k8s\0"
+ENCRYPTED = b"k8s:enc:"
+
+# A field of the envelope that the API server does not know, and skips.
+_STAND_IN_ENDING = encode_field(1000, b"damaged")
+_MAX_CACHED_BYTES = 4_000_000  # bytes of values whose parts a ValueDecoder remembers
+
+
+class Encrypted(Undecodable):
+    """Only the API server can read the value. `provider` also names the key, as `encryption` returns it."""
+
+    def __init__(self, provider: str) -> None:
+        super().__init__(f"it is encrypted ({provider})")
+        self.provider = provider
+
+
+@dataclass(frozen=True)
+class Decoded:
+    """An object as it is stored."""
+
+    object: Object
+    lacks: str = ""  # a sentence on the parts that our table of types does not know
+
+
+def encryption(value: bytes) -> str:
+    """The provider and the name of the key, as in "aescbc, key1"; "" if the value is not encrypted."""
+    if not value.startswith(ENCRYPTED):
+        return ""
+    # It begins like k8s:enc:aescbc:v1:key1:, unless it is damaged and lacks some of these parts.
+    provider, _, key, *_ = [*value[len(ENCRYPTED) : 200].split(b":"), b"", b""]
+    return f"{provider.decode('ascii', 'replace')}, {key.decode('ascii', 'replace')}"
+
+
+def too_large(size: int) -> Undecodable:
+    return Undecodable(f"it has {readable_size(size)}, and the limit is {readable_size(MAX_VALUE_BYTES)}")
+
+
+def type_name(version: str, kind: str) -> str:
+    """The name of a kind in the table of types."""
+    group, _, release = version.rpartition("/")
+    return f"{group.partition('.')[0] or 'core'}.{release}.{kind}"
+
+
+def decode(value: bytes, seen: dict[tuple[str, bytes], Any] | None = None) -> Decoded:
+    """Decode a whole object. Decoder explains `seen`. Raises Undecodable, or Encrypted."""
+    if len(value) > MAX_VALUE_BYTES:
+        raise too_large(len(value))
+    if not value.startswith(PROTOBUF):
+        return Decoded(_decode_json_or_cbor(value))
+    if value.endswith(_STAND_IN_ENDING):
+        raise Undecodable("it was damaged")
+    version, kind, body = _envelope(value)
+    type = type_name(version, kind)
+    if type in SPECIAL:
+        raise Undecodable("it has no metadata")
+    decoder = Decoder(seen)
+    obj = {"apiVersion": version, "kind": kind, **decoder.message(type, body)}
+    if not isinstance(obj.get("metadata"), dict):
+        raise Undecodable("it has no metadata")
+    if not is_known(type):
+        return Decoded(obj, f"the kind {kind} of {version} is unknown, so only its metadata is decoded")
+    if decoder.unknown:
+        return Decoded(obj, f"unknown fields are not decoded: {', '.join(list(decoder.unknown)[:20])}")
+    return Decoded(obj)
+
+
+class ValueDecoder:
+    """Decodes many values for a look at them. Objects share equal parts, so they must not be changed."""
+
+    def __init__(self) -> None:
+        self._seen: dict[tuple[str, bytes], Any] = {}
+        self._size = 0
+
+    def decode(self, value: bytes) -> Decoded:
+        self._size += len(value)
+        if self._size > _MAX_CACHED_BYTES or len(self._seen) > 20_000:
+            self._seen, self._size = {}, 0
+        decoded = decode(value, self._seen)
+        if decoded.lacks:  # a remembered part would not be reported again
+            self._seen = {}
+        return decoded
+
+    def peek(self, value: bytes | None) -> Object:
+        """The object; {} if there is none, or it cannot be decoded."""
+        if not value:
+            return {}
+        try:
+            return self.decode(value).object
+        except Undecodable:
+            return {}
+
+
+def peek(value: bytes | None) -> Object:
+    """The object; {} if there is none, or it cannot be decoded."""
+    return ValueDecoder().peek(value)
+
+
+def _envelope(value: bytes) -> tuple[str, str, bytes]:
+    """The apiVersion, the kind, and the message of the object."""
+    type, body = parts(value[len(PROTOBUF) :], 1, 2)
+    version, kind = (part.decode("utf-8", "replace") for part in parts(type, 1, 2))
+    if not (version and kind and body):
+        raise Undecodable("it is cut off")
+    return version, kind, body
+
+
+def stand_in(key: ObjectKey, damaged: bytes) -> bytes | None:
+    """Return an object with only a name, for the `old_value` after a damaged value. None if that has lost its type.
+
+    An API server's cache stands still if it cannot decode a deleted object. For us, the stand-in counts as damaged, so
+    that it is never undeleted.
+    """
+    if not damaged.startswith(PROTOBUF):
+        return None
+    try:
+        _, type = next(fields(damaged[len(PROTOBUF) :]), (0, b""))
+        if not isinstance(type, bytes):
+            return None
+        version, kind = (part.decode("utf-8", "replace") for part in parts(type, 1, 2))
+    except Undecodable:
+        return None
+    fits_the_key = (version.rpartition("/")[0], kind) == (key.resource.group, key.resource.kind)
+    if not (fits_the_key and is_known(type_name(version, kind))):
+        return None
+    metadata = encode_field(1, key.name.encode()) + encode_field(3, key.namespace.encode())
+    return PROTOBUF + encode_field(1, type) + encode_field(2, encode_field(1, metadata)) + _STAND_IN_ENDING
+
+
+def _decode_json_or_cbor(value: bytes) -> Object:
+    if provider := encryption(value):
+        raise Encrypted(provider)
+    if value.startswith(cbor.MAGIC):
+        obj = cbor.decode(value)
+    elif value.lstrip().startswith(b"{"):
+        obj = parse_json(value)
+    elif value:
+        raise Undecodable("it is neither protobuf, JSON nor CBOR")
+    else:
+        raise Undecodable("it is empty")
+    if not (dig(obj, "kind", of=str) and dig(obj, "apiVersion", of=str) and type(obj.get("metadata")) is dict):
+        raise Undecodable("it lacks apiVersion, kind or metadata")
+    return dict(obj)
+
+
+def dig(value: Any, *path: str, of: type = object) -> Any:
+    """Return what is at a path in an object. Stored objects may be malformed, so this never fails.
+
+    If the value is missing, or is not of the type `of`, the result is an empty one of that type; without `of`, None.
+    """
+    for name in path:
+        value = value.get(name) if isinstance(value, dict) else None
+    return value if isinstance(value, of) else of()
+
+
+def records(value: Any, *path: str) -> list[Object]:
+    """The objects in the list at a path."""
+    return [item for item in dig(value, *path, of=list) if isinstance(item, dict)]
+
+
+def seconds(stamp: object) -> float | None:
+    """The seconds since 1970 of a time in an object; None for anything else."""
+    try:
+        return datetime.fromisoformat(str(stamp).replace("Z", "+00:00")).timestamp()
+    except (ValueError, OverflowError):
+        return None
+
+
+def is_being_deleted(obj: Object) -> bool:
+    return bool(dig(obj, "metadata", "deletionTimestamp"))
+
+
+def short_size(size: float) -> str:
+    """A size within a result, whose form must stay because programs may read it: "512 B", "2.1 KB"."""
+    if size < 1000:
+        return f"{size:.0f} B"
+    return readable_size(size)
+
+
+def label(value: bytes) -> str | None:
+    """A few words in place of a value: "<Pod shop/web-1, 2.1 KB>". None if it is not one of Kubernetes."""
+    size = short_size(len(value))
+    if provider := encryption(value):
+        return f"<encrypted ({provider}), {size}>"
+    try:
+        obj = decode(value).object
+    except Undecodable as error:
+        if not value.startswith(PROTOBUF):
+            return None  # nothing shows that it was meant to be an object
+        return f"<undecodable: {error}, {size}>"
+    names = [dig(obj, "metadata", field, of=str) for field in ("namespace", "name")]
+    title = f"{obj['kind']} {'/'.join(name for name in names if name)}".rstrip()
+    return f"<{title}, {size}>"

@@ -1,0 +1,264 @@
+"""Say in words why Kubernetes is stuck, or its database large or busy, and what to do."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import dataclass
+from itertools import islice
+from time import time
+
+from ...system.shell_command import shell_command
+from ...wording import counted, listed, plural
+from .contents import Contents
+from .ending_claims import ending_claims, rescues
+from .kine import Kine
+from .kubectl import kubectl
+from .resources import split
+from .stall import NO_MANAGER, Cause, Pulse, pulse_of, stalled_watch
+from .stuck import Stuck, find_stuck
+from .usage import DELETIONS, UNNAMED, Usage
+from .values import short_size
+
+MAX_SINGLE_FINDINGS = 3  # undecodable values, or namespaces, that get a finding each
+
+_BUSY_WRITES_PER_SECOND = 20.0  # writes a second; an idle control plane makes about one
+_LARGE_DATABASE_BYTES = 50_000_000  # each node holds the database in memory, and writes all of it with each snapshot
+_HOT_KEY_ROWS = 500
+_NOTABLE_GAP_ROWS = 1_000
+_NOTABLE_FINISHED_PODS = 2_000
+_NOTABLE_OBJECTS_PER_RESOURCE = 10_000
+
+
+@dataclass(frozen=True)
+class Verdict:
+    """The findings, the most urgent one first; what was looked at; and what could not be, with the reason."""
+
+    causes: list[Cause]
+    checked: list[str]
+    unchecked: list[str]
+
+    @property
+    def findings(self) -> list[Cause]:
+        """The causes, or else a sentence that there are none."""
+        return self.causes or [Cause(f"No problems were found in these checks: {listed(self.checked)}.")]
+
+
+def judge(kine: Kine, usage: Usage, contents: Contents, is_running: bool) -> Verdict:
+    """Ask the table what is still missing, and conclude. `is_running`: it is a cluster, not a file. Raises Error."""
+    has_revisions = bool(usage.compaction.revision)
+    pulse = pulse_of(kine.query)
+    stalls = [pulse.silence(time()) if is_running else None, stalled_watch(kine) if has_revisions else None]
+    claims = ending_claims(kine.query).found.values()
+    causes = [
+        # These come first, because the cure of another finding may end a claim's last pod.
+        *(Cause(rescue.what, rescue.cure, rescue.command) for rescue in rescues(claims)),
+        *filter(None, stalls),
+        *_damage(contents),
+        *_stuck(find_stuck(kine, pulse.time or time())),
+        *_clear_text(contents),
+        *_crowds(usage, contents),
+        *_compaction(usage),
+        *_load(usage),
+        *_size(usage),
+    ]
+    return Verdict(causes, *_scope(usage, contents, pulse))
+
+
+def _scope(usage: Usage, contents: Contents, pulse: Pulse) -> tuple[list[str], list[str]]:
+    """What was checked, and what was not."""
+    checked, unchecked = ["the size", "the numbers of objects"], []
+    if not usage.compaction.revision:
+        unchecked.append("compaction, and whether Kubernetes reacts to changes: this backup has no revisions")
+    elif pulse.has_manager:
+        checked += ["compaction", "the reaction of controllers to changes"]
+    else:
+        checked.append("compaction")
+        unchecked.append(NO_MANAGER)
+    if usage.rate is not None:
+        checked.append("the rate of writes")
+    checked += ["claims that are being deleted", "namespaces that are being deleted", "APIServices"]
+    if encrypted := contents.encrypted.total():
+        checked.append("clear text beside encrypted values")
+        unchecked.append(f"{counted(encrypted, 'encrypted value')}, which only the API server can read")
+    checked.append(f"the encoding of {counted(contents.checked - encrypted, 'value')}")
+    return checked, unchecked
+
+
+def _kube(*words: str) -> str:
+    return shell_command("dqshell", "kube", *words)
+
+
+def _damage(contents: Contents) -> Iterator[Cause]:
+    for key, why in islice(contents.undecodable.items(), MAX_SINGLE_FINDINGS):
+        yield Cause(
+            f"{key} cannot be decoded: {why}. One damaged value makes every list of {key.resource.name} fail.",
+            "If kubectl cannot read it either:",
+            _kube("delete", *key.words),
+        )
+    if len(contents.undecodable) > MAX_SINGLE_FINDINGS:
+        yield Cause(f"{len(contents.undecodable):,} values cannot be decoded in all.")
+
+
+def _stuck(stuck: Stuck) -> Iterator[Cause]:
+    if stuck.undiscovered or stuck.apis:
+        yield _unavailable_api(stuck)
+    for name, reason in islice(stuck.others.items(), MAX_SINGLE_FINDINGS):
+        yield Cause(
+            f"The namespace {name} stays Terminating. {reason or 'Its conditions give no reason'}.",
+            "An object with a finalizer waits for the controller that has set it, so check that this runs. "
+            "Do not remove the namespace by force: kubectl could not change what is left in it. To list that:",
+            _kube("get", "-n", name),
+        )
+    if len(stuck.others) > MAX_SINGLE_FINDINGS:
+        yield Cause(f"These namespaces stay Terminating, too: {listed(list(stuck.others)[MAX_SINGLE_FINDINGS:], 10)}.")
+
+
+def _unavailable_api(stuck: Stuck) -> Cause:
+    apis, namespaces = stuck.apis, stuck.undiscovered
+    finding = "An APIService was unavailable when Kubernetes last tried it"
+    if apis:
+        finding = (
+            f"The {plural(len(apis), 'APIService')} {listed(apis, MAX_SINGLE_FINDINGS)} "
+            f"{plural(len(apis), 'is', 'are')} "
+        )
+        finding += "unavailable"
+    if namespaces:
+        finding += (
+            f", so the {plural(len(namespaces), 'namespace')} {listed(namespaces, MAX_SINGLE_FINDINGS)} "
+            "cannot be deleted. "
+        )
+        finding += "Kubernetes must ask every API for objects before it removes a namespace."
+    else:
+        finding += ", so a namespace that is deleted would stay Terminating."
+    cure = "Do not remove a namespace by force. Repair the service behind the API."
+    if not apis:
+        return Cause(finding, f"{cure} To see which it is:", kubectl("get", "apiservices"))
+    command = kubectl("delete", "apiservice", "--", *apis)
+    return Cause(finding, f"{cure} If that is gone for good, delete its APIService:", command)
+
+
+def _clear_text(contents: Contents) -> Iterator[Cause]:
+    elsewhere = "Free pages, the raft log, snapshots and backups may keep it longer, so rotate these credentials."
+    for name, clear in contents.clear_text.items():
+        places = []
+        if clear.current:
+            places.append(f"{clear.current:,} in the current value")
+        if clear.previous:
+            places.append(f"{clear.previous:,} in old_value, where a row keeps the value before it")
+        if clear.replaced:
+            places.append(f"{clear.replaced:,} in rows that wait for compaction")
+        finding = f"Encryption is on for {name}, but some can still be read in clear text: {'; '.join(places)}."
+        if clear.current or clear.previous:
+            # `kubectl replace`, which Kubernetes' manual advises, writes nothing if the value is encrypted already.
+            annotate = ("annotate", name, "--all", "-A", "--overwrite")
+            yield Cause(
+                finding,
+                f"{elsewhere} To get it out of the table, write each object twice, and wait for compaction:",
+                f"{kubectl(*annotate, 'rewritten=yes')} && {kubectl(*annotate, 'rewritten-')}",
+            )
+        elif clear.replaced:
+            yield Cause(finding, f"Compaction removes it from the table within minutes. {elsewhere}")
+
+
+def _crowds(usage: Usage, contents: Contents) -> Iterator[Cause]:
+    """Objects that do harm by their number, even if they are small: each list reads them all, and may time out."""
+    finished, events = contents.finished, contents.events
+    if finished.total() >= _NOTABLE_FINISHED_PODS:
+        words, place = _where(finished)
+        selector = "status.phase!=Pending,status.phase!=Running,status.phase!=Unknown"
+        yield Cause(
+            f"{finished.total():,} pods have finished and were never deleted, {place}. "
+            "They slow down every list of pods, until it fails.",
+            "Give Jobs a ttlSecondsAfterFinished, or have the program that makes the pods remove them. "
+            "To delete them now, with their logs:",
+            kubectl("delete", "pods", *words, "--wait=false", "--field-selector", selector),
+        )
+    if events.total() >= _NOTABLE_OBJECTS_PER_RESOURCE:
+        words, place = _where(events)
+        [(reason, _)] = contents.reasons.most_common(1)
+        mostly = f" The most frequent reason is {reason}." if reason else ""
+        yield Cause(
+            f"There are {events.total():,} events, {place}. They slow down lists, and each costs two writes.{mostly}",
+            "Fix what they report, or they come back. They expire after the API server's --event-ttl, which begins "
+            "anew whenever k8s-dqlite starts. To delete them now:",
+            kubectl("delete", "events", "--all", *words, "--wait=false"),
+        )
+    if usage.total.bytes >= _LARGE_DATABASE_BYTES:
+        return  # `_size` names the resource
+    for name, share in usage.resources.items():
+        is_explained = name == "events" or (name == "pods" and finished.total() >= _NOTABLE_FINISHED_PODS)
+        if share.objects >= _NOTABLE_OBJECTS_PER_RESOURCE and not is_explained:
+            yield _too_much(f"There are {share.objects:,} {name}. Every list of them reads them all.", name)
+
+
+def _where(by_namespace: Counter[str]) -> tuple[list[str], str]:
+    """kubectl's options for the namespace that has most of some objects, or for all; and the same in words."""
+    [(namespace, count)] = by_namespace.most_common(1)
+    if count == by_namespace.total():
+        return ["-n", namespace], f"in the namespace {namespace}"
+    if count * 2 > by_namespace.total():
+        return ["-n", namespace], f"{count:,} of them in the namespace {namespace}"
+    return ["-A"], f"in {len(by_namespace):,} namespaces"
+
+
+def _too_much(finding: str, resource: str) -> Cause:
+    return Cause(finding, "Delete with kubectl what you do not need. To list them:", _kube("get", resource, "-A"))
+
+
+def _compaction(usage: Usage) -> Iterator[Cause]:
+    if usage.compaction.is_behind:
+        yield Cause(
+            f"The {usage.compaction}, so every list reads replaced rows, too.",
+            # All releases know --debug. Those of MicroK8s 1.28 to 1.33 do not start with --log-level.
+            "The leader's k8s-dqlite should compact every 5 minutes. Check that it runs there, and "
+            "kine-compact-interval in its tuning.yaml. To see a failure in its log, start it with --debug.",
+        )
+    if usage.gap_rows >= _NOTABLE_GAP_ROWS:
+        yield Cause(
+            f"There are {counted(usage.gap_rows, 'gap row')}, with which old releases fill missing revisions.",
+            "They hold no data. MicroK8s 1.32 and later write none.",
+        )
+
+
+def _load(usage: Usage) -> Iterator[Cause]:
+    writers = usage.activity.writers
+    if usage.rate is not None and usage.rate >= _BUSY_WRITES_PER_SECOND:
+        finding = f"Kubernetes is busy, with {usage.rate:,.0f} writes a second."
+        named = [(name, count) for name, count in writers.most_common() if name not in (UNNAMED, DELETIONS)]
+        if named and named[0][1] * 3 >= writers.total():  # it makes a third of all writes, or more
+            name, count = named[0]
+            yield Cause(f"{finding} {name} makes {count / writers.total():.0%} of them.", "Slow it down, or stop it.")
+        else:
+            yield Cause(finding, "To see what changes:", _kube("history", "--all", "--last", "50"))
+    for head in usage.busiest[:3]:
+        key = split(head.name)
+        is_hot = head.rows >= _HOT_KEY_ROWS and head.rows * 5 >= usage.total.rows  # a fifth of the table, or more
+        if key and is_hot:
+            yield Cause(
+                f"{key} has {head.rows / usage.total.rows:.0%} of all rows ({head.rows:,}, {short_size(head.bytes)}).",
+                "To see who rewrites it, and what changes:",
+                _kube("history", *key.words, "--last", "10"),
+            )
+
+
+def _size(usage: Usage) -> Iterator[Cause]:
+    if usage.free * 2 >= usage.size and usage.free >= _LARGE_DATABASE_BYTES:
+        yield Cause(
+            f"{short_size(usage.free)} of {short_size(usage.size)} are free pages. New rows use them, but until then "
+            "each node holds them in memory and writes them with each snapshot.",
+            "VACUUM gives them back, but blocks Kubernetes' writes while it runs. "
+            "Stop the API servers first. dqshell refuses it on releases before 1.18.2.",
+        )
+    if usage.total.bytes >= _LARGE_DATABASE_BYTES and usage.resources:
+        name, share = max(usage.resources.items(), key=lambda item: item[1].bytes)
+        finding = (
+            f"The database is large: {name} take {share.bytes / usage.total.bytes:.0%} of "
+            f"{short_size(usage.total.bytes)}, with {counted(share.objects, 'object')} in {counted(share.rows, 'row')}."
+        )
+        if usage.current * 4 < usage.total.bytes:
+            yield Cause(
+                finding, f"Current values are only {short_size(usage.current)}; compaction removes most others."
+            )
+        else:
+            yield _too_much(finding, name)

@@ -1,0 +1,37 @@
+"""Choose the step that deletes one key."""
+
+from __future__ import annotations
+
+from ....errors import Error
+from ....wording import counted
+from ..kine import Kine
+from ..resources import DEFINITIONS, NAMESPACES, ROOT, split
+from ..values import dig, encryption
+from .declared import VOLUMES, lasting
+from .draft import Draft
+
+
+def deletion(kine: Kine, name: str) -> Draft:
+    """Raises Error."""
+    draft = Draft(kine)
+    present = draft.present(name)
+    if present is None:
+        raise Error(f"{split(name)} not found")
+    draft.delete(present)
+    key, obj = present.key, present.object
+    if encryption(present.value):
+        draft.advise_restart(f"{key} is encrypted. If kubectl cannot read it, then after the deletion")
+    if finalizers := [*dig(obj, "metadata", "finalizers", of=list), *dig(obj, "spec", "finalizers", of=list)]:
+        draft.warnings.append(f"these finalizers will not run: {', '.join(map(str, finalizers))}")
+    if key.path == VOLUMES.path:
+        draft.warnings.append("the data of the volume stay on the storage, where nothing will remove them")
+    # A new tombstone deletes only this key. Normally, finalizers would delete the contents first.
+    left = 0
+    if key.path == NAMESPACES.path:
+        left = sum(not head.deleted and inner.namespace == key.name for head, inner in lasting(kine.heads(ROOT)))
+    elif key.path == DEFINITIONS.path:
+        plural, _, group = key.name.partition(".")
+        left = sum(not head.deleted for head in kine.heads(f"{ROOT}{group}/{plural}/"))
+    if left:
+        draft.warnings.append(f"this leaves {counted(left, 'object')} behind, which Kubernetes will not delete")
+    return draft

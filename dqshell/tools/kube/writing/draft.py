@@ -1,0 +1,166 @@
+"""Collect the steps of a plan, and predict the cluster's state after them. Nothing here writes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+from functools import cached_property
+
+from ....applications.kubernetes import Kubernetes
+from ....applications.services import Service
+from ..catalog import ObjectCatalog
+from ..ending_claims import EndingClaim, ending_claims
+from ..kine import Kine
+from ..protobuf import Object, Undecodable
+from ..resources import SERVICES
+from ..values import Encrypted, decode, dig, encryption, stand_in
+from .declared import CLAIMS, PODS, VOLUMES, ObjectState
+from .editing import Path, without_deletion
+from .references import references_of
+from .steps import CREATING, Action, Step, retained
+
+Edit = Callable[[bytes], bytes]  # returns the new value, given the present one
+
+_REMEMBERED_PATHS = (CLAIMS.path, VOLUMES.path, SERVICES.path)  # warnings need their values; there are few of them
+
+
+class Draft:
+    """The steps that a command has chosen so far, with at most one for each key. All methods raise Error."""
+
+    def __init__(self, kine: Kine) -> None:
+        self.kine = kine
+        self.catalog = ObjectCatalog(kine)
+        self.steps: dict[str, Step] = {}
+        self.written: dict[str, ObjectState] = {}  # claims, volumes and Services, as the command asked for them
+        self.to_retain: set[str] = set()  # volumes that are to get the policy Retain, whatever else happens
+        self.warnings: list[str] = []  # what else will happen, or will not
+        self.is_partial = False  # something that was asked for cannot be written
+
+    def delete(self, present: ObjectState) -> None:
+        self._add(Action.DELETE, present, present, bytes)
+
+    def create(
+        self, wanted: ObjectState, present: ObjectState | None = None, load: Callable[[], bytes] | None = None
+    ) -> None:
+        """Create an object, in place of the present one if there is one. `load` reads its value again."""
+        if not self._is_sound(wanted):
+            return
+        read = load or (lambda: wanted.value)
+        self._add(Action.REPLACE if present else Action.CREATE, wanted, present, lambda _: read())
+
+    def change(self, present: ObjectState, wanted: ObjectState, edit: Edit, ignored: tuple[Path, ...] = ()) -> None:
+        """Change an object, unless that makes no declared difference. `wanted` is what `edit` makes of it."""
+        if present.fingerprint(ignored) != wanted.fingerprint(ignored) and self._is_sound(wanted):
+            self._add(Action.CHANGE, wanted, present, edit, ignored)
+
+    def cancel(self, present: ObjectState, edit: Edit = bytes) -> None:
+        """Cancel the deletion of an object, and then edit it."""
+        if present.key.path == PODS.path:  # its kubelet stops the containers, and never changes its mind
+            self.leave_out(
+                f"{present.key} can come back only after its deletion ends. If it is not created below, run this again"
+            )
+            return
+
+        def new_value(value: bytes) -> bytes:
+            return edit(without_deletion(value or present.value))
+
+        self._add(Action.CANCEL, replace(present, value=new_value(present.value)), present, new_value)
+
+    def leave_out(self, warning: str) -> None:
+        self.warnings.append(warning)
+        self.is_partial = True
+
+    def _add(
+        self,
+        action: Action,
+        state: ObjectState,
+        present: ObjectState | None,
+        edit: Edit,
+        ignored: tuple[Path, ...] = (),
+    ) -> None:
+        if state.key.path == VOLUMES.path:
+            edit = _with_retain(state.name, edit)
+        step = Step(action, state.name, state.key, references_of(state), len(state.value), state.lease, edit)
+        if present:
+            size = step.size + len(present.value)
+            step = replace(step, size=size, seen=present.fingerprint(ignored), seen_uid=present.uid, ignored=ignored)
+            if action in (Action.DELETE, Action.REPLACE):
+                self._check_tombstone(present)
+        self.steps[state.name] = step
+        if action is not Action.DELETE and state.key.path in _REMEMBERED_PATHS:
+            self.written[state.name] = state
+
+    def _check_tombstone(self, present: ObjectState) -> None:
+        if not (present.object or encryption(present.value) or stand_in(present.key, present.value)):
+            self.advise_restart(f"{present.key} is so damaged that the API servers may miss its deletion. Afterwards")
+
+    def advise_restart(self, lead: str) -> None:
+        """An API server that cannot decode a tombstone passes on no changes for a while, and may keep the object."""
+        advice = f"{lead}, restart the API server on each node of the control plane, one at a time"
+        application = self.kine.session.network.application
+        if isinstance(application, Kubernetes):
+            _, api_server = application.control_plane
+            advice += f":\n  {Service.snap(api_server).restart}"
+        self.warnings.append(advice)
+
+    def _is_sound(self, state: ObjectState) -> bool:
+        """Whether the value may be written. A damaged one would make every list of its resource fail."""
+        if state.object:
+            return True
+        try:
+            decode(state.value)
+        except Encrypted as error:
+            what = f"values are encrypted ({error.provider}), and are written as they are"
+            self.warnings.append(f"{what}: the API server needs that key")
+        except Undecodable as error:
+            self.leave_out(f"{state.key} is left out, because its value cannot be decoded: {error}")
+            return False
+        return True
+
+    def action(self, name: str) -> Action | None:
+        step = self.steps.get(name)
+        return step.action if step else None
+
+    def new_uids(self) -> set[str]:
+        """Return the uids of the objects that the steps create."""
+        return {step.references.uid for step in self.steps.values() if step.action in CREATING}
+
+    def returning(self) -> list[Step]:
+        """Return the steps that bring an object back."""
+        return [step for step in self.steps.values() if step.action in (*CREATING, Action.CANCEL)]
+
+    @cached_property
+    def ending_claims(self) -> dict[str, EndingClaim]:
+        """The claims that are being deleted before the plan, by their keys."""
+        return ending_claims(self.kine.query).found
+
+    def present(self, name: str) -> ObjectState | None:
+        return ObjectState.of(self.kine.latest(name))
+
+    def afterwards(self, name: str) -> ObjectState | None:
+        """Return a claim, a volume or a Service as it will be after the plan."""
+        if name in self.steps:
+            return self.written.get(name)
+        return self.present(name)
+
+    def owner_name(self, namespace: str, owner: Object) -> str:
+        """Return the key of an owner of an object in this namespace; "" if its kind is unknown."""
+        resource = self.catalog.of_kind(dig(owner, "apiVersion", of=str), dig(owner, "kind"))
+        if resource is None:
+            return ""
+        return resource.key(namespace if resource.is_namespaced else "", dig(owner, "name", of=str))
+
+    def has_owner_afterwards(self, namespace: str, owner: Object) -> bool:
+        name = self.owner_name(namespace, owner)
+        if not name:
+            return True  # the garbage collector leaves alone what it cannot look up
+        uids = (owner.get("uid"), "")  # of an encrypted owner, the name must do
+        if step := self.steps.get(name):
+            return step.action is not Action.DELETE and step.references.uid in uids
+        present = self.present(name)
+        return present is not None and present.uid in uids
+
+
+def _with_retain(name: str, edit: Edit) -> Edit:
+    """No volume is ever written with a policy under which Kubernetes erases it."""
+    return lambda value: retained(ObjectState(name, edit(value)))

@@ -1,0 +1,127 @@
+"""Warn of steps that Kubernetes' admission control would have refused, and of how controllers will react to a plan."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ....system.shell_command import shell_command
+from ....wording import listed, plural
+from ..protobuf import Object
+from ..resources import DEFINITIONS, SERVICES, ObjectKey, split
+from ..stall import stalled_watch
+from ..values import dig, peek, records
+from .declared import CLAIMS, VOLUMES, ObjectState, states
+from .draft import Draft
+from .pods import pods_with_other_volume
+from .references import claim_of, volume_of
+from .steps import CREATING, RETAIN, Action, Step, policy_of
+from .volumes import named_volumes
+
+_MAX_NAMED_OBJECTS = 10  # ports or Jobs in a sentence
+
+
+def obstacles(draft: Draft) -> Iterator[str]:
+    """Yield warnings. Raises Error."""
+    if stall := stalled_watch(draft.kine):
+        yield f"{stall.what} So this plan will not take its full effect either. {stall.advice}"
+    for step in draft.steps.values():
+        if step.action not in (Action.DELETE, Action.CHANGE):
+            yield from _missing_parents(draft, step)
+    for name, state in draft.written.items():
+        if state.key.path == CLAIMS.path and draft.action(name) is not Action.CHANGE:
+            yield from _of_claim(draft, state)
+    yield from _of_volumes(draft, [state for state in draft.written.values() if state.key.path == VOLUMES.path])
+    yield from _of_jobs(draft)
+    services = [state for state in draft.written.values() if state.key.path == SERVICES.path]
+    if services:
+        yield from _of_services(draft, services)
+
+
+def _missing_parents(draft: Draft, step: Step) -> Iterator[str]:
+    key, owners = step.key, step.references.owners
+    if owners and not any(draft.has_owner_afterwards(key.namespace, owner) for owner in owners):
+        owner = f"{owners[0].get('kind')} {owners[0].get('name')}"
+        advice = "Undelete that first"
+        name = draft.owner_name(key.namespace, owners[0])
+        if draft.present(name) is None and (owner_key := split(name)):
+            advice += f":\n  {shell_command('dqshell', 'kube', 'undelete', *owner_key.words)}"
+        yield f"Kubernetes will delete {key} again, because its owner {owner} is gone. {advice}"
+    lacks_definition = "/" in key.path and not draft.catalog.at(key.path).kind
+    if lacks_definition and DEFINITIONS.key("", key.resource.full_name) not in draft.steps:
+        yield f"no API will serve {key} until the definition {key.resource.name} is back"
+
+
+def _of_claim(draft: Draft, claim: ObjectState) -> Iterator[str]:
+    name = volume_of(claim)
+    if not name:
+        return
+    volume, shown = draft.afterwards(name), name.removeprefix(VOLUMES.prefix)
+    if volume is None:
+        yield f"the volume {shown} of {claim.key} is deleted, and its data may have been erased"
+    elif dig(volume.object, "spec", "claimRef", "uid", of=str) not in (claim.uid, ""):
+        yield f"{claim.key} will be Lost, because its volume {shown} is bound to another claim"
+    elif draft.action(name) is not Action.CREATE and _is_being_erased(volume):
+        yield f"the volume {shown} has already been released, so Kubernetes may have erased its data"
+    replaced = draft.present(claim.name) if draft.action(claim.name) is Action.REPLACE else None
+    if replaced and volume_of(replaced) != name:
+        yield from pods_with_other_volume(draft, claim)
+
+
+def _is_being_erased(volume: ObjectState) -> bool:
+    return policy_of(volume) != RETAIN and dig(volume.object, "status", "phase") in ("Released", "Failed")
+
+
+def _of_jobs(draft: Draft) -> Iterator[str]:
+    jobs = [step for step in draft.steps.values() if step.key.path == "jobs" and step.action in CREATING]
+    if names := [str(step.key) for step in jobs if _will_run(peek(step.new_value(b"")))]:
+        yield (
+            "a Job that comes back unfinished will run again, even if it has finished since: "
+            f"{listed(names, _MAX_NAMED_OBJECTS)}"
+        )
+
+
+def _will_run(job: Object) -> bool:
+    if not job or dig(job, "spec", "suspend") or dig(job, "status", "completionTime"):
+        return False
+    reached = [one.get("type") for one in records(job, "status", "conditions") if one.get("status") == "True"]
+    return "Complete" not in reached and "Failed" not in reached
+
+
+def _of_volumes(draft: Draft, volumes: list[ObjectState]) -> Iterator[str]:
+    created = [volume for volume in volumes if draft.action(volume.name) is Action.CREATE]
+    if names := [volume.key.name for volume in created if policy_of(volume) != RETAIN and claim_of(volume)]:
+        yield f"if Kubernetes has erased the data in {named_volumes(names)}, they do not come back"
+    if names := [volume.key.name for volume in volumes if draft.action(volume.name) is Action.REPLACE]:
+        yield f"this replaces {named_volumes(names)}. The current data stay on the storage until you remove them"
+
+
+def _of_services(draft: Draft, services: list[ObjectState]) -> Iterator[str]:
+    taken: dict[str, ObjectKey] = {}
+    reserved: set[int] = set()
+    for present in states(draft.kine, draft.kine.heads(SERVICES.prefix)):
+        reserved.update(_node_ports(present.object))
+        if present.name not in draft.steps:
+            taken.update(dict.fromkeys(_addresses(present.object), present.key))
+    ports: list[str] = []
+    for service in services:
+        for address in _addresses(service.object):
+            if address in taken:
+                yield f"{service.key} has {address}, which {taken[address]} now uses"
+        ports += [str(port) for port in _node_ports(service.object) if port not in reserved]
+    if ports:
+        yield (
+            f"Kubernetes does not reserve the node {plural(len(ports), 'port')} {listed(ports, _MAX_NAMED_OBJECTS)} "
+            "again at once. Until its next repair, within some minutes, a new Service may get the same port"
+        )
+
+
+def _node_ports(service: Object) -> list[int]:
+    ports = [dig(port, "nodePort", of=int) for port in records(service, "spec", "ports")]
+    ports.append(dig(service, "spec", "healthCheckNodePort", of=int))
+    return [port for port in dict.fromkeys(ports) if port]
+
+
+def _addresses(service: Object) -> list[str]:
+    """Name the addresses and node ports of a Service, which no other Service may have."""
+    addresses = [f"the address {ip}" for ip in dig(service, "spec", "clusterIPs", of=list) if ip != "None"]
+    return addresses + [f"the node port {port}" for port in _node_ports(service)]

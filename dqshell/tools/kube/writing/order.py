@@ -1,0 +1,112 @@
+"""Sort the steps of a plan by their references, so that every state on the way is safe for the controllers."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from typing import NamedTuple
+
+from ....system.ordering import sort_topologically
+from ..resources import NAMESPACES
+from .declared import CLAIMS
+from .references import stem_of
+from .steps import Action, Step
+
+
+class Ordered(NamedTuple):
+    """A step in its place."""
+
+    step: Step
+    needs: tuple[str, ...]  # if the step for one of these keys is not written, this one must not be
+
+
+Group = list[Ordered]  # steps that belong together, and go into one statement
+
+
+def in_order(steps: Sequence[Step]) -> list[Group]:
+    """Return the protection of volumes first, then what is created or changed, and the deletions last."""
+    protections = [[Ordered(step, ())] for step in steps if step.action is Action.RETAIN]
+    deletions = [step for step in steps if step.action is Action.DELETE]
+    others = [step for step in steps if step.action not in (Action.RETAIN, Action.DELETE)]
+    names_by_uid = {step.references.uid: step.name for step in (*deletions, *others) if step.references.uid}
+    return protections + _groups(others, names_by_uid) + _groups(deletions, names_by_uid)
+
+
+def _groups(steps: list[Step], names_by_uid: Mapping[str, str]) -> list[Group]:
+    # Where no reference decides, passive objects come first, because an operator may look for them by a name that only
+    # it knows. An encrypted object comes last, because anything may be its owner.
+    steps = sorted(steps, key=lambda step: (not step.references.is_readable, not step.references.is_passive))
+    by_name = {step.name: step for step in steps}
+    parents = {step.name: _parents(step, names_by_uid) for step in steps}
+    parents_here = {name: [parent for parent in its if parent in by_name] for name, its in parents.items()}
+
+    # A family is what parents connect. It is named after its first member.
+    family_of = _connected(parents_here)
+    members: dict[str, Group] = defaultdict(list)
+    names, _ = sort_topologically(parents_here)
+    for name in names:
+        step = by_name[name]
+        members[family_of[name]].append(Ordered(step, _needs(step, parents[name])))
+
+    earlier_families: dict[str, list[str]] = {family_of[step.name]: [] for step in steps}
+    for first, second in _pairs(by_name):
+        earlier_families[family_of[second]].append(family_of[first])
+    families, _ = sort_topologically(earlier_families)
+    return [members[family] for family in families]
+
+
+def _parents(step: Step, names_by_uid: Mapping[str, str]) -> list[str]:
+    """Return the keys of the owners and the partner.
+
+    They come first. Without them, the object would be given up at once; after its deletion, they would make it again.
+    """
+    references = step.references
+    parents = [names_by_uid[uid] for uid in references.owner_uids if uid in names_by_uid]
+    if references.partner:
+        parents.append(references.partner)
+    return parents
+
+
+def _needs(step: Step, parents: list[str]) -> tuple[str, ...]:
+    if step.action in (Action.CHANGE, Action.DELETE):
+        return tuple(parents)
+    # Without its claims, a StatefulSet would make empty ones.
+    return (*parents, *step.references.claim_stems)
+
+
+def _pairs(steps: Mapping[str, Step]) -> Iterable[tuple[str, str]]:
+    """Yield pairs of keys of which the first should be written before the second."""
+    claims_by_stem = defaultdict(list)
+    for name, step in steps.items():
+        if step.key.path == CLAIMS.path:
+            claims_by_stem[stem_of(name)].append(name)
+    for name, step in steps.items():
+        references = step.references
+        # A namespace is deleted first, too. From then on, controllers cannot make anything in it again.
+        if (namespace := NAMESPACES.key("", step.key.namespace)) in steps:
+            yield namespace, name
+        claims = [claim for stem in references.claim_stems for claim in claims_by_stem[stem]]
+        for used in (*references.uses, *claims):
+            if used not in steps or not steps[used].references.is_readable:
+                continue
+            if step.action is Action.DELETE:
+                yield name, used
+            else:
+                yield used, name
+
+
+def _connected(links: Mapping[str, list[str]]) -> dict[str, str]:
+    """Return for each name the first of all names that links connect it to, in either direction."""
+    neighbours = {name: list(linked) for name, linked in links.items()}
+    for name, linked in links.items():
+        for other in linked:
+            neighbours[other].append(name)
+    first_of: dict[str, str] = {}
+    for first in links:
+        waiting = [first]
+        while waiting:
+            name = waiting.pop()
+            if name not in first_of:
+                first_of[name] = first
+                waiting += neighbours[name]
+    return first_of

@@ -1,0 +1,74 @@
+"""Keep Kubernetes' garbage collector from deleting restored objects again.
+
+The collector remembers the uid of a deleted owner as absent, even after that owner is back. This does no harm until it
+examines one of the owner's objects, and it does that when it sees a reference to an object before the object itself.
+Each resource has its own watch, so the order of our rows does not prevent that. For example:
+
+    a custom resource    is remembered as absent
+    its Deployment       is examined, and deleted, if the collector sees the ReplicaSet first
+    its ReplicaSet
+
+So nothing may refer to the object in the middle until the collector has seen it. Its revisions are left out, because
+its controller makes the current one at once. Its other objects, such as claims, must be there from the start. They are
+written without their owners, and get them back some seconds later.
+
+The same goes for the objects of a custom resource that comes back with its definition. Until the API server serves that
+definition, the collector would not find their owner.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+from functools import partial
+
+from ....wording import listed
+from ..kine import Kine
+from ..resources import DEFINITIONS
+from .declared import REVISIONS
+from .draft import Draft
+from .editing import OWNERS, with_field_of
+from .order import Group, in_order
+from .steps import CREATING, Action, Step
+
+_MAX_NAMED_OBJECTS = 10
+
+
+def defer_owners(draft: Draft) -> None:
+    """Drop or mark the steps whose references to their owners would come too early."""
+    fragile = {step.references.uid: step for step in draft.steps.values() if _is_fragile(draft, step)}
+    without_history = set()
+    for name, step in list(draft.steps.items()):
+        owners = [fragile[uid] for uid in step.references.owner_uids if uid in fragile]
+        if not owners or step.action in (Action.DELETE, Action.CANCEL):
+            continue
+        if step.key.path in REVISIONS and owners[0].key.resource.group == "apps":
+            del draft.steps[name]
+            without_history.add(str(owners[0].key))
+        else:
+            draft.steps[name] = replace(step, defers_owners=True)
+    if without_history:
+        draft.warnings.append(
+            f"the rollout history of {listed(sorted(without_history), _MAX_NAMED_OBJECTS)} is left out. "
+            "With it, Kubernetes may delete a workload again that has an owner"
+        )
+
+
+def _is_fragile(draft: Draft, step: Step) -> bool:
+    """Whether the collector must not examine this object yet: it has an owner, or no API serves it so far."""
+    if step.action not in CREATING:
+        return False
+    return bool(step.references.owners) or draft.action(DEFINITIONS.key("", step.key.resource.full_name)) in CREATING
+
+
+def adoption(kine: Kine, written: Iterable[Step]) -> list[Group]:
+    """Return the steps that give these objects their owners back, if those still exist. Raises Error."""
+    draft = Draft(kine)
+    for step in written:
+        present = draft.present(step.name)
+        if present is None or present.is_terminating or present.uid != step.references.uid:
+            continue  # the second look reports it
+        if any(draft.has_owner_afterwards(step.key.namespace, owner) for owner in step.references.owners):
+            edit = partial(with_field_of, path=OWNERS, other=step.new_value(present.value))
+            draft.change(present, replace(present, value=edit(present.value)), edit)
+    return in_order(list(draft.steps.values()))

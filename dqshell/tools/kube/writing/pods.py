@@ -1,0 +1,63 @@
+"""Find the pods that use a claim, and those that the user must delete after a plan. Failures raise Error."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ....wording import listed, plural
+from ..kubectl import kubectl
+from ..resources import split
+from ..values import dig, records
+from .declared import PODS, ObjectState, states
+from .draft import Draft
+from .references import references_of
+
+
+def _pods(draft: Draft, namespace: str) -> Iterator[ObjectState]:
+    """Yield the pods that the plan leaves as they are."""
+    heads = draft.kine.heads(f"{PODS.prefix}{namespace}/")
+    return states(draft.kine, (head for head in heads if head.name not in draft.steps))
+
+
+def may_be_mounted(draft: Draft, claim: str) -> bool:
+    """Whether a pod names the claim with this key, or cannot be read."""
+    key = split(claim)
+    if key is None:
+        return False
+    return any(not pod.object or claim in references_of(pod).uses for pod in _pods(draft, key.namespace))
+
+
+def pods_with_other_volume(draft: Draft, claim: ObjectState) -> Iterator[str]:
+    """Yield a warning if pods have mounted the claim that this one replaces."""
+    if pods := [pod for pod in _pods(draft, claim.key.namespace) if claim.name in references_of(pod).uses]:
+        yield f"running pods keep the current volume of {claim.key} until they are recreated. {_deleting(draft, pods)}"
+
+
+def stuck_pods(draft: Draft, wanted: ObjectState) -> Iterator[str]:
+    """Yield a warning if a StatefulSet that is set back to this state will wait for a pod of another revision."""
+    spec, revision = dig(wanted.object, "spec"), dig(wanted.object, "status", "updateRevision")
+    is_rolling = dig(spec, "updateStrategy", "type") != "OnDelete"
+    if not revision or (is_rolling and dig(spec, "podManagementPolicy") == "Parallel"):
+        return
+    own = (pod for pod in _pods(draft, wanted.key.namespace) if pod.controller.get("uid") == wanted.uid)
+    if pods := [pod for pod in own if _is_stuck(pod, revision)]:
+        yield f"{wanted.key} does not replace a pod that is not ready. {_deleting(draft, pods)}"
+
+
+def _is_stuck(pod: ObjectState, wanted_revision: str) -> bool:
+    if pod.is_terminating or dig(pod.object, "metadata", "labels", "controller-revision-hash") == wanted_revision:
+        return False
+    conditions = records(pod.object, "status", "conditions")
+    return not any((one.get("type"), one.get("status")) == ("Ready", "True") for one in conditions)
+
+
+def _deleting(draft: Draft, pods: list[ObjectState]) -> str:
+    """Say how to delete pods. The plan may never be written, so there is no command that is safe only after it."""
+    names = [pod.key.name for pod in pods]
+    used = {name for pod in pods for name in references_of(pod).uses}
+    if held := [claim.key.name for name, claim in draft.ending_claims.items() if name in used and claim.loses_data]:
+        return (
+            f"Delete the {plural(len(names), 'pod')} {listed(names)} only after the data of the "
+            f"{plural(len(held), 'claim')} {listed(held)} are safe. Now, that would erase them"
+        )
+    return f"Afterwards, run:\n  {kubectl('delete', 'pod', *names, '-n', pods[0].key.namespace)}"

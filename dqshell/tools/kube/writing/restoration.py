@@ -1,0 +1,245 @@
+"""Choose the steps that make the declared objects as they are in a backup."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
+from functools import cached_property, partial
+from heapq import merge
+from itertools import groupby
+
+from ....errors import Refused
+from ....wording import listed
+from ..built_in import is_default
+from ..kine import Kine, NewestRow
+from ..resources import BUILT_IN, NAMESPACES, ROOT, ObjectKey
+from ..values import dig, peek
+from .declared import CLAIMS, NODES, PODS, REVISIONS, VOLUMES, ObjectState, is_derived, lasting, states
+from .draft import Draft, Edit
+from .editing import OWNERS, STATUS, Path, with_field, with_field_of
+from .pods import stuck_pods
+from .references import claim_of
+from .steps import RETAIN, policy_of
+
+_AUTOSCALERS = BUILT_IN["horizontalpodautoscalers"]
+_OWN_NAMESPACE = "kube-system"  # its uid stands for the cluster
+_LABELS, _GENERATION = ("metadata", "labels"), ("metadata", "generation")
+_MAX_NAMED_OBJECTS = 10
+
+# The reasons why an object is not made as it is in the backup.
+_ENDING = "the deletion had already begun when the backup was made"
+_MACHINE = "nodes are neither added nor removed"
+_HOLDS_DATA = "a volume that is not in the backup may hold data"
+
+
+@dataclass(frozen=True)
+class _Pair:
+    """A key in the cluster and in the backup. At least one of them has it."""
+
+    key: ObjectKey
+    present: ObjectState | None
+    wanted: ObjectState | None
+    load: Callable[[], bytes]  # reads the wanted value again when it is written, so that the plan holds no values
+
+
+def restoration(kine: Kine, source: Kine, namespace: str | None) -> Draft:
+    """Make all objects, or one namespace with its volumes, as they are in `source`. Raises Error."""
+    return _Restoration(kine, source, namespace).run()
+
+
+class _Restoration:
+    def __init__(self, kine: Kine, source: Kine, namespace: str | None) -> None:
+        self._kine, self._source, self._namespace = kine, source, namespace
+        self._draft = Draft(kine)
+        self._present_namespaces = _namespaces(kine)
+        self._wanted_namespaces = _namespaces(source)
+        self._revisions: list[_Pair] = []  # they come back only with their owner
+        self._left: dict[str, list[str]] = {}  # the objects that stay as they are, by the reason
+
+    def run(self) -> Draft:
+        draft = self._draft
+        source_has_objects = False
+        for pair in _side_by_side(self._kine, self._source, self._is_in_scope):
+            if pair.key.path == VOLUMES.path and not self._is_own_volume(pair):
+                continue
+            source_has_objects = source_has_objects or pair.wanted is not None
+            if not (pair.present and pair.wanted and pair.present.value == pair.wanted.value):
+                self._add(pair)
+        if not source_has_objects:
+            missing = f"no namespace {self._namespace}" if self._namespace else "no objects"
+            raise Refused(f"the backup has {missing}, so restoring it would only delete objects")
+        self._add_revisions()
+        ours, theirs = self._present_namespaces.get(_OWN_NAMESPACE), self._wanted_namespaces.get(_OWN_NAMESPACE)
+        if ours and theirs and ours.uid != theirs.uid:
+            draft.warnings.append("the backup is from another cluster: its kube-system has another uid")
+        for reason, names in self._left.items():
+            draft.warnings.append(f"not changed, because {reason}: {listed(names, _MAX_NAMED_OBJECTS)}")
+        return draft
+
+    def _is_in_scope(self, key: ObjectKey) -> bool:
+        return self._namespace in (None, _namespace_of(key)) or key.path == VOLUMES.path
+
+    def _is_own_volume(self, pair: _Pair) -> bool:
+        """Whether a volume belongs to what is restored. With a namespace, no other one may have claimed it since."""
+        if self._namespace is None:
+            return True
+        own = f"{CLAIMS.prefix}{self._namespace}/"
+        if pair.wanted is None or not claim_of(pair.wanted).startswith(own):
+            return False
+        return pair.present is None or (claim_of(pair.present) or own).startswith(own)
+
+    def _leave(self, key: ObjectKey, reason: str) -> None:
+        self._left.setdefault(reason, []).append(str(key))
+
+    def _add(self, pair: _Pair) -> None:
+        if pair.wanted:
+            self._restore(pair, pair.wanted)
+        elif pair.present:
+            self._remove(pair.present)
+
+    def _restore(self, pair: _Pair, wanted: ObjectState) -> None:
+        key, present = pair.key, pair.present
+        if is_derived(wanted, self._source) or (present and is_derived(present, self._kine)):
+            if key.path in REVISIONS and not present and not wanted.is_terminating:
+                self._revisions.append(pair)
+        elif wanted.is_terminating or self._is_in_ending_namespace(key):
+            self._leave(key, _ENDING)
+        elif present and _is_same_object(present, wanted):
+            self._change(present, wanted, pair.load)
+        elif key.path == NODES.path:
+            self._leave(key, _MACHINE)
+        else:
+            self._draft.create(wanted, present, pair.load)
+
+    def _remove(self, present: ObjectState) -> None:
+        key = present.key
+        # Without its namespace, controllers could not remove what they have derived.
+        loses_namespace = key.namespace in self._present_namespaces and key.namespace not in self._wanted_namespaces
+        if is_derived(present, self._kine) and not loses_namespace:
+            return
+        if self._is_in_ending_namespace(key):
+            self._leave(key, _ENDING)
+        elif key.path == NODES.path:
+            self._leave(key, _MACHINE)
+        elif key.path == VOLUMES.path and (claim_of(present) or not present.object):
+            self._leave(key, _HOLDS_DATA)
+        else:
+            self._draft.delete(present)
+
+    def _is_in_ending_namespace(self, key: ObjectKey) -> bool:
+        """Whether the backup was made while the namespace of this key was being deleted."""
+        namespace = self._wanted_namespaces.get(key.namespace)
+        return namespace is not None and namespace.is_terminating
+
+    def _add_revisions(self) -> None:
+        uids = self._draft.new_uids()
+        for pair in self._revisions:
+            if pair.wanted and pair.wanted.controller.get("uid") in uids:
+                self._draft.create(pair.wanted, None, pair.load)
+
+    def _change(self, present: ObjectState, wanted: ObjectState, load: Callable[[], bytes]) -> None:
+        edit: Edit
+        kept = self._kept_fields(present)
+        if not (present.object and wanted.object):
+            edit = partial(_whole, load)
+        elif present.key.path in (CLAIMS.path, VOLUMES.path, NODES.path):
+            edit = partial(_with_fields_of, load, self._restored_fields(present, wanted))
+        else:
+            edit = partial(_set_back, load, kept)
+        if present.key.path == VOLUMES.path and wanted.object and policy_of(wanted) == RETAIN != policy_of(present):
+            self._draft.to_retain.add(present.name)
+        if present.key.path == "statefulsets":
+            self._draft.warnings += stuck_pods(self._draft, wanted)
+        if present.is_terminating and wanted.object:
+            self._draft.cancel(present, edit)
+        else:
+            self._draft.change(present, replace(wanted, value=edit(present.value)), edit, kept)
+
+    def _restored_fields(self, present: ObjectState, wanted: ObjectState) -> tuple[Path, ...]:
+        """Claims, volumes and nodes describe real things, whose size and place a backup cannot change."""
+        uids = [dig(state.object, "spec", "claimRef", "uid", of=str) for state in (present, wanted)]
+        if uids[1] and uids[0] != uids[1]:  # a volume returns to its old claim
+            return _LABELS, ("spec", "claimRef")
+        if present.key.path == CLAIMS.path:  # its owner may come back, too
+            return _LABELS, OWNERS
+        return (_LABELS,)
+
+    def _kept_fields(self, present: ObjectState) -> tuple[Path, ...]:
+        """Return the fields that Kubernetes has set, apart from the status."""
+        if is_default(present.key, present.object):
+            return (("metadata", "uid"),)
+        if present.key.path == PODS.path:
+            return (("spec", "nodeName"),)
+        if present.name in self._autoscaled:
+            return (("spec", "replicas"),)
+        return ()
+
+    @cached_property
+    def _autoscaled(self) -> set[str]:
+        """The keys of the workloads that have an autoscaler, now and in the backup."""
+
+        def targets(table: Kine) -> Iterator[str]:
+            for scaler in states(table, table.heads(_AUTOSCALERS.prefix)):
+                yield self._draft.owner_name(scaler.key.namespace, dig(scaler.object, "spec", "scaleTargetRef"))
+
+        return set(targets(self._kine)) & set(targets(self._source))
+
+
+def _namespaces(table: Kine) -> dict[str, ObjectState]:
+    return {state.key.name: state for state in states(table, table.heads(NAMESPACES.prefix))}
+
+
+def _namespace_of(key: ObjectKey) -> str:
+    """Return the namespace that a key is in, or that it is."""
+    return key.name if key.path == NAMESPACES.path else key.namespace
+
+
+def _is_same_object(present: ObjectState, wanted: ObjectState) -> bool:
+    if not (present.object and wanted.object):
+        return True  # nothing tells that it is another one
+    # The defaults of another cluster have other uids. To replace them would take the controllers' rights for a moment.
+    return present.uid == wanted.uid or is_default(present.key, present.object)
+
+
+def _whole(load: Callable[[], bytes], _present: bytes) -> bytes:
+    return load()
+
+
+def _with_fields_of(load: Callable[[], bytes], paths: tuple[Path, ...], present: bytes) -> bytes:
+    wanted = load()
+    for path in paths:
+        present = with_field_of(present, path, wanted)
+    return present
+
+
+def _set_back(load: Callable[[], bytes], kept: tuple[Path, ...], present: bytes) -> bytes:
+    """Return the wanted value as the API would store an update: with today's status, and a new generation."""
+    value = load()
+    for path in (STATUS, *kept):
+        value = with_field_of(value, path, present)
+    if generation := dig(peek(present), *_GENERATION, of=int):
+        value = with_field(value, _GENERATION, generation + 1)
+    return value
+
+
+def _side_by_side(kine: Kine, source: Kine, is_in_scope: Callable[[ObjectKey], bool]) -> Iterator[_Pair]:
+    """Yield each key that either table has."""
+
+    def rows(table: Kine) -> Iterator[tuple[Kine, NewestRow, ObjectState]]:
+        heads = (head for head, key in lasting(table.heads(ROOT)) if is_in_scope(key))
+        for head, value in table.with_values(heads):
+            yield table, head, ObjectState(head.name, value, head.lease)
+
+    def name_of(row: tuple[Kine, NewestRow, ObjectState]) -> str:
+        return row[1].name
+
+    for _, group in groupby(merge(rows(kine), rows(source), key=name_of), name_of):
+        sides = list(group)
+        found = {table: state for table, _, state in sides}
+        _, head, state = sides[-1]  # the source's, if it has the key
+        yield _Pair(state.key, found.get(kine), found.get(source), partial(_load, source, head))
+
+
+def _load(source: Kine, head: NewestRow) -> bytes:
+    [(_, value)] = source.with_values([head])
+    return value

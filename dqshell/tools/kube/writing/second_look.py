@@ -1,0 +1,83 @@
+"""Read the objects again after a write, to see how Kubernetes' controllers have reacted."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+
+from ....system.log import Logger
+from ..kine import Kine
+from ..values import dig
+from .declared import CLAIMS, ObjectState
+from .references import volume_of
+from .statements import Done
+from .steps import RETAIN, Action, Step, policy_of
+
+_log = Logger(__name__)
+
+# k8s-dqlite looks for new rows once a second, and controllers act within another.
+REACTION_WAIT_SECONDS = 3.0
+
+
+@dataclass
+class SecondLook:
+    """What has become of the steps that were written."""
+
+    standing: list[Step] = field(default_factory=list)
+    undone: list[str] = field(default_factory=list)  # a sentence for each of the other steps
+    remarks: list[str] = field(default_factory=list)  # about steps that stand
+
+
+def second_look(kine: Kine, done: Sequence[Done]) -> SecondLook:
+    """Look at each key that has been written again since our step. Raises Error."""
+    last_steps = {one.step.name: one for one in done}
+    rows = kine.outline(after=min(one.revision for one in done))
+    rewritten = {name for id, name, _ in rows if name in last_steps and id > last_steps[name].revision}
+    look = SecondLook(
+        [one.step for one in done if one.step.action is Action.RETAIN and one != last_steps[one.step.name]]
+    )
+    for name, one in last_steps.items():
+        if name not in rewritten:
+            look.standing.append(one.step)
+            continue
+        present = ObjectState.of(kine.latest(name))
+        if reversal := _reversal(one, present):
+            look.undone.append(f"{one.step.key} {reversal}")
+            continue
+        look.standing.append(one.step)
+        if present and (remark := _remark(kine, one, present)):
+            look.remarks.append(f"{one.step.key} {remark}")
+    _log.info("%d steps are still in effect, and Kubernetes has undone %d", len(look.standing), len(look.undone))
+    return look
+
+
+def _reversal(done: Done, present: ObjectState | None) -> str:
+    """Say how the step was undone; "" if it stands."""
+    step = done.step
+    if step.action is Action.DELETE:
+        return ""
+    if present is None:
+        return "is deleted"
+    if step.action is Action.RETAIN:
+        return "" if policy_of(present) == RETAIN else f"has the policy {policy_of(present)} again"
+    if present.is_terminating:
+        return "is being deleted"
+    if present.uid != step.references.uid:
+        return "is replaced by another object"
+    if step.action is Action.CHANGE and present.fingerprint(step.ignored) == step.seen:
+        return "is changed back"
+    return ""
+
+
+def _remark(kine: Kine, done: Done, present: ObjectState) -> str:
+    step = done.step
+    if step.action is Action.DELETE:
+        return "has been created again"
+    if step.key.path == CLAIMS.path and dig(present.object, "status", "phase") == "Lost":
+        # The controller may see a claim before its volume. Then it binds them when it looks again.
+        volume = ObjectState.of(kine.latest(volume_of(present)))
+        if volume is None or dig(volume.object, "spec", "claimRef", "uid") not in (present.uid, None):
+            return "is Lost: it has no volume"
+    if step.action is not Action.RETAIN and present.fingerprint(step.ignored) != done.fingerprint:
+        return "has been changed again since it was written"
+    return ""

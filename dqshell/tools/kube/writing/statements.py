@@ -1,0 +1,226 @@
+"""Change keys as k8s-dqlite does, by new rows, so that the API server's cache and all watchers notice.
+
+Each statement tests and inserts, and commits by itself. So the write lock is never held across a round trip. It inserts
+all its rows, or none if one of their keys has been written since we read it. Then we read them again.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from ....driver import Value
+from ....errors import Cancelled, Error, Interrupted, Outcome, Partial, PartlyDone, interrupted
+from ....system import clock
+from ....system.log import Logger
+from ..kine import Kine
+from ..values import stand_in
+from .declared import ObjectState
+from .editing import OWNERS, with_field
+from .order import Group
+from .references import stem_of
+from .steps import Action, Conflict, NewRow, Step
+
+_log = Logger(__name__)
+
+# Kubernetes' writes fail after 0.6 s without the lock. Statements grow while they are quick, and shrink when slow.
+_QUICK_STATEMENT_SECONDS, _SLOW_STATEMENT_SECONDS = 0.015, 0.04
+_MIN_STATEMENT_BYTES, _MAX_STATEMENT_BYTES = 16_000, 128_000
+_OVERHEAD_BYTES_PER_STEP = 4_000  # for the pages of table and index
+# A group beyond these limits takes several statements. Old servers take 255 parameters, and a step has up to four.
+_MAX_GROUP_BYTES, _MAX_GROUP_STEPS = 1_000_000, 63
+_MAX_ATTEMPTS = 20  # for keys that are written again and again between our reading and our statement
+
+# The ids of the new rows are consecutive, so the tombstone before a "recreate" gets the highest id plus `place`.
+_INSERT = """
+INSERT INTO kine(name, created, deleted, create_revision, prev_revision, lease, value, old_value)
+WITH wanted(place, kind, seen, lease, stand_in, name, value) AS (VALUES {})
+SELECT wanted.name, kind IN ('create', 'recreate'), kind = 'delete',
+    CASE WHEN kind IN ('create', 'recreate') THEN 0 WHEN last.created THEN last.id ELSE last.create_revision END,
+    CASE WHEN kind = 'recreate' THEN (SELECT max(id) FROM kine) + place ELSE seen END,
+    CASE WHEN kind = 'delete' THEN last.lease ELSE wanted.lease END,
+    wanted.value,
+    CASE WHEN kind IN ('change', 'delete') THEN ifnull(stand_in, last.value) END
+FROM wanted LEFT JOIN kine AS last ON last.id = seen
+WHERE NOT EXISTS (
+    SELECT 1 FROM wanted AS other WHERE other.seen != (SELECT ifnull(max(id), 0) FROM kine WHERE name = other.name)
+)
+ORDER BY place"""
+
+
+class Done(NamedTuple):
+    """A step that was written."""
+
+    step: Step
+    revision: int  # no later row of its key is ours
+    fingerprint: bytes  # of the value that was written
+
+
+@dataclass
+class Written:
+    """The result of writing one or more plans."""
+
+    done: list[Done] = field(default_factory=list)
+    skipped: dict[str, Step] = field(default_factory=dict)  # their keys had changed in the meantime
+    held_back: dict[str, Step] = field(default_factory=dict)  # they need a step that was skipped
+    longest: float = 0.0  # the seconds of the slowest statement
+
+    @property
+    def without_owners(self) -> list[Step]:
+        return [one.step for one in self.done if one.step.defers_owners]
+
+
+class _Ready(NamedTuple):
+    """A step with the rows that it needs now."""
+
+    step: Step
+    seen: int  # the id that must still be the newest of its key; 0 for none
+    rows: list[NewRow]
+    fingerprint: bytes  # of the new value
+    stand_in: bytes | None  # for the old value, if that is damaged
+
+
+def write(kine: Kine, groups: Sequence[Group], written: Written, progress: Callable[[str], None]) -> None:
+    """Write the steps in their order, and note them in `written`. Raises an Error that says how many were written."""
+    total = len(written.done) + sum(step.is_shown for group in groups for step, _ in group)
+    _log.info("writing a plan of %d steps in %d groups", sum(map(len, groups)), len(groups))
+    waiting = deque(groups)
+    missing: set[str] = set()  # keys that are not as the plan wants them
+    limit = _MIN_STATEMENT_BYTES * 2
+    try:
+        while waiting:
+            took = _write_batch(kine, _next_batch(waiting, limit), written, missing)
+            written.longest = max(written.longest, took)
+            if took < _QUICK_STATEMENT_SECONDS:
+                limit = min(limit * 2, _MAX_STATEMENT_BYTES)
+            elif took > _SLOW_STATEMENT_SECONDS:
+                limit = max(limit // 2, _MIN_STATEMENT_BYTES)
+            progress(f"written {len(written.done):,} of {total:,}")
+            if waiting:
+                clock.sleep(min(took, 1.0))  # Kubernetes' turn
+    except Cancelled as cancelled:
+        raise _error_for_plan(cancelled.doubt or interrupted(""), written, total) from None
+    except Error as error:
+        raise _error_for_plan(error, written, total) from None
+    finally:
+        _log.info(
+            "%d steps are known to be written, %d were skipped, and %d held back",
+            len(written.done),
+            len(written.skipped),
+            len(written.held_back),
+        )
+        progress("")
+
+
+def _size(group: Group) -> int:
+    return sum(step.size + _OVERHEAD_BYTES_PER_STEP for step, _ in group)
+
+
+def _is_protection(group: Group) -> bool:
+    return group[0].step.action is Action.RETAIN
+
+
+def _next_batch(waiting: deque[Group], limit: int) -> Group:
+    """Take the steps of the next statement. The protection of volumes shares none with other steps."""
+    batch = list(waiting.popleft())
+    count = min(len(batch), _MAX_GROUP_STEPS)
+    while count > 1 and _size(batch[:count]) > _MAX_GROUP_BYTES:
+        count -= 1
+    if count < len(batch):
+        waiting.appendleft(batch[count:])
+        return batch[:count]
+    while waiting and _size(batch) + _size(waiting[0]) <= limit and _is_protection(batch) == _is_protection(waiting[0]):
+        batch += waiting.popleft()
+    return batch
+
+
+def _write_batch(kine: Kine, batch: Group, written: Written, missing: set[str]) -> float:
+    """Write what can be written of a batch. Returns the seconds that its statement took."""
+    for _ in range(_MAX_ATTEMPTS):
+        ready = _prepare(kine, batch, written, missing)
+        begun = clock.monotonic()
+        if not ready or _insert(kine, ready, written):
+            return clock.monotonic() - begun
+    for one in ready:
+        _skip(one.step, written.skipped, missing)
+    return 0.0
+
+
+def _prepare(kine: Kine, batch: Group, written: Written, missing: set[str]) -> list[_Ready]:
+    """Read the keys, and return the steps that have rows to write. Notes the steps that must be left out."""
+    rows = kine.latest_rows([step.name for step, _ in batch])
+    is_unprotected = any(step.action is Action.RETAIN for step in written.skipped.values())
+    ready = []
+    for step, needs in batch:
+        if step.name in missing:
+            continue
+        if is_unprotected or missing.intersection(needs):
+            _skip(step, written.held_back, missing)
+            continue
+        row = rows.get(step.name)
+        present = ObjectState.of(row)
+        try:
+            new_rows = step.rows(present, kine)
+        except Conflict:
+            _skip(step, written.skipped, missing)
+            continue
+        if new_rows:
+            value = new_rows[-1].value or b""
+            fingerprint = ObjectState(step.name, value).fingerprint(step.ignored)
+            if step.defers_owners:
+                new_rows[-1] = new_rows[-1]._replace(value=with_field(value, OWNERS, None))
+            old = stand_in(step.key, present.value) if present and not present.object else None
+            ready.append(_Ready(step, row.id if row else 0, new_rows, fingerprint, old))
+    return ready
+
+
+def _skip(step: Step, among: dict[str, Step], missing: set[str]) -> None:
+    among[step.name] = step
+    missing.add(step.name)
+    if (stem := stem_of(step.name)).endswith("-"):  # it may be the claim of a StatefulSet
+        missing.add(stem)
+
+
+def _insert(kine: Kine, ready: Sequence[_Ready], written: Written) -> bool:
+    """Write the steps with one statement. Returns whether their keys were still as we had read them."""
+    rows: list[str] = []
+    params: list[Value] = []
+    for step, seen, new_rows, _, old in ready:
+        literal = f"x'{old.hex()}'" if old else "NULL"  # it is short, and parameters are scarce
+        for kind, value in new_rows:
+            rows.append(f"({len(rows)}, '{kind}', {seen:d}, {step.lease:d}, {literal}, ?, ?)")
+            params += [step.name, value]
+    result = kine.session.run(_INSERT.format(", ".join(rows)), params)
+    if not result.rows_affected:
+        _log.info("an object changed after it was read, so a statement of %d steps wrote nothing", len(ready))
+        return False
+    _log.debug("wrote %d steps with one statement", len(ready))
+    for step, _, _, fingerprint, _ in ready:
+        written.done.append(Done(step, result.last_insert_id or 0, fingerprint))
+        written.skipped.pop(step.name, None)  # by an earlier plan
+        written.held_back.pop(step.name, None)
+    return True
+
+
+def _error_for_plan(error: Error, written: Written, total: int) -> Error:
+    """Say what became of the whole plan, in place of one statement."""
+    done = f"{len(written.done):,} of {total:,} changes"
+    error = error.amended(statement="INSERT INTO kine ...")
+    if error.outcome is Outcome.UNKNOWN:
+        advice = "The last write may or may not have been applied. To see what is left, run it with --dry-run."
+        known = Partial(done) if written.done else None
+        return error.amended(partial=known, advice=advice)
+    if error.outcome is Outcome.APPLIED:  # an interrupt came between the statement and our reading of its answer
+        partial = Partial(f"{done}, and those of one more statement")
+        return Interrupted("interrupted", advice="Run it again to write the remaining changes.").amended(
+            partial=partial
+        )
+    if not written.done:
+        return error
+    # The plan is partly written, so the class of the statement's error no longer fits.
+    kind = Interrupted if isinstance(error, Interrupted) else PartlyDone
+    return kind(error.message, advice="Run it again to write the remaining changes.").amended(
+        partial=Partial(done, left="the others")
+    )

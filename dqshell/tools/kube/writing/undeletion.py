@@ -1,0 +1,333 @@
+"""Choose the steps that bring an object back, with all that was deleted because of it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
+from functools import partial
+
+from ....errors import Error, Refused
+from ....system.shell_command import shell_command
+from ....wording import listed
+from ..kine import Kine, NewestRow, Row
+from ..resources import DEFINITIONS, NAMESPACES, ROOT, ObjectKey, split
+from ..sources import Removal
+from ..values import dig, is_being_deleted, peek
+from .declared import CLAIMS, PODS, REVISIONS, ObjectState, is_derived, lasting, states
+from .draft import Draft
+from .editing import FINALIZERS, with_field_of, without_deletion
+from .omissions import omissions, recently_deleted
+from .plans import CONTAINERS
+from .references import stem_of, volume_of
+from .steps import Action
+
+_FURTHER_BACK = "A node's log, an archive or a backup reaches further back: name it with --directory."
+_EARLIER = "Try an earlier time with --at, or an older backup."
+_MAX_NAMED_OBJECTS = 20
+# Finalizers that only wait, and so have done nothing yet.
+_PROTECTION_FINALIZERS = ("kubernetes.io/pvc-protection", "kubernetes.io/pv-protection")
+
+
+class NotThere(Error):
+    """The source does not have the object."""
+
+
+class PartlyThere(Refused):
+    """The source has only a part of what was in a namespace or a definition."""
+
+
+@dataclass(frozen=True)
+class _Former:
+    """An object as it was before its deletion."""
+
+    state: ObjectState
+    since: int = 0  # the revision with which its deletion began; 0 if the source still has the object
+
+
+def undeletion(
+    kine: Kine,
+    source: Kine,
+    name: str,
+    complete_after: Callable[[], int],
+    is_last: bool = True,
+    removals: Mapping[int, Removal] | None = None,
+) -> Draft:
+    """Bring back an object from `source`, which may be `kine` itself, or cancel its deletion.
+
+    `complete_after` returns the revision after which the source has all rows. Unless it `is_last`, the caller can offer
+    a source that reaches further back. `removals` has the rows that the source has only from a log. Raises Error.
+    """
+    draft = Draft(kine)
+    key, present = split(name), draft.present(name)
+    assert key is not None
+    _check_present(key, present)
+    advice = _FURTHER_BACK if source is kine else _EARLIER
+    former = _former(kine, source, name, present)
+    if former is None:
+        raise NotThere(f"no deletion of {key} was found", advice=advice)
+    if key.namespace:
+        _check_namespace(draft, source, key.namespace)
+    vanished = _vanished(source, removals) if removals else {}
+    compacted = {other for other, removal in vanished.items() if removal.is_compaction}
+    if key.path in CONTAINERS and (former.since or name in compacted):
+        _check_readable(former.state)
+        if former.since <= complete_after() or former.state.is_terminating:
+            what = f"compaction has removed a part of what was in {key}"
+            if not (is_last and _is_useful_in_part(key, present)):
+                raise PartlyThere(what, advice=advice)
+            draft.leave_out(f"{what}. {advice}")
+    _bring_back(draft, former.state)
+    earlier = _bring_back_companions(draft, source, former, compacted)
+    if present and present.is_terminating:
+        _cancel_all(draft, present)
+    _bring_back_claims_of_sets(draft, source)
+    _bring_back_volumes(draft, source)
+    draft.warnings += omissions(draft, source, [*_expected(draft, source, former), *earlier])
+    draft.warnings += _doubts(draft, name, vanished)
+    return draft
+
+
+def _check_present(key: ObjectKey, present: ObjectState | None) -> None:
+    if present is None:
+        return
+    if present.is_terminating and key.path == PODS.path:
+        delete = shell_command("dqshell", "kube", "delete", *key.words)
+        raise Refused(
+            f"{key} is still being deleted, and the deletion of a pod cannot be cancelled",
+            advice=f"Run this again when it is gone. If it is stuck:\n  {delete}",
+        )
+    # A namespace or a definition may have been created again. Then what was in the earlier one is still wanted.
+    if not present.is_terminating and key.path not in CONTAINERS:
+        words = ["-n", key.namespace] if key.namespace else []
+        restore = shell_command("dqshell", "kube", "restore", "FILE", *words, "--dry-run")
+        raise Refused(f"{key} exists", advice=f"To get an earlier state of it from a backup:\n  {restore}")
+
+
+def _is_useful_in_part(container: ObjectKey, present: ObjectState | None) -> bool:
+    """To cancel a deletion is urgent, and a definition is of use without its objects."""
+    return container.path != NAMESPACES.path or (present is not None and present.is_terminating)
+
+
+def _check_readable(container: ObjectState) -> None:
+    if container.key.path == NAMESPACES.path and not container.object:
+        restore = shell_command("dqshell", "kube", "restore", "FILE", "-n", container.key.name)
+        raise Refused(
+            f"{container.key} is encrypted or damaged, so it is not known when its deletion began",
+            advice=f"Take it from a backup, or from a directory with --at:\n  {restore}",
+        )
+
+
+def _check_namespace(draft: Draft, source: Kine, namespace: str) -> None:
+    """Refuse to bring an object back into a deleted namespace. If neither table knows the namespace, only warn."""
+    name = NAMESPACES.key("", namespace)
+    if _is_active(draft.kine.latest(name)):
+        return
+    if draft.kine.latest(name) or source.latest(name):
+        undelete = shell_command("dqshell", "kube", "undelete", "namespace", namespace)
+        raise Refused(f"its namespace {namespace} is deleted", advice=f"To bring back all of it:\n  {undelete}")
+    draft.warnings.append(f"its namespace {namespace} does not exist: create it with kubectl")
+
+
+# The history.
+
+
+def _is_active(row: Row | None) -> bool:
+    return row is not None and not row.deleted and not is_being_deleted(peek(row.value))
+
+
+def _former(kine: Kine, source: Kine, name: str, present: ObjectState | None) -> _Former | None:
+    """Return the object as it last existed. Another source than the cluster may be from before the deletion."""
+    if present and not present.is_terminating and (former := _before_deletion(source, name)):
+        return former
+    row = source.latest(name)
+    if source is not kine and row and _is_active(row):
+        return _Former(ObjectState(name, row.value, row.lease))
+    former = _before_deletion(source, name)
+    if former is None and present and present.is_terminating:
+        return _Former(present)
+    return former
+
+
+def _vanished(source: Kine, removals: Mapping[int, Removal]) -> dict[str, Removal]:
+    """Return the keys that look alive in the source, although their newest row has left the table."""
+    return {head.name: removals[head.id] for head in source.heads(ROOT) if not head.deleted and head.id in removals}
+
+
+def _doubts(draft: Draft, name: str, vanished: Mapping[str, Removal]) -> Iterator[str]:
+    """Yield warnings about what comes back without a tombstone, unless one DELETE took it with the object `name`."""
+    own = vanished.get(name)
+    if own and own.is_compaction:
+        yield f"the log lacks the deletion of {split(name)}, so it may also lack its last changes"
+        own = None
+    others = [step for step in draft.returning() if step.name != name and step.name in vanished]
+    if keys := [str(step.key) for step in others if vanished[step.name] != own]:
+        yield f"this also brings back what may have been deleted separately: {listed(keys, _MAX_NAMED_OBJECTS)}"
+
+
+def _before_deletion(source: Kine, name: str) -> _Former | None:
+    """The object before its last deletion began. With finalizers or a grace period, that was before its tombstone."""
+    earliest: Row | None = None
+    for row in source.past(name, backwards=True):
+        if _is_active(row):
+            continue  # it was created again after the deletion
+        if earliest is not None and row.id != earliest.prev_revision:
+            break  # compacted
+        earliest = row
+        if not is_being_deleted(peek(row.old_value)):
+            break
+    if earliest is None:
+        return None
+    return _Former(ObjectState(name, earliest.old_value or earliest.value, earliest.lease), earliest.id)
+
+
+def _states_before(source: Kine, heads: list[NewestRow], since: int) -> Iterator[ObjectState]:
+    """Yield these objects as they were before a revision, or as they are if that is 0."""
+    yield from states(source, [head for head in heads if not since or head.id <= since])
+    for head in heads:
+        if not since or head.id <= since:
+            continue
+        # The first write after that revision has, as its old value, what the object was until then.
+        later = next(source.past(head.name, after=since), None)
+        if later and later.old_value:
+            yield ObjectState(head.name, later.old_value, later.lease)
+
+
+# What goes with an object.
+
+
+def _contains(container: ObjectKey, key: ObjectKey) -> bool:
+    if container.path == NAMESPACES.path:
+        return key.namespace == container.name
+    return container.path == DEFINITIONS.path and "/" in key.path and key.resource.full_name == container.name
+
+
+def _companions(kine: Kine, source: Kine, former: _Former) -> list[ObjectState]:
+    """Return what the object contained or owned, apart from what was being deleted already."""
+    key = former.state.key
+    living = {head.name for head in kine.heads(ROOT) if not head.deleted}
+    contents, others = [], []
+    for head, other in lasting(source.heads(ROOT)):
+        # What an owner took with it is gone by now, or is a claim that waits for its pods.
+        may_be_gone = head.name not in living or other.path == CLAIMS.path
+        if _contains(key, other):
+            contents.append(head)
+        elif may_be_gone and key.namespace in ("", other.namespace):
+            others.append(head)
+    inside = list(_states_before(source, contents, former.since))
+    owned = _owned([former.state, *inside], _states_before(source, others, former.since))
+    return [state for state in (*inside, *owned) if not state.is_terminating]
+
+
+def _owned(owners: list[ObjectState], candidates: Iterable[ObjectState]) -> Iterator[ObjectState]:
+    """Yield the candidates that these objects own, directly or not."""
+    by_owner: dict[str, list[ObjectState]] = {}
+    for candidate in candidates:
+        for owner in candidate.owners:
+            by_owner.setdefault(dig(owner, "uid", of=str), []).append(candidate)
+        # A token is deleted with its account, although that is not its owner.
+        if account := dig(candidate.object, "metadata", "annotations", "kubernetes.io/service-account.uid", of=str):
+            by_owner.setdefault(account, []).append(candidate)
+    waiting = list(owners)
+    while waiting:
+        for owned in by_owner.pop(waiting.pop().uid, []):
+            waiting.append(owned)
+            yield owned
+
+
+def _expected(draft: Draft, source: Kine, former: _Former) -> Iterator[str]:
+    """Yield the keys of the claims that the returning workloads use, and of what a container had just lost."""
+    for step in draft.returning():
+        yield from (name for name in step.references.uses if name.startswith(CLAIMS.prefix))
+    if former.state.key.path in CONTAINERS and former.since:
+        contents = (head for head, key in lasting(source.heads(ROOT)) if _contains(former.state.key, key))
+        yield from recently_deleted(source, contents, former.since)
+
+
+# Steps.
+
+
+def _bring_back_companions(draft: Draft, source: Kine, former: _Former, compacted: set[str]) -> list[str]:
+    """Returns the keys that stay deleted. `compacted` has those whose tombstones the log lacks."""
+    companions = _companions(draft.kine, source, former)
+    # If the log reaches back to this deletion, those that it lacks were earlier.
+    earlier = set() if former.state.name in compacted else compacted
+    _bring_back_declared(draft, source, [state for state in companions if state.name not in earlier])
+    return [state.name for state in companions if state.name in earlier]
+
+
+def _bring_back_declared(draft: Draft, source: Kine, formers: list[ObjectState]) -> None:
+    """Bring back what controllers would not make again."""
+    revisions = []
+    for former in formers:
+        if not is_derived(former, source):
+            _bring_back(draft, former)
+        elif former.key.path in REVISIONS:
+            revisions.append(former)
+    uids = draft.new_uids()
+    for revision in revisions:
+        if revision.controller.get("uid") in uids:
+            _bring_back(draft, revision)
+
+
+def _bring_back(draft: Draft, former: ObjectState) -> None:
+    present = draft.present(former.name)
+    if present is None:
+        if former.is_terminating:
+            former = replace(former, value=without_deletion(former.value))
+            draft.warnings.append(
+                f"{former.key} was found only as it was during its deletion, so it may lack finalizers"
+            )
+        draft.create(former)
+    elif present.uid != former.uid:
+        if not present.is_terminating:
+            draft.warnings.append(f"{former.key} exists, and stays as it is")
+    elif present.is_terminating:
+        _cancel(draft, present, former)
+
+
+def _cancel(draft: Draft, present: ObjectState, former: ObjectState) -> None:
+    if former.is_terminating:
+        draft.cancel(present)
+    else:  # it gets back the finalizers that have run already
+        draft.cancel(present, partial(with_field_of, path=FINALIZERS, other=former.value))
+    finalizers = [str(name) for name in dig(former.object, *FINALIZERS, of=list) if name not in _PROTECTION_FINALIZERS]
+    if finalizers and draft.action(present.name) is Action.CANCEL:
+        draft.warnings.append(f"the finalizers of {present.key} may have begun their work: {', '.join(finalizers)}")
+
+
+def _cancel_all(draft: Draft, present: ObjectState) -> None:
+    """Cancel the deletion of the object, and of its contents, where the source does not know them."""
+    ending = [present]
+    if present.key.path in CONTAINERS:
+        heads = [head for head, key in lasting(draft.kine.heads(ROOT)) if _contains(present.key, key)]
+        ending += [state for state in states(draft.kine, heads) if not is_derived(state, draft.kine)]
+    begun = dig(present.object, "metadata", "deletionTimestamp", of=str)
+    for state in ending:
+        # What was being deleted before that stays so.
+        if state.name not in draft.steps and dig(state.object, "metadata", "deletionTimestamp", of=str) >= begun:
+            _cancel(draft, state, state)
+
+
+def _bring_back_claims_of_sets(draft: Draft, source: Kine) -> None:
+    """The claims of a StatefulSet cannot wait for a second command: it would make empty ones in their place."""
+    for stem in [stem for step in draft.returning() for stem in step.references.claim_stems]:
+        for head in source.heads(stem):
+            present = draft.present(head.name)
+            if stem_of(head.name) != stem or head.name in draft.steps or (present and not present.is_terminating):
+                continue
+            former = _former(draft.kine, source, head.name, present)
+            if former and not is_derived(former.state, source) and draft.present(volume_of(former.state)):
+                _bring_back(draft, former.state)
+
+
+def _bring_back_volumes(draft: Draft, source: Kine) -> None:
+    claims = [state for state in draft.written.values() if state.key.path == CLAIMS.path]
+    for name in map(volume_of, claims):
+        if not name or name in draft.steps:
+            continue
+        present = draft.present(name)
+        if present is None:
+            if former := _former(draft.kine, source, name, None) or _before_deletion(draft.kine, name):
+                _bring_back(draft, former.state)
+        elif present.is_terminating:
+            _cancel(draft, present, present)

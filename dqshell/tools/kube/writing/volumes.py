@@ -1,0 +1,176 @@
+"""Keep Kubernetes from erasing data.
+
+As soon as a volume with the policy Delete or Recycle has no claim, Kubernetes erases it. So each volume whose claim a
+plan may touch gets the policy Retain first. Only a person sets the old policy again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field, replace
+from enum import Enum, auto
+from typing import NamedTuple
+
+from ....errors import Refused
+from ....wording import listed, plural
+from ..ending_claims import EndingClaim, rescues
+from ..resources import NAMESPACES, ObjectKey, split
+from ..values import dig, encryption
+from .declared import CLAIMS, VOLUMES, ObjectState, states
+from .draft import Draft
+from .references import claim_of, references_of, stem_of, volume_of
+from .steps import RETAIN, Action, Step, policy_of
+
+_MAX_NAMED_VOLUMES = 10
+_REMOVING = (Action.DELETE, Action.REPLACE)
+
+
+class Fate(Enum):
+    """What becomes of a volume's claim."""
+
+    KEEPS_CLAIM = auto()
+    CLAIM_ENDS = auto()  # somebody else has deleted the claim, and it may still be wanted
+    LOSES_CLAIM = auto()
+
+
+class Retained(NamedTuple):
+    """A volume that gets the policy Retain."""
+
+    key: ObjectKey
+    old_policy: str
+    fate: Fate
+
+
+@dataclass
+class Protection:
+    """What a plan does for volumes."""
+
+    steps: list[Step] = field(default_factory=list)
+    erased: list[str] = field(default_factory=list)  # the volumes that the user has given up
+    retained: list[Retained] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)  # about the claims whose deletion goes on
+
+
+def protection(draft: Draft, may_erase: bool) -> Protection:
+    """Protect the volumes that the draft concerns. With `may_erase`, only those that keep their claim. Raises Error."""
+    result = Protection()
+    present = {volume.name: volume for volume in states(draft.kine, draft.kine.heads(VOLUMES.prefix))}
+    written = {name: volume for name, volume in draft.written.items() if volume.key.path == VOLUMES.path}
+    if not may_erase:
+        _refuse_encrypted(draft, present, written)
+    reach = Reach(draft)
+    for name, volume in (present | written).items():
+        if not volume.object or not (name in draft.to_retain or reach.concerns(volume)):
+            continue
+        fate = reach.fate(volume)
+        policy = policy_of(volume)
+        if may_erase and fate is not Fate.KEEPS_CLAIM and policy != RETAIN and name not in draft.steps:
+            result.erased.append(volume.key.name)
+            continue
+        if name in present and present[name].object:
+            result.steps.append(_retaining(present[name]))
+        if policy != RETAIN and name not in draft.to_retain and draft.action(name) is not Action.DELETE:
+            result.retained.append(Retained(volume.key, policy, fate))
+    protected = {step.key.name for step in result.steps}
+    result.warnings = [str(rescue) for rescue in rescues(_still_ending(draft, protected))]
+    return result
+
+
+def _still_ending(draft: Draft, protected: set[str]) -> Iterator[EndingClaim]:
+    """Yield the claims whose deletion the plan does not cancel or complete."""
+    for name, claim in draft.ending_claims.items():
+        namespace_ends = claim.namespace_is_terminating and NAMESPACES.key("", claim.key.namespace) not in draft.steps
+        if name not in draft.steps and (claim.is_terminating or namespace_ends):
+            yield replace(claim, namespace_is_terminating=namespace_ends, gets_retain=claim.volume in protected)
+
+
+def _retaining(volume: ObjectState) -> Step:
+    size, is_shown = 2 * len(volume.value), policy_of(volume) != RETAIN
+    return Step(Action.RETAIN, volume.name, volume.key, references_of(volume), size, volume.lease, is_shown=is_shown)
+
+
+class Reach:
+    """Tells which claims the steps of a draft reach, directly or through what controllers do because of them."""
+
+    def __init__(self, draft: Draft) -> None:
+        self._draft = draft
+        self._claims = {claim.name: claim for claim in states(draft.kine, draft.kine.heads(CLAIMS.prefix))}
+        steps = draft.steps.values()
+        self._namespaces = {step.key.namespace for step in steps if step.action is not Action.CREATE}
+        self._stems = {stem for step in steps if step.references.deletes_claims for stem in step.references.claim_stems}
+        returning = [step.references for step in draft.returning()]
+        self._used = {name for references in returning for name in (*references.uses, *references.claim_stems)}
+
+    def concerns(self, volume: ObjectState) -> bool:
+        draft, name = self._draft, claim_of(volume)
+        if volume.name in draft.steps or draft.action(name) not in (None, Action.CHANGE):
+            return True
+        if self._action_on_namespace(name) not in (None, Action.CHANGE) or stem_of(name) in self._stems:
+            return True
+        claim = self._claims.get(name)
+        if claim is None:
+            return self._is_wanted(name)
+        # It ends with the last pod that uses it.
+        if (claim.key.namespace in self._namespaces or self._is_wanted(name)) and self._is_ending(claim):
+            return True
+        return any(owner in draft.steps for owner in self._owners(claim))
+
+    def fate(self, volume: ObjectState) -> Fate:
+        draft, name = self._draft, claim_of(volume)
+        claim = draft.written.get(name) if name in draft.steps else self._claims.get(name)
+        if claim is None:
+            return Fate.CLAIM_ENDS if self._is_wanted(name) and name not in draft.steps else Fate.LOSES_CLAIM
+        if claim.uid and dig(volume.object, "spec", "claimRef", "uid", of=str) not in (claim.uid, ""):
+            return Fate.LOSES_CLAIM
+        if self._is_ending(claim):
+            return Fate.CLAIM_ENDS
+        if Action.DELETE in (self._action_on_namespace(name), *map(draft.action, self._owners(claim))):
+            return Fate.LOSES_CLAIM
+        if claim.owners and not any(draft.has_owner_afterwards(claim.key.namespace, owner) for owner in claim.owners):
+            return Fate.CLAIM_ENDS if name in draft.steps else Fate.LOSES_CLAIM
+        return Fate.KEEPS_CLAIM
+
+    def _is_wanted(self, claim: str) -> bool:
+        """Whether a workload that comes back uses the claim."""
+        return claim in self._used or stem_of(claim) in self._used
+
+    def _is_ending(self, claim: ObjectState) -> bool:
+        """Whether the claim, its namespace or an owner is being deleted, and the plan leaves it at that."""
+        above = (NAMESPACES.key("", claim.key.namespace), *self._owners(claim))
+        untouched = (self._draft.present(name) for name in above if name not in self._draft.steps)
+        return claim.is_terminating or any(state and state.is_terminating for state in untouched)
+
+    def _action_on_namespace(self, claim: str) -> Action | None:
+        key = split(claim)
+        return self._draft.action(NAMESPACES.key("", key.namespace)) if key else None
+
+    def _owners(self, state: ObjectState) -> Iterator[str]:
+        """Yield the keys of the owners of an object, and of their owners in turn."""
+        found, waiting = {""}, [state]
+        while waiting:
+            owned = waiting.pop()
+            for name in {self._draft.owner_name(owned.key.namespace, owner) for owner in owned.owners} - found:
+                found.add(name)
+                yield name
+                if owner := self._draft.present(name):
+                    waiting.append(owner)
+
+
+def _refuse_encrypted(draft: Draft, present: dict[str, ObjectState], written: dict[str, ObjectState]) -> None:
+    """Refuse a plan that puts an encrypted volume at risk, because we can neither read nor set its policy."""
+    encrypted = {name: volume for name, volume in present.items() if encryption(volume.value)}
+    at_risk = {name: volume for name, volume in written.items() if encryption(volume.value)}
+    for name, step in draft.steps.items():
+        if encrypted and step.key.path == CLAIMS.path and step.action in _REMOVING and (claim := draft.present(name)):
+            # An encrypted claim may be bound to any of them.
+            at_risk |= {key: one for key, one in encrypted.items() if not claim.object or key == volume_of(claim)}
+    if at_risk:
+        names = named_volumes([volume.key.name for volume in at_risk.values()])
+        raise Refused(
+            f"the policy of {names} is encrypted, so dqshell cannot keep Kubernetes from erasing the data",
+            advice="If the policy is Retain, or the data may be erased, use --erase-volumes.",
+        )
+
+
+def named_volumes(names: list[str]) -> str:
+    return f"the {plural(len(names), 'volume')} {listed(names, _MAX_NAMED_VOLUMES)}"

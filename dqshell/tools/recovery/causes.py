@@ -1,0 +1,230 @@
+"""Find out from its directory why a node of this machine does not answer, and what would cure that."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from time import gmtime, strftime
+
+from ...applications import PLAIN, Application
+from ...cluster.status.agreement import doubt_about_leader
+from ...cluster.status.node import View
+from ...data_directory.damage import DELETED
+from ...data_directory.description import NOTHING
+from ...data_directory.names import METADATA
+from ...driver import SPARE, role_name
+from ...driver.routing.advice.finding import Fact, Finding
+from ...system.progress import ReportProgress
+from ...system.shell_command import shell_command
+from ...wording import counted
+from .app_files import how_to_move
+from .data_owner import CLUSTER, INFO, application_of, is_of_this_machine, owner_of, why_running
+from .data_places import DataPlace
+from .inspect import Inspection, inspect
+from .two_clusters import Ask, two_clusters
+
+_MAX_SHOWN_DIAGNOSES = 3  # damaged places
+_LOG = r".*/\(open\|snapshot\|[0-9]+\)-[^/]*"  # the files of a log, for find(1)
+
+
+def causes(
+    place: DataPlace,
+    asked: View | None,
+    named: Application | None,
+    library: Callable[[], str],
+    progress: ReportProgress,
+    ask: Ask | None = None,
+) -> Iterator[Finding]:
+    """Yield a finding for each cause; for a node that answers, only a second cluster. Raises OSError.
+
+    `asked`: the cluster, or None if it could not be asked. `named`: the application that the user named. `library`: as
+    for `inspect`. `ask` reaches the members that only the node's files name.
+    """
+    view = asked or View([])
+    owner = owner_of(place.files)
+    if any(node.address == owner.address and node.is_online and not node.stands_alone for node in view.nodes):
+        return
+    cluster = named.name if named else None
+    inspection = inspect(place, library, progress, cluster)
+    # The log may know the address better than the program's own files do.
+    address = inspection.member.address if inspection.member else owner.address
+    application = named or application_of(owner, inspection.directory, place.shown, None)
+    node, subject = place.shown, f"the node of {place.shown}"
+    if address:
+        node, subject = address, f"the node of this machine, {address},"
+    if split := two_clusters(inspection, application.service(place.path), view, ask):
+        yield from split
+        return
+    if not _answering(view).isdisjoint([address, owner.address]):
+        return
+    is_removed = view.leader_is_confirmed and all(member.address != address for member in view.members())
+    if address and is_removed:
+        join = _ending_with(application.add_command())
+        step = f"Do not start it with this data. Move that aside, and let it join as a new member{join}"
+        step = f"{doubt_about_leader(view)} {step}".lstrip()
+        yield Finding(f"{subject} is not a member any more", step, address, Fact.WRONGLY_LISTED)
+        return
+    faults = [
+        *_address_faults(inspection, application, view, address),
+        *_file_faults(inspection, application, view, address),
+    ]
+    if asked and not faults and not _may_answer(inspection, view, address):
+        faults.append(_about_the_process(inspection, application, view, address))
+    yield from (replace(fault, text=f"{subject} {fault.text}", node=node) for fault in faults)
+
+
+def _answering(view: View) -> set[str]:
+    return {node.address for node in view.nodes if node.is_online}
+
+
+def _may_answer(inspection: Inspection, view: View, address: str) -> bool:
+    """A running node whose files do not name it may be any of those that answer."""
+    return bool(inspection.running and not address and _answering(view))
+
+
+# The texts of the findings below continue a sentence about the node.
+
+
+def _file_faults(inspection: Inspection, application: Application, view: View, address: str) -> Iterator[Finding]:
+    """Yield what is wrong with the node's disk and files."""
+    directory = inspection.place.shown
+    inspect = shell_command("dqshell", "inspect", directory)
+    for note in inspection.notes:
+        if note.finding.kind == "full":
+            yield Finding(f"has a full disk: {note.finding.what} at {directory}. {note.means}", note.advice)
+    refill = _refill_advice(inspection, application, view, address)
+    damage = sorted(inspection.damage, key=lambda diagnosis: diagnosis.fact)
+    for diagnosis in damage[:_MAX_SHOWN_DIAGNOSES]:
+        step = "\n  ".join([diagnosis.remedy, *diagnosis.to_type])
+        if refill and diagnosis.is_loss:
+            step = ""
+        elif len(diagnosis.to_type) > 1:  # the lines of a file would be wrong if they were joined
+            step = f"For the remedy, run:\n  {inspect}"
+        file = os.path.join(directory, diagnosis.finding.file)
+        yield Finding(f"has damage in {file}: {diagnosis.finding.what}. {diagnosis.means}", step, fact=diagnosis.fact)
+    if more := damage[_MAX_SHOWN_DIAGNOSES:]:
+        yield Finding(f"has damage in {counted(len(more), 'more place')}", f"Run:\n  {inspect}")
+    if refill:
+        yield Finding("can get all data from the others", refill, fact=Fact.DATA_LOST)
+
+
+def _refill_advice(inspection: Inspection, application: Application, view: View, address: str) -> str:
+    """How a node whose log is damaged gets a new one, and stays a member of its application; "" if it cannot.
+
+    The application's own removal would also drop the member's instances or disks. dqlite must forget the node, so that
+    it neither votes with an empty log nor counts as up to date. Its metadata stay: they have its last vote, and keep
+    the first node of a cluster from founding another one.
+    """
+    member = next((listed for listed in view.members() if listed.address == address), None)
+    metadata = inspection.directory.metadata
+    is_only_the_log = not any(diagnosis.finding.file in (*METADATA, INFO, CLUSTER) for diagnosis in inspection.damage)
+    is_loss = any(diagnosis.is_loss for diagnosis in inspection.damage)
+    if not (is_loss and is_only_the_log):
+        return ""
+    if not (view.leader_is_confirmed and member):  # nobody would send it the data
+        return ""
+    if not (metadata and metadata.term):
+        return ""
+    directory = os.path.realpath(inspection.place.path)
+    service = application.service(inspection.place.path)
+    aside = f"{directory}.damaged-{strftime('%Y%m%d-%H%M%S', gmtime())}"
+    steps = [
+        application.dqshell("remove", "--force", "--yes", member.address),
+        shell_command("mkdir", aside),
+        shell_command(
+            "find", directory, "-maxdepth", "1", "-type", "f", "-regex", _LOG, "-exec", "mv", "-t", aside, "{}", "+"
+        ),
+        application.dqshell("add", "--id", str(member.id), "--force", "--yes", member.address),
+        service.start,
+    ]
+    effect = ""
+    if inspection.running:
+        steps.insert(0, service.stop)
+        effect = service.stop_effect
+    commands = " && ".join(step for step in steps if step)
+    if service.start:
+        return f"Do that on this machine. {effect}".rstrip() + f" Run:\n  {commands}"
+    promotion = ""
+    if application is PLAIN and INFO not in inspection.directory.foreign and member.role != SPARE:
+        # No program assigns the roles, and only a running node can get one.
+        assign = application.dqshell("assign", member.address, role_name(member.role))
+        promotion = f" Once it runs, give it its role back with `{assign}`."
+    return (
+        f"Keep it stopped, and start it after the commands at the end, on this machine.{promotion} Run:\n  {commands}"
+    )
+
+
+def _address_faults(inspection: Inspection, application: Application, view: View, address: str) -> Iterator[Finding]:
+    """Yield what keeps the node from listening at its address."""
+    configured = application.own_address(inspection.place.files)
+    if configured and address and configured != address:
+        step = f"Write {address} into the settings of {application.title}."
+        yield Finding(f"is set up to listen at {configured} instead", step)
+    elif not is_of_this_machine(address):
+        move = _move_advice(inspection, application, view, address)
+        yield Finding("has an address that this machine does not have", f"Give the machine that address again. {move}")
+
+
+def _move_advice(inspection: Inspection, application: Application, view: View, address: str) -> str:
+    """Say how to give the node another address."""
+    if view.leader_is_confirmed:
+        remove = application.remove_command(view.names().get(address, ""), address, is_lost=True)
+        remove = remove or application.dqshell("remove", address)
+        join = f"Or move its data aside, remove it, and let it join again. {application.removal_effect}".rstrip()
+        return f"{join} To remove it, run this on another member:\n  {remove}"
+    first = "Or, if most voters have kept their addresses, start those, and run this check again."
+    objection, instead = application.move_objection(())
+    if objection:
+        stop = application.service(inspection.place.path).stop_advice("To stop a member, run on its machine")
+        return f"{first} Otherwise, stop all members. {instead} {stop}".rstrip()
+    if command := application.recover_command(inspection.place.path):
+        return f"{first} Otherwise, stop all members, and run this only on the one with the newest data:\n  {command}"
+    members = inspection.directory.members
+    if not members:
+        return "Or run this check on the machine of a voter, because this node has no data."
+    if len(members) == 1:
+        words = ["recover", inspection.place.shown, "--keep", address, "--move", f"{address}=NEW_ADDRESS"]
+        return f"Or stop it, and on this machine run:\n  {application.dqshell(*words, *application.recover_options)}"
+    return f"{first} Otherwise, {how_to_move(members, application)}."
+
+
+def _about_the_process(inspection: Inspection, application: Application, view: View, address: str) -> Finding:
+    """The finding for a node whose files and address have no fault."""
+    service = application.service(inspection.place.path)
+    absent = view.absent(view.nodes)
+    if absent.rejecting:
+        state = "running" if inspection.running else "stopped"
+        step = "First find out why the others reject this machine."
+        return Finding(f"is {state}, and no fault was found in its log", step, fact=Fact.STOPPED)
+    running = f"is running ({inspection.reason})"
+    if inspection.reason and address in absent.possible_nodes:
+        return Finding(f"{running}, but cannot be asked", "Check the certificates, and see its log.")
+    if inspection.running and address and not any(address in (node.address, node.listed_as) for node in view.nodes):
+        step = f"Here, run:\n  {shell_command('dqshell', 'health', '-s', address)}"
+        return Finding("is running, but was not asked, because the servers do not name that address", step)
+    if inspection.running:
+        step = f"See its log, or restart it. {service.restart_advice('For the restart, run')}".rstrip()
+        if address and any(node.named_leader == address for node in view.voters):
+            step = "Other voters name it as their leader, so keep it running. See its log, and check again."
+        return Finding(f"{running}, and its files show no fault", step)
+    if taken := why_running(inspection.place.path, [address]):
+        step = f"To see which program has it, run:\n  {shell_command('ss', '-ltnp')}"
+        return Finding(f"may be unable to use its port: {taken}", step)
+    # These are only notes if libdqlite on this machine is not affected. But the node's program may bring its own.
+    for note in inspection.notes:
+        if note.finding.kind in ("format", DELETED):
+            cause = f"{os.path.join(inspection.place.shown, note.finding.file)}: {note.finding.what}"
+            return Finding(f"is stopped, and may not start because of {cause}. {note.means}", note.advice)
+    metadata = inspection.directory.metadata
+    is_emptied = inspection.directory.last == NOTHING and metadata and metadata.term
+    if is_emptied and not view.leader_is_confirmed and len(view.voters) > 1:  # a leader would send it the data
+        text = "is stopped, and its log is empty, so its vote could elect a node that lacks committed writes"
+        return Finding(text, "Start the other voters first, and then run this check here again.", fact=Fact.DATA_LOST)
+    step = f"Start it{_ending_with(service.start)}"
+    return Finding("is stopped, and no fault was found in its files", step, fact=Fact.STOPPED)
+
+
+def _ending_with(command: str) -> str:
+    """The end of a sentence that tells what to do: the application's command for it, if it has one."""
+    return f":\n  {command}" if command else "."

@@ -1,0 +1,214 @@
+"""Find out which node a data directory belongs to, and whether that node runs.
+
+dqlite's own files do not tell. The files beside them do:
+
+    go-dqlite's app   info.yaml (this node) and cluster.yaml (the members) in the directory itself
+    dqlite_server     server-info in the directory itself (the C API of libdqlite that keeps its own list of nodes)
+    dqshell sandbox   ../sandbox.json
+    applications      see `Application.own_address` and `Application.local_members`
+"""
+
+from __future__ import annotations
+
+import errno
+import json
+import os
+import socket
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import closing, contextmanager, suppress
+from dataclasses import dataclass, field
+
+from ... import applications
+from ...applications import PLAIN, Application
+from ...data_directory.description import DataDirectory
+from ...data_directory.files import Folder, HeldFolder
+from ...data_directory.names import LOCK
+from ...system import small_files
+from ...system.atomic_file import lock
+
+APP, BARE = "app", "bare"
+INFO, CLUSTER = "info.yaml", "cluster.yaml"
+
+_UNUSABLE_FILE = (OSError, ValueError, KeyError, TypeError, OverflowError, RecursionError)
+
+
+@dataclass(frozen=True)
+class Owner:
+    """The node that a data directory belongs to, as far as the files beside dqlite's tell."""
+
+    kind: str  # APP for go-dqlite's app, or BARE for a program without its files
+    id: int = 0  # 0 if unknown
+    address: str = ""  # "" if unknown
+    family: Application = PLAIN  # the application whose files are beside the directory, or one like it
+    names: Mapping[str, str] = field(default_factory=dict)  # the application's names for the members, by address
+    roles: Mapping[int, int] = field(default_factory=dict)  # those in the application's list, by id; see spares.py
+
+
+def owner_of(files: Folder) -> Owner:
+    """Find the owner of a data directory, as far as possible. Changes nothing."""
+    family = applications.by_files(files)
+    try:
+        members = family.local_members(files)
+    except OSError:
+        members = []
+    names = {member.address: member.name for member in members if member.name}
+    if _exists(files, INFO) or _exists(files, CLUSTER):
+        return Owner(APP, *_recorded_node(files, _read_info), family, names, _listed_roles(files))
+    if address := family.own_address(files):
+        id = next((member.id or 0 for member in members if member.address == address), 0)
+        roles = {member.id: member.role for member in members if member.id and member.role is not None}
+        return Owner(BARE, id, address, family, names, roles)
+    return Owner(BARE, *_recorded_node(files, _read_server_info, _read_sandbox), family, names)
+
+
+def application_of(owner: Owner, directory: DataDirectory, shown: str, named: str | None) -> Application:
+    """The application that a directory belongs to, or PLAIN.
+
+    `named`: the user's choice with -C, which counts, because the directory may be a copy. Otherwise its path tells, in
+    `shown` if it is in an archive.
+    """
+    if application := applications.by_name(named):
+        return application
+    if owner.kind == BARE and owner.family is PLAIN:
+        return PLAIN
+    compresses = not directory.snapshot or directory.snapshot.compressed
+    return applications.by_path(owner.family, directory.path or shown, compresses)
+
+
+def _exists(files: Folder, name: str) -> bool:
+    try:
+        files.open(name).close()
+    except OSError as error:
+        return isinstance(error, PermissionError)  # only its owner may read it
+    return True
+
+
+def read(files: Folder, name: str, limit: int = small_files.MAX_FILE_BYTES) -> bytes:
+    """Read a file of at most `limit` bytes. Raises OSError."""
+    with files.open(name) as file:
+        data = file.read(limit + 1)
+    if len(data) > limit:
+        raise OSError(errno.EFBIG, os.strerror(errno.EFBIG), name)
+    return data
+
+
+def _recorded_node(files: Folder, *readers: Callable[[Folder], tuple[int, str]]) -> tuple[int, str]:
+    """The node's id and address, as the first of these readers finds them; 0 and "" if none does."""
+    import yaml
+
+    for reader in readers:
+        try:
+            return reader(files)
+        except (*_UNUSABLE_FILE, yaml.YAMLError):
+            continue
+    return 0, ""
+
+
+def _read_info(files: Folder) -> tuple[int, str]:
+    import yaml
+
+    info = yaml.safe_load(read(files, INFO, small_files.MAX_YAML_BYTES))
+    return int(info["ID"]), str(info["Address"])
+
+
+def _listed_roles(files: Folder) -> dict[int, int]:
+    """The roles in cluster.yaml, by id; none if it is unusable, or has only the addresses that a new node was given."""
+    import yaml
+
+    try:
+        nodes = yaml.safe_load(read(files, CLUSTER, small_files.MAX_YAML_BYTES))
+        roles = {int(node["ID"]): int(node["Role"]) for node in nodes}
+    except (*_UNUSABLE_FILE, yaml.YAMLError):
+        return {}
+    return {} if 0 in roles else roles
+
+
+def _read_server_info(files: Folder) -> tuple[int, str]:
+    """Read the three lines of the file: format, address, id."""
+    form, address, id = read(files, "server-info").decode().splitlines()
+    if form != "v1":
+        raise ValueError("another format")
+    return int(id), address
+
+
+def _read_sandbox(files: Folder) -> tuple[int, str]:
+    nodes = json.loads(read(files, "../sandbox.json"))["nodes"]
+    by_home = {os.path.basename(node["home"]): node for node in nodes}  # the sandbox may be a copy at another path
+    return int(by_home[files.name]["id"]), str(by_home[files.name]["address"])
+
+
+def why_running(directory: str, addresses: Iterable[str]) -> str:
+    """Why the directory's node seems to be running, or "". `addresses`: where it or other nodes would listen.
+
+    From dqlite 1.16.5 on, nodes hold a lock. An older idle node has no file open, but it listens. Nothing is sent to
+    any address.
+    """
+    if _is_locked(os.path.join(directory, LOCK)):
+        return f"{os.path.join(directory, LOCK)} is locked"
+    if pid := _writer_of(os.path.realpath(directory)):
+        return f"process {pid} writes to {directory}"
+    for address in addresses:
+        if _bind_error(address) == errno.EADDRINUSE:
+            return f"a program on this machine listens on {address}"
+    return ""
+
+
+@contextmanager
+def steady(files: Folder) -> Iterator[tuple[Folder, str]]:
+    """Give access to files that do not change while they are read, even if their node runs. Raises OSError.
+
+    Also yields why the node seems to be running, or "".
+    """
+    reason = why_running(files.path, ()) if files.path else ""
+    if not reason:
+        yield files, ""
+        return
+    with closing(HeldFolder(files.path)) as held:
+        yield held, reason
+
+
+def _is_locked(path: str) -> bool:
+    """Whether another process holds the lock of this file. The only way to find out is to take it for a moment."""
+    try:
+        with open(os.open(path, os.O_RDONLY | os.O_NONBLOCK), "rb") as file:
+            lock(file.fileno())
+    except OSError as error:
+        return isinstance(error, BlockingIOError)
+    return False
+
+
+def _writer_of(directory: str) -> int | None:
+    """The pid of another process that has one of the directory's open segments open. Only root can see other users'
+    processes."""
+    for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
+        with suppress(OSError):
+            for descriptor in os.listdir(f"/proc/{pid}/fd"):
+                with suppress(FileNotFoundError):  # it was closed in the meantime
+                    path = os.readlink(f"/proc/{pid}/fd/{descriptor}")
+                    if path.startswith(f"{directory}/open-") and pid != os.getpid():
+                        return pid
+    return None
+
+
+def is_of_this_machine(address: str) -> bool:
+    """Whether this machine has the IP address in `address`; True for anything else. Nothing is sent."""
+    host = address.rpartition(":")[0]
+    return _bind_error(f"{host}:0") != errno.EADDRNOTAVAIL  # a socket can bind only to an address of this machine
+
+
+def _bind_error(address: str) -> int | None:
+    """The errno with which a socket fails to bind to this address, if any. Names are not looked up."""
+    host, _, port = address.rpartition(":")
+    host = host.strip("[]")
+    family = socket.AF_INET6 if ":" in host else socket.AF_INET
+    try:
+        socket.inet_pton(family, host)  # fails for a name
+        with socket.socket(family) as probe:
+            # Otherwise, the recently closed connections of a stopped node would count.
+            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            probe.bind((host, int(port)))
+    except (ValueError, OverflowError):
+        return None
+    except OSError as error:
+        return error.errno
+    return None

@@ -1,0 +1,56 @@
+"""Explain what a deleted database means for a node.
+
+PRAGMA delete_database came with dqlite 1.18.3. It replicates a first page which says that the database has no pages.
+Older nodes do not understand that, and keep the database. What follows depends on where that page is:
+
+    the page is                                  up to 1.18.2                     from 1.18.3 on
+    only in the log                              harmed by the next snapshot      starts
+    in a snapshot, alone (1.18.3 and later)      does not start                   starts
+    in a snapshot's WAL (before 1.17.0)          starts                           does not start
+    in a snapshot, with more (1.17.0 to 1.18.1)  does not start                   does not start
+
+The last case is damage, which data_directory/directory.py finds. The others depend on the release, and are explained
+here.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+
+from ...data_directory.damage import DELETED, Finding
+from ...data_directory.description import DataDirectory
+from ...driver.quirks.releases import CANNOT_DELETE, Releases
+from .diagnosis import Diagnosis
+
+
+def check_deletions(directory: DataDirectory, library: Callable[[], str]) -> Iterator[tuple[Diagnosis, bool]]:
+    """Yield what deleted databases do to some releases, and whether the node is known not to start here.
+
+    `library` returns the version of libdqlite on this machine, or "". An old one proves nothing, because an application
+    that deletes databases may have brought its own.
+    """
+    snapshot = directory.snapshot
+    in_snapshot = snapshot.deleted if snapshot else []
+    if not directory.has_all_pages or not (in_snapshot or directory.deleted):
+        return
+    version = library()
+    is_new = bool(version) and not Releases(version, version).may(CANNOT_DELETE)
+    if snapshot and snapshot.half_deleted:
+        finding = Finding(snapshot.file, DELETED, f"it has the pages of the deleted {_named(snapshot.half_deleted)}")
+        means = "The node starts with dqlite up to 1.18.2, but not with a later release."
+        remedy = "To upgrade this node, remove it from the cluster, move its data aside, and add it as a new one."
+        yield Diagnosis(finding, means, remedy), is_new
+    elif is_new:
+        return
+    elif snapshot and in_snapshot and not snapshot.wal:
+        finding = Finding(snapshot.file, DELETED, f"it has the deleted {_named(in_snapshot)}")
+        yield Diagnosis(finding, "The node starts only with dqlite 1.18.3 or later.", ""), False
+    elif directory.deleted:
+        finding = Finding("", DELETED, f"the log deletes the {_named(directory.deleted)}")
+        means = "With dqlite before 1.18.3, the node may crash at its next snapshot, or not start after it."
+        yield Diagnosis(finding, means, "If it has such a release, stop it now, and upgrade it."), False
+
+
+def _named(databases: list[str]) -> str:
+    more = f" and {len(databases) - 1} more" if len(databases) > 1 else ""
+    return f"database {databases[0]!r}{more}"

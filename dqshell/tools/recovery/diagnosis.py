@@ -1,0 +1,352 @@
+"""Explain what damage to a data directory means for its node, and what to do.
+
+Both come from the prediction of the node's start (data_directory/start.py). A remedy is advised only if the node is
+predicted to start with the whole log after it.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import cached_property
+
+from ...applications import Application
+from ...cluster.status.quorum import majority
+from ...data_directory.configuration import StoredMember
+from ...data_directory.damage import DELETED, Finding, entries
+from ...data_directory.description import DataDirectory
+from ...data_directory.names import META, METADATA, closed_segments, snapshot_in
+from ...data_directory.start import Start, predict_start
+from ...driver import VOTER
+from ...driver.routing.advice.finding import Fact
+from ...system.shell_command import shell_command
+from .disk import OPEN_SEGMENT_BYTES
+from .soundness import ASK_THE_SERVER
+
+WRONG_PAGES = "wrong-pages"
+"""The kind of finding for a database that SQLite reports as damaged although all checksums are correct."""
+
+UNCHECKED = "unchecked"
+"""The kind of note for a database, or all, that this machine's SQLite could not check completely."""
+
+ODD_ENTRY = "odd-entry"
+"""The kind of finding for the first entry that differs from the one in most other directories."""
+
+_UNLESS_ALONE = (
+    "The lost entries may have added voters. If the cluster has other voters, do not start this node, because it "
+    "would lead alone. Start the others, remove it from the cluster, and add a new node."
+)
+
+
+@dataclass(frozen=True)
+class Diagnosis:
+    """A finding, with what it means for the node and what to do about it."""
+
+    finding: Finding
+    means: str  # the consequence for the node, in sentences
+    remedy: str  # what to do, in sentences; "" if there is nothing to do
+    to_type: Sequence[str] = ()  # the command or text that the remedy ends with, as lines to be typed as they are
+    is_loss: bool = False  # the node cannot continue with all of its data
+    is_harmless: bool = False  # the node does not need the damaged file, whatever else is damaged
+    moves: Sequence[str] = ()  # the files that the remedy says to move away
+    extends: bool = False  # the remedy says to add zeros to the file
+
+    @property
+    def advice(self) -> str:
+        """The remedy, and below it the lines to type."""
+        return "\n".join([self.remedy, *self.to_type])
+
+    @property
+    def fact(self) -> Fact:
+        if self.is_reversible:
+            return Fact.FILE_HIDDEN
+        return Fact.DATA_LOST if self.is_loss else Fact.FAULT
+
+    @property
+    def is_reversible(self) -> bool:
+        """Whether the file was only renamed or packed. To undo that may bring back what seems lost."""
+        return bool(self.finding.proper_name) or self.finding.kind == "packed"
+
+
+class Diagnostician:
+    """Explains the damage to one directory, whose files it reads again. Its methods raise OSError."""
+
+    def __init__(
+        self, directory: DataDirectory, member: StoredMember | None, shown: str, application: Application
+    ) -> None:
+        self._directory = directory
+        self._member = member  # the node that the directory belongs to, if known
+        self._shown = shown  # the directory as the user wrote it
+        self._application = application
+        self._id = member.id if member else 0
+        self._in_log = {segment.file for segment in directory.segments}
+        self._dropped = {dropped.file: dropped for dropped in directory.dropped}
+        self._closed = closed_segments(directory.files.names())
+        # The last entry in a sound snapshot.
+        self._covered = directory.snapshot.index if directory.snapshot and directory.snapshot.sound else 0
+        self._is_needed = _is_needed_for_majority(member, directory.members)
+
+    @cached_property
+    def start(self) -> Start:
+        """What happens if the node is started as it is."""
+        if not self._directory.damage:
+            return Start(last=self._directory.last.index)
+        return predict_start(self._directory, self._id)
+
+    def diagnose_all(self) -> list[Diagnosis]:
+        """Explain all damage. The remedies count only together."""
+        diagnoses = [self._diagnose(finding) for finding in self._directory.damage]
+        if not diagnoses:
+            return diagnoses
+        has_loss = any(diagnosis.is_loss for diagnosis in diagnoses)
+        if not has_loss and self._is_cured_by(diagnoses):
+            return diagnoses
+        # The remedies do not bring the whole log back, so none that changes the node's files may be advised.
+        for position, diagnosis in enumerate(diagnoses):
+            if not diagnosis.is_harmless and not diagnosis.is_reversible:
+                diagnoses[position] = self._give_up(diagnosis.finding, diagnosis.means)
+        return diagnoses
+
+    def _is_cured_by(self, diagnoses: Sequence[Diagnosis]) -> bool:
+        """Whether the node starts with the whole log after these remedies."""
+        moved = {name for diagnosis in diagnoses for name in diagnosis.moves}
+        extended = {diagnosis.finding.file for diagnosis in diagnoses if diagnosis.extends}
+        if not moved and not extended:
+            return self.start.loads(self._directory.last.index)
+        return predict_start(self._directory, self._id, moved, extended).loads(self._directory.last.index)
+
+    def _give_up(self, finding: Finding, means: str = "") -> Diagnosis:
+        """The diagnosis for damage that has no remedy in this directory."""
+        condition = ""
+        has_own_recovery = self._directory.path and self._application.recover_command(self._directory.path)
+        if self._directory.has_all_pages and self._directory.members and not has_own_recovery:
+            if len(self._directory.members) > 1:  # the machines of the others may print the same
+                condition = (
+                    " If other nodes still have data, recover only once, on one machine: add copies of their "
+                    "directories, and their addresses, to the command below."
+                )
+            goal = "continue with all that can be read"
+            address = self._member.address if self._member else "ADDRESS"
+            options = self._application.recover_options
+            command = shell_command("dqshell", "recover", self._shown, "--keep", address, *options)
+        else:  # recover would refuse
+            goal = "save what can be read"
+            command = shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", self._shown)
+        if self._is_needed and self._knows_the_voters:
+            remedy = (
+                f"Do not start this node, and keep its data: there is no majority without it.{condition} To {goal}:"
+            )
+        elif self._is_needed:
+            remedy = (
+                "Do not start this node, and keep its data. Its files do not show whether the cluster works without "
+                "it. If other nodes have a leader, remove it from the cluster, and add a new node. If they are "
+                "stopped, start them first. The rest applies only if there are no others, or if they cannot get a "
+                f"leader.{condition} To {goal}:"
+            )
+        else:
+            release = " with dqlite 1.18.3 or later" if finding.kind == DELETED else ""
+            remedy = (
+                "Do not start this node. If the others have a leader, remove it from the cluster, move its data "
+                f"aside, and add it as a new one{release}. If they are stopped, start them first. The rest applies "
+                f"only if they cannot get a leader.{condition} To {goal}:"
+            )
+        return Diagnosis(finding, means or self._verdict, remedy, [command], is_loss=True)
+
+    @property
+    def _knows_the_voters(self) -> bool:
+        """Whether the files show who votes, and which node this is. Unreadable entries may have added members."""
+        return self._member is not None and not (self._directory.lost or self._directory.dropped)
+
+    @property
+    def _would_lead_alone(self) -> bool:
+        """Whether the entries that can be read list no other voter."""
+        return self._is_needed and sum(member.role == VOTER for member in self._directory.members) <= 1
+
+    @cached_property
+    def _verdict(self) -> str:
+        """One sentence on what happens if the node is started as it is."""
+        start = self.start
+        if snapshot_in(start.fails_at):
+            return "The node does not start, or hangs."
+        if start.fails_at:
+            return "The node does not start."
+        if start.wrong:
+            return f"The node starts, but with wrong data from entry {start.wrong} on, and may abort."
+        if start.last < self._directory.end:
+            return f"The node starts, but loses {entries(start.last + 1, self._directory.end)}."
+        return f"The node starts, with all entries up to {start.last}."
+
+    def _diagnose(self, finding: Finding) -> Diagnosis:
+        """Explain one finding, as if it were the only damage."""
+        if finding.proper_name:
+            return self._diagnose_renamed(finding)
+        if finding.kind in (WRONG_PAGES, "unfit", "misnumbered"):
+            if self.start.fails_at:
+                return self._give_up(finding)
+            means = "The node starts with it or not, depending on the release, and has wrong or missing rows."
+            return self._give_up(finding, means)
+        if finding.kind == "packed":
+            return Diagnosis(
+                finding, self._verdict, "Unpack it before the node starts, and inspect the directory again."
+            )
+        if finding.kind in ("overlap", "misplaced"):
+            return self._diagnose_stray(finding)
+        if finding.file in METADATA:
+            return self._diagnose_metadata(finding)
+        if snapshot_in(finding.file):
+            return self._diagnose_deleted(finding) if finding.kind == DELETED else self._diagnose_snapshot(finding)
+        if finding.kind in ("gap", "behind", "unreadable"):
+            return self._give_up(finding)
+        if finding.file.startswith("open-"):
+            return self._diagnose_open_segment(finding)
+        return self._diagnose_closed_segment(finding)
+
+    def _start_advice(self) -> str:
+        """Advice to start a node that has lost something, and so should not decide an election."""
+        if self._would_lead_alone:
+            return f"{_UNLESS_ALONE} If there are no others, start this node."
+        if self._is_needed:
+            return "Start this node after the other members."
+        return "Start this node when the other members have a leader."
+
+    def _diagnose_renamed(self, finding: Finding) -> Diagnosis:
+        command = shell_command("mv", "-i", "--", finding.file, finding.proper_name)
+        advice = (
+            f"If that was done on purpose, move it out of {self._shown}. Otherwise, run this there, and inspect again:"
+        )
+        return Diagnosis(finding, self._verdict, advice, [command])
+
+    def _diagnose_stray(self, finding: Finding) -> Diagnosis:
+        advice = "Move it away before the node starts."
+        if dropped := self._dropped.get(finding.file):
+            advice += f" Keep it: it has {dropped.described()} that the log lacks."
+        return Diagnosis(finding, self._verdict, advice, moves=[finding.file])
+
+    def _diagnose_metadata(self, finding: Finding) -> Diagnosis:
+        directory = self._directory
+        # There are two such files, and the node needs only one that knows the term of its last entry.
+        knows_term = directory.metadata is not None and directory.metadata.term >= directory.last.term
+        if finding.kind != "behind" and knows_term:
+            advice = f"Move {finding.file} away: the other one has what the node needs."
+            return Diagnosis(finding, self._verdict, advice, moves=[finding.file])
+        means = f"{self._verdict} It has lost the record of its last vote, and may vote twice in one election."
+        if self._is_needed:
+            return self._give_up(finding, means)
+        if finding.kind == "behind":
+            return Diagnosis(finding, means, self._start_advice())
+        return Diagnosis(finding, means, f"Move {finding.file} away. {self._start_advice()}", moves=[finding.file])
+
+    def _diagnose_snapshot(self, finding: Finding) -> Diagnosis:
+        directory = self._directory
+        file = finding.file.removesuffix(META)
+        if not directory.has_all_pages:
+            return self._give_up(finding)
+        if finding.kind == "missing":
+            if self._is_needed:
+                return self._give_up(finding)
+            return Diagnosis(finding, f"{self._verdict} Perhaps it was receiving the snapshot.", self._start_advice())
+        newest = directory.snapshots[-1]
+        if directory.snapshot:
+            older = directory.snapshots[: directory.snapshots.index(directory.snapshot)]
+            if any(snapshot.file == file for snapshot in older):
+                return _harmless(finding, "a newer snapshot is intact")
+        if directory.last.index < newest.index:  # only the damaged snapshot has the last entries
+            return self._give_up(finding)
+        others = "the log has" if directory.is_whole else "an older snapshot and the log have"
+        means = f"{self._verdict} But {others} the same data."
+        return Diagnosis(finding, means, f"Move {file} and {file}{META} away.", moves=[file, file + META])
+
+    def _diagnose_deleted(self, finding: Finding) -> Diagnosis:
+        means = "The node does not start with any release. dqlite before 1.18.3 cannot delete a database."
+        as_damaged = self._diagnose_snapshot(finding)
+        if as_damaged.is_loss:
+            return self._give_up(finding, means)
+        # The log still has the deletion, so the old release would ruin its next snapshot, too.
+        remedy = f"Stop the node if it runs. {as_damaged.remedy} Then start it with dqlite 1.18.3 or later."
+        return Diagnosis(finding, f"{means} The other files have the same data.", remedy, moves=as_damaged.moves)
+
+    def _diagnose_closed_segment(self, finding: Finding) -> Diagnosis:
+        [segment] = closed_segments([finding.file])
+        if finding.file not in self._in_log and not self.start.fails_at:
+            return _harmless(finding, "a snapshot has its entries")
+        if segment.last <= self._covered:
+            older = [closed.file for closed in self._closed[: bisect_right(self._closed, segment)]]
+            advice = "Move it and all older segments away: a snapshot has their data."
+            return Diagnosis(finding, self._verdict, advice, moves=older)
+        is_last = segment.last >= self._directory.end
+        if finding.kind == "empty" and is_last and self.start.loads(segment.first - 1):
+            lost = f"If it ever had {entries(segment.first, segment.last)}, they are lost."
+            means = f"The node starts without this file, and loses nothing else. {lost}"
+            return Diagnosis(finding, means, self._start_advice())
+        return self._give_up(finding)
+
+    def _diagnose_open_segment(self, finding: Finding) -> Diagnosis:
+        if finding.last < self._directory.end:  # later segments have entries, which the node would lose
+            return self._give_up(finding)
+        if finding.kind == "cut-off":
+            return self._diagnose_cut_off(finding)
+        # Only damage to the very last entry can come from a write that was cut short.
+        if finding.first < finding.last or finding.at == 0:
+            return self._give_up(finding)
+        means = f"{self._verdict} A power cut does that to the entry that is being written."
+        return Diagnosis(finding, means, "After a power cut, or a repair with truncate, just start the node.")
+
+    def _diagnose_cut_off(self, finding: Finding) -> Diagnosis:
+        """A node drops a last batch that is damaged, but fails at one that its file is too short for."""
+        means = f"{self._verdict} {entries(finding.first, finding.last).capitalize()} and all that follows are missing."
+        with self._directory.files.source(finding.file) as source:
+            if source.size >= OPEN_SEGMENT_BYTES:  # only a batch that outgrows the allocated space is cut off here
+                means += " A kill or a power cut does that to a large commit that is being written."
+        condition = "Otherwise,"
+        if self._would_lead_alone:
+            condition = f"The rest applies only if you cannot. {_UNLESS_ALONE} If there are no others,"
+        advice = (
+            f"If this is a copy, copy it again from the stopped node. {condition} "
+            "run this in the file's directory, and start the node without these entries:"
+        )
+        zeros = f"+{(finding.missing_bytes + OPEN_SEGMENT_BYTES) >> 20}M"
+        return Diagnosis(finding, means, advice, [shell_command("truncate", "-s", zeros, finding.file)], extends=True)
+
+
+def _is_needed_for_majority(member: StoredMember | None, members: Sequence[StoredMember]) -> bool:
+    """Whether the other voters are too few to elect a leader. What is unknown counts as the worse case."""
+    voters = [voter for voter in members if voter.role == VOTER]
+    if not voters:
+        return True
+    may_vote = member is None or member in voters
+    others = len(voters)
+    if may_vote:
+        others -= 1
+    return others < majority(len(voters))
+
+
+def _harmless(finding: Finding, why: str) -> Diagnosis:
+    means = f"The node does not need it: {why}."
+    return Diagnosis(finding, means, "Check the disk: it may be failing.", is_harmless=True)
+
+
+def odd_entry(finding: Finding) -> Diagnosis:
+    """Explain a finding of the kind ODD_ENTRY."""
+    return Diagnosis(
+        finding,
+        "A node lacks a transaction without knowing it. A leader with a full disk can cause this.",
+        "Continue with the data of most members. Remove the others, move their data aside, and add them as new nodes.",
+    )
+
+
+def remark(finding: Finding, directory: DataDirectory) -> Diagnosis:
+    """Explain one of the directory's notes."""
+    if finding.kind == UNCHECKED and finding.file:
+        return Diagnosis(finding, "No damage was found in the rest.", ASK_THE_SERVER)
+    if finding.kind == UNCHECKED:
+        return Diagnosis(finding, "The node's files were checked.", "")
+    left_out = next((one for one in directory.left_out if one.file == finding.file), None)
+    contents = ""
+    if left_out:
+        contents = f" It has {left_out.described()} that the log lacks."
+    if finding.kind == "put-aside":
+        return Diagnosis(finding, f"The node started without it.{contents}", "Keep it until the cause is clear.")
+    if finding.kind == "empty":
+        return Diagnosis(finding, "The node ignores it. A full disk leaves such files.", "Check the space on the disk.")
+    return Diagnosis(finding, f"The node ignores it.{contents}", "")

@@ -1,0 +1,71 @@
+"""Check whether a node can still write to its disk, without reading the content of any file."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+
+from ...data_directory.names import PUT_ASIDE, snapshot_names
+from ...system.mounts import mount_of
+from ...system.shell_command import shell_command
+from ...wording import counted, listed, readable_size
+from .data_owner import CLUSTER, INFO
+
+OPEN_SEGMENT_BYTES = 8 << 20  # bytes that a node allocates for an open segment
+_NEW_FILES = 4  # two segments, and the two files of a snapshot
+
+
+def space_needed(snapshot_sizes: Iterable[int]) -> int:
+    """Nodes allocate segments in advance, and write a whole snapshot before they delete an old one."""
+    return 2 * OPEN_SEGMENT_BYTES + max(snapshot_sizes, default=0)
+
+
+def disk_faults(directory: str, with_space: bool) -> Iterator[tuple[str, str]]:
+    """Yield what keeps the node from storing changes, with its cure. The first continues a sentence about the node."""
+    disk, mount = os.statvfs(directory), mount_of(directory)
+    free = disk.f_bavail * disk.f_frsize
+    snapshots = [_size(directory, snapshot.file) or 0 for snapshot in snapshot_names(os.listdir(directory))]
+    needed = space_needed(snapshots)
+    cure = "Make room on this machine"
+    if mount is not None and mount.is_read_only:
+        fault = f"has a read-only file system at {directory}"
+        cure = "Look for errors of the disk in this machine's kernel log, repair it"
+    elif with_space and disk.f_blocks and free < needed:  # a file system without a limit reports a total of 0
+        fault = f"has a full disk: {directory} has {readable_size(free)} of free space"
+        fault += f", and needs {readable_size(needed)}"
+    elif disk.f_files and disk.f_favail < _NEW_FILES:
+        fault = f"has a full disk: {directory} has {counted(disk.f_favail, 'free inode')}"
+    else:
+        return
+    # If the cluster needs this node, it has no leader during the restart. LXD and Incus may then give up their start.
+    cure += ", and then restart the node. Afterwards, run this check again to see whether it has come back."
+    yield f"{fault}. It may store no more changes, so take no other node down", cure
+
+
+def emptied_files(directory: str) -> Iterator[tuple[str, str]]:
+    """A running program does not miss these files, which a full disk may leave empty."""
+    for name in INFO, CLUSTER:
+        if _size(directory, name) == 0:
+            inspect = shell_command("dqshell", "inspect", directory)
+            yield f"may not start again, because its {name} is empty", f"For the remedy, run this here:\n  {inspect}"
+
+
+def dropped_files(directory: str) -> Iterator[tuple[str, str]]:
+    """At its start, a node renames a damaged segment, and goes on without a word. Only a leader can send it again."""
+    if names := sorted(name for name in os.listdir(directory) if name.startswith(PUT_ASIDE)):
+        inspect = shell_command("dqshell", "inspect", directory)
+        cure = (
+            f"This warning ends when you move the {PUT_ASIDE}* files out of the data directory. First check the disk, "
+            f"and run this here to see what they contain:\n  {inspect}"
+        )
+        yield (
+            f"has put damaged data aside as {listed(names)}: its transactions are lost, unless another node had them",
+            cure,
+        )
+
+
+def _size(directory: str, name: str) -> int | None:
+    with suppress(FileNotFoundError):  # a running node deletes its old snapshots
+        return os.path.getsize(os.path.join(directory, name))
+    return None

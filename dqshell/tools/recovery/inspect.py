@@ -1,0 +1,298 @@
+"""Inspect the data directories of nodes, and find the newest. Nothing is ever written there."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import closing
+from dataclasses import dataclass, replace
+
+from ...applications import Application
+from ...cluster.status.quorum import majority
+from ...data_directory.configuration import StoredMember
+from ...data_directory.damage import DELETED, Finding
+from ...data_directory.description import DataDirectory, Position, Snapshot
+from ...data_directory.directory import read_directory
+from ...data_directory.files import Folder
+from ...data_directory.names import LOCK
+from ...data_directory.pages import SizeCollector
+from ...data_directory.start import Start
+from ...driver import SPARE, VOTER
+from ...driver.quirks.releases import ABORTS_ON_WAL, READS_ONE_COMPRESSION, Releases
+from ...system.progress import ReportProgress, ignore
+from ...wording import readable_size
+from .app_files import check_app_files, check_both_missing, unknown_files
+from .data_owner import Owner, application_of, owner_of, steady, why_running
+from .data_places import DataPlace
+from .database_copies import Copies
+from .deleted_databases import check_deletions
+from .diagnosis import ODD_ENTRY, UNCHECKED, WRONG_PAGES, Diagnosis, Diagnostician, odd_entry, remark
+from .disk import space_needed
+from .parting import Parting, describe_own_part, find_parting
+from .spares import why_left_behind
+
+
+@dataclass
+class Inspection:
+    """The findings about one directory."""
+
+    place: DataPlace
+    directory: DataDirectory
+    member: StoredMember | None  # the node that it belongs to, if known
+    running: bool | None  # whether a node uses the directory; None if unclear
+    reason: str  # why a node seems to use it, or ""
+    databases: dict[str, int]  # their sizes in bytes, by name
+    damage: list[Diagnosis]
+    notes: list[Diagnosis]  # facts that are not damage
+    start: Start  # what libdqlite makes of the files
+    names: Mapping[str, str]  # the application's names for the members, by address
+    # `compare` fills in the rest.
+    newest: bool = False  # no other directory has a newer log, apart from those that it has parted from
+    alone: tuple[int, int] | None = None  # the first and last entry that the newest directory does not have
+    strange: bool = False  # it has no member in common with the newest directory
+    parting: Parting | None = None  # from the newest directory of another side; `alone` then refers to that one
+    own_part: str = ""  # what it has since then, in words
+
+    @property
+    def members(self) -> list[StoredMember]:
+        """The members in the log, but the node itself with the role that its application knows."""
+        own = self.member
+        return [own if own and own.id == member.id else member for member in self.directory.members]
+
+
+def inspect(
+    place: DataPlace,
+    library: Callable[[], str] = lambda: "",
+    progress: ReportProgress = ignore,
+    cluster: str | None = None,
+) -> Inspection:
+    """Inspect a directory. `library`: returns the version of libdqlite on this machine, or "". `cluster`: the
+    application that the user named.
+
+    Raises OSError if the directory cannot be read.
+    """
+    owner = owner_of(place.files)
+    with steady(place.files) as (files, reason), closing(Copies()) as copies:
+        # The databases of a running node are not copied for SQLite, because that could slow it.
+        sizes: SizeCollector = copies
+        if reason:
+            sizes = SizeCollector()
+            directory = read_directory(files, sizes, to_start=True)
+        else:
+            directory = read_and_check(files, copies, progress, to_start=True)
+        member = own_member(directory, owner)
+        left_behind = why_left_behind(place.files, owner, directory.members)
+        if member and left_behind and member.id in owner.roles:
+            member = replace(member, role=SPARE)
+        application = application_of(owner, directory, place.shown, cluster)
+        diagnostician = Diagnostician(directory, member, place.shown, application)
+        damage = diagnostician.diagnose_all()
+        start = diagnostician.start
+    directory.files = place.files  # those of `steady` are closed now
+    damage += check_app_files(directory, member, place.shown, application)
+    damage += _check_start(application, place.files)
+    notes = [remark(finding, directory) for finding in [*directory.notes, *unknown_files(directory)]]
+    notes += check_both_missing(directory, owner, member)
+    notes += _note_if_left_behind(left_behind)
+    by_release: list[tuple[Diagnosis, bool]] = []
+    if not any(finding.kind == DELETED for finding in directory.damage):  # otherwise, its remedy names the release
+        by_release += check_deletions(directory, library)
+    if directory.snapshot:
+        by_release += check_format(directory.snapshot, library(), application.compresses)
+    for diagnosis, is_fatal in by_release:
+        if is_fatal:
+            damage.append(diagnosis)
+            start = Start(diagnosis.finding.file)
+        else:
+            notes.append(diagnosis)
+    running: bool | None = bool(reason)
+    if place.path:
+        notes += _check_free_space(directory)
+        if not reason and member and not os.path.exists(os.path.join(place.path, LOCK)):
+            reason = why_running(place.path, [member.address])  # older nodes have no lock
+            if reason:
+                running = None  # the program at that address may use another copy of this directory
+    return Inspection(place, directory, member, running, reason, sizes.bytes, damage, notes, start, owner.names)
+
+
+def _note_if_left_behind(why: str) -> Iterator[Diagnosis]:
+    if why:
+        finding = Finding("", "left-behind", f"the file {why}")
+        advice = "For a backup or a recovery, prefer the data of a voter or a stand-by."
+        yield Diagnosis(finding, "Its data may be far behind the cluster.", advice)
+
+
+def _check_start(application: Application, files: Folder) -> Iterator[Diagnosis]:
+    """Yield what in the application's own files keeps it from starting."""
+    fault, cure = application.start_obstacle(files)
+    if fault:
+        remedy, *to_type = map(str.strip, cure.splitlines())
+        yield Diagnosis(Finding(application.beside, "contradiction", fault), "That has cost no data.", remedy, to_type)
+
+
+def check_format(snapshot: Snapshot, version: str, compresses: bool) -> Iterator[tuple[Diagnosis, bool]]:
+    """Yield what keeps some releases from loading a sound snapshot, and whether this machine has one of them.
+
+    `version`: that of libdqlite here, or "". `compresses`: the node's program leaves compression on.
+    """
+    release = Releases(version, version)
+    if snapshot.wal and version and release.may(ABORTS_ON_WAL):
+        finding = Finding(snapshot.file, "format", "it has a WAL, as nodes before dqlite 1.17 wrote it")
+        means = f"Nodes abort on it at every start with libdqlite {version}, which this machine has."
+        yield Diagnosis(finding, means, "Install another release of libdqlite."), True
+    if not snapshot.compressed and compresses:
+        finding = Finding(snapshot.file, "format", "it is not compressed")
+        means = "Nodes do not start from it with dqlite 1.18.3 or later, unless their program turns compression off."
+        advice = "An older dqlite starts, and writes a new one after some 1,000 changes."
+        yield Diagnosis(finding, means, advice), bool(version) and release.may(READS_ONE_COMPRESSION)
+
+
+def read_and_check(files: Folder, copies: Copies, progress: ReportProgress, *, to_start: bool = False) -> DataDirectory:
+    """Read a directory, and let SQLite check `copies` of its databases. Adds a finding for each damaged one, and
+    a note for what was not checked. `to_start`: as for `read_directory`.
+
+    Checksums do not show if a node wrote wrong data. libdqlite 1.17.0 to 1.18.1 does that if there are several
+    databases: pages of one end up in the snapshot of another. Raises OSError.
+    """
+    directory = read_directory(files, copies, to_start=to_start)
+    if _has_only_open_segments(directory) and not directory.damage:
+        directory.damage.append(
+            Finding(directory.segments[0].file, "gap", "all closed segments and snapshots are missing")
+        )
+    if not (directory.has_all_pages and directory.last.index):  # there is no whole database to check
+        return directory
+    for name, verdict in copies.check(progress).items():
+        if verdict.flaws:
+            flaw = verdict.flaws[0].removeprefix("*** in database main ***\n").partition("\n")[0]
+            directory.damage.append(Finding(f"database {name}", WRONG_PAGES, f"SQLite says: {flaw}"))
+        else:
+            directory.notes += [Finding(f"database {name}", UNCHECKED, reason) for reason in verdict.unchecked]
+    if failure := copies.failure:
+        what = f"SQLite did not check all databases: {failure.message}. {failure.advice}"
+        directory.notes.append(Finding("", UNCHECKED, what.rstrip(". ")))
+    holed = {f"database {name}" for name in directory.holed} - {finding.file for finding in directory.damage}
+    directory.damage += [Finding(file, WRONG_PAGES, "the log lacks some of its pages") for file in sorted(holed)]
+    return directory
+
+
+def _has_only_open_segments(directory: DataDirectory) -> bool:
+    """Whether the log has lost its beginning. A whole log begins with the members, in an entry or in a snapshot."""
+    if not directory.segments or directory.segments[0].closed:
+        return False
+    return directory.last.index > 0 and not directory.members
+
+
+def own_member(directory: DataDirectory, owner: Owner) -> StoredMember | None:
+    """The node that a directory belongs to, if known."""
+    if len(directory.members) == 1:
+        return directory.members[0]
+    by_address = (member for member in directory.members if member.address == owner.address)
+    return next((member for member in directory.members if member.id == owner.id), next(by_address, None))
+
+
+def has_several_voters(directory: DataDirectory) -> bool:
+    """Whether a majority may lack the last entries. Nothing in a directory tells."""
+    return sum(member.role == VOTER for member in directory.members) > 1
+
+
+def _check_free_space(directory: DataDirectory) -> Iterator[Diagnosis]:
+    """Yield a note if the disk is too full for the node to continue."""
+    disk = os.statvfs(directory.path)
+    free = disk.f_bavail * disk.f_frsize
+    needed = space_needed(snapshot.size for snapshot in directory.snapshots)
+    if free < needed:
+        finding = Finding("", "full", f"the disk has {readable_size(free)} of free space")
+        yield Diagnosis(finding, f"The node needs {readable_size(needed)} to continue.", "Make room before it starts.")
+
+
+def compare(inspections: Sequence[Inspection]) -> Inspection:
+    """Mark the newest directory, and note what the others have that it lacks. Returns the newest."""
+    newest = newest_of(inspections)
+    addresses = {member.address for member in newest.directory.members}
+    for inspection in inspections:
+        inspection.alone = only_in(inspection.directory, newest.directory)
+        own = {member.address for member in inspection.directory.members}
+        inspection.strange = bool(own and addresses) and own.isdisjoint(addresses)
+        _compare_sides(inspection, inspections)
+    # The log of another cluster differs anyway, and must not outvote the others.
+    same_cluster = [inspection for inspection in inspections if not inspection.strange]
+    for inspection, odd in zip(
+        same_cluster, find_odd_entries([inspection.directory for inspection in same_cluster]), strict=True
+    ):
+        if odd and inspection.parting:
+            means = "Nodes take such entries for equal, and would mix the data of two clusters."
+            inspection.damage.append(Diagnosis(odd, means, "Never let the nodes of both run at the same time."))
+        elif odd:
+            inspection.damage.append(odd_entry(odd))
+    return newest
+
+
+def _compare_sides(inspection: Inspection, inspections: Sequence[Inspection]) -> None:
+    """Note whether a log has parted from another at a recovery, and whether it is the newest of its own side."""
+    directory = inspection.directory
+    inspection.newest = True
+    for other in sorted(inspections, key=lambda other: age(other.directory), reverse=True):
+        parting = find_parting(directory, other.directory)
+        if not (parting and parting.is_certain):
+            inspection.newest &= age(directory) >= age(other.directory)
+        if parting and not inspection.parting:
+            inspection.parting = parting
+            inspection.own_part = f"what {other.place.shown} lacks: {describe_own_part(directory, parting)}"
+            if parting.index <= directory.last.index:
+                inspection.alone = parting.index, directory.last.index
+
+
+def newest_of(inspections: Sequence[Inspection]) -> Inspection:
+    """The first one with the newest log."""
+    return max(inspections, key=lambda inspection: age(inspection.directory))
+
+
+def age(directory: DataDirectory) -> Position:
+    """The position that nodes compare in an election: the greater term wins, then the greater index.
+
+    dqlite's own recovery (raft_recover) ends the log with an entry of term 1. Then the terms before it count.
+    """
+    return Position(max([directory.last.term, *(start.term for start in directory.terms)]), directory.last.index)
+
+
+def only_in(directory: DataDirectory, newest: DataDirectory) -> tuple[int, int] | None:
+    """The entries that only the first directory has. Two logs are equal up to any entry with the same term in both."""
+    index = directory.last.index
+    while index > 0:
+        own, other = directory.term_at(index), newest.term_at(index)
+        if own is None or (other is None and index <= newest.last.index):
+            break  # the entry is in a snapshot, which has no terms
+        if own == other:
+            break
+        index -= 1
+    if index >= directory.last.index:
+        return None
+    return index + 1, directory.last.index
+
+
+def find_odd_entries(directories: Sequence[DataDirectory]) -> list[Finding | None]:
+    """The finding for each directory: its first entry that differs from the one in most others, although index and term
+    are equal. If only two differ, either may be wrong.
+
+    Raft rules this out, and no node notices it. But if the disk of a leader with libdqlite 1.11.1 is full, it sends an
+    entry to the others, fails to write it itself, and uses its index again. Then one log lacks a transaction.
+    """
+    for index in sorted(set().union(*(directory.entries for directory in directories))):
+        contents = [directory.entries.get(index) for directory in directories]
+        known = [content for content in contents if content]
+        if len({term for term, _ in known}) == len(set(known)):  # each term has one content
+            continue
+        problem = f"entry {index} differs from the other directories, although its term is the same"
+        findings: list[Finding | None] = []
+        for directory, content in zip(directories, contents, strict=True):
+            if content is not None and known.count(content) < majority(len(known)):
+                findings.append(Finding(_file_of(directory, index), ODD_ENTRY, problem))
+            else:
+                findings.append(None)
+        return findings
+    return [None] * len(directories)
+
+
+def _file_of(directory: DataDirectory, index: int) -> str:
+    """The segment that has this entry, or ""."""
+    return next((segment.file for segment in directory.segments if segment.first <= index <= segment.last), "")

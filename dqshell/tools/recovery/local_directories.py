@@ -1,0 +1,68 @@
+"""Find the data directory of this machine's node, if neither the user nor an application names it."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection, Iterator
+from contextlib import suppress
+
+from ...cluster.status.node import View
+from ...data_directory.files import Folder
+from ...data_directory.names import LOCK
+from ...driver import ServerInfo
+from .data_owner import INFO, Owner, owner_of
+from .spares import why_left_behind
+
+
+def likely_directories(servers: str) -> list[str]:
+    """That of the cluster.yaml in `servers`, and those of running nodes. They may belong to any cluster."""
+    found = list(_locked_directories())
+    if folder := folder_of_servers(servers):
+        found.append(folder)
+    return [directory for directory in dict.fromkeys(found) if names_its_node(directory)]
+
+
+def folder_of_servers(servers: str) -> str:
+    """That of the cluster.yaml in `servers`; "" if they are addresses."""
+    return os.path.dirname(os.path.realpath(servers.removeprefix("file://"))) if servers.startswith("file://") else ""
+
+
+def directory_of_application(view: View) -> str:
+    """That of the selected application on this machine; "" if its files here are not used."""
+    application = view.application
+    return application.data_directory(application.home) if application is not None and application.home else ""
+
+
+def names_its_node(directory: str) -> bool:
+    return any(os.path.exists(os.path.join(directory, name)) for name in (INFO, "server-info"))
+
+
+def owner_at(directory: str) -> Owner:
+    return owner_of(Folder(directory))
+
+
+def why_left_behind_at(directory: str, members: Collection[ServerInfo]) -> str:
+    return why_left_behind(Folder(directory), owner_at(directory), members)
+
+
+def _locked_directories() -> Iterator[str]:
+    """Nodes hold a lock from dqlite 1.16.5 on. Only root can see the files of other users' processes."""
+    try:
+        with open("/proc/locks", encoding="ascii") as lines:
+            pids = {fields[4] for fields in map(str.split, lines) if fields[1] == "FLOCK"}
+    except OSError:
+        return
+    for pid in sorted(pids):
+        with suppress(OSError):
+            # In another network, the same address is another node.
+            if os.path.samefile(f"/proc/{pid}/ns/net", "/proc/thread-self/ns/net"):
+                yield from _locked_by(pid)
+
+
+def _locked_by(pid: str) -> Iterator[str]:
+    for descriptor in os.listdir(f"/proc/{pid}/fd"):
+        link = f"/proc/{pid}/fd/{descriptor}"
+        with suppress(OSError):
+            path = os.readlink(link)
+            if os.path.basename(path) == LOCK and os.path.samefile(link, path):  # a container has its own paths
+                yield os.path.dirname(path)

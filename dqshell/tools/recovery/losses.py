@@ -1,0 +1,167 @@
+"""Say what a recovery loses, and what a backup from a directory lacks."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+
+from ...cluster.status.quorum import majority
+from ...data_directory.damage import entries
+from ...data_directory.description import DataDirectory
+from ...data_directory.misplaced import ASIDE, NEWER
+from ...driver import SPARE, VOTER
+from ...system.shell_command import shell_command
+from .app_files import unknown_files
+from .diagnosis import ODD_ENTRY, UNCHECKED, WRONG_PAGES
+from .inspect import age, only_in
+from .parting import Parting, describe_own_part, find_parting
+
+_MAX_LINES_PER_KIND = 5
+NOTHING_LOST = "lost: nothing"
+
+
+def describe_losses(
+    source: str, directories: Mapping[str, tuple[int, DataDirectory]], left_behind: str = ""
+) -> list[str]:
+    """Describe the losses, or say that there are none.
+
+    `directories`: the id of the node and the content of each, by its shown name. `source`: the one that is used.
+    `left_behind`: why the node of that one gets no changes, if so.
+    """
+    used = directories[source][1]
+    voters = _voters(used)
+    whole = {id for id, other in directories.values() if id in voters and _is_whole(other)}
+    # An entry is committed when a majority has it. So any majority of whole logs has all committed entries.
+    is_complete = len(whole) >= majority(len(voters))
+
+    lost = _lost_in_source(source, used)
+    dropped = []
+    for shown, (_, other) in directories.items():
+        if parting := find_parting(other, used):
+            lost.append(_lost_side(shown, other, source, parting))
+        elif alone := only_in(other, used):
+            if age(other) > age(used):  # a newer log is passed over only if it is damaged
+                lost.append(f"lost: {entries(*alone)} of {shown}, whose data is damaged")
+            else:
+                dropped.append(f"dropped: entries {alone[0]} to {alone[1]} of {shown}, which were not committed")
+        # Without a majority of whole logs, what cannot be read in another one may have been committed.
+        if other is not used and not is_complete:
+            lost += _perhaps_lost_in(shown, other, used)
+
+    ids = {id for id, _ in directories.values()}
+    if is_complete and not lost and len(whole) > 1:
+        lost.append(
+            f"{NOTHING_LOST} that was committed, unless segments were deleted: a majority of the voters was read"
+        )
+    elif is_complete and not lost:
+        lost.append(f"{NOTHING_LOST} that these files hold")
+        lost.append("unknown: whether a last segment was deleted, which leaves no trace")
+        lost += _how_to_find_out(source, used, ids)
+    elif left_behind and not is_complete:
+        lost.append(f"perhaps lost: all changes after entry {used.last.index}, which may be many: {left_behind}")
+        lost.append("a voter, a stand-by, a backup or an archive may have much newer data")
+        lost += _how_to_find_out(source, used, ids)
+    elif not lost or len(voters & ids) < majority(len(voters)):
+        lost.append(f"perhaps lost: the last changes ({len(whole)} of {len(voters)} voters read)")
+        lost += _how_to_find_out(source, used, ids)
+    return _about_files(source, used) + lost + dropped
+
+
+def _voters(directory: DataDirectory) -> set[int]:
+    return {member.id for member in directory.members if member.role == VOTER}
+
+
+def _about_files(source: str, used: DataDirectory) -> list[str]:
+    """Name what is damaged, unchecked or unused in the directory that is used."""
+    lines = _labelled_lines("damaged", [f"{source}/{finding.file}: {finding.what}" for finding in used.damage])
+    lines += _labelled_lines(
+        "unknown file", [f"{source}/{finding.file}, which is not used" for finding in unknown_files(used)]
+    )
+    unchecked = [note for note in used.notes if note.kind == UNCHECKED]
+    lines += _labelled_lines("not checked", [f"{note.file or source}: {note.what}" for note in unchecked])
+    lines += _labelled_lines("not used", [f"{source}/{line}" for line in _notes(used, ASIDE)])
+    return lines
+
+
+def _lost_side(shown: str, other: DataDirectory, source: str, parting: Parting) -> str:
+    label = "lost" if parting.is_certain else "perhaps lost"
+    return f"{label}: what only {shown} has, because it and {source} {parting}: {describe_own_part(other, parting)}"
+
+
+def _how_to_find_out(shown: str, source: DataDirectory, read: Collection[int]) -> list[str]:
+    """Name the members whose logs may show that this one went on, if there are any. Spares get no entries."""
+    unread = [member.address for member in source.members if member.id not in read and member.role != SPARE]
+    if not unread:
+        return []
+    compare = shell_command("dqshell", "inspect", shown, "OTHER_DIR")
+    return [f"compare with {', '.join(unread)}:\n  {compare}"]
+
+
+def _notes(directory: DataDirectory, kind: str) -> list[str]:
+    """The notes of one kind, without those on files whose transactions are counted."""
+    counted = {part.file for part in directory.left_out}
+    return [f"{note.file}: {note.what}" for note in directory.notes if note.kind == kind and note.file not in counted]
+
+
+def _lost_in_source(shown: str, source: DataDirectory) -> list[str]:
+    """What the directory that is used has lost by itself."""
+    lost = []
+    if source.lost:
+        lost.append(f"lost: {source.lost.described()}, because of the damage")
+    for part in source.left_out:
+        # A segment in a subfolder may be another node's, unless it continues the log.
+        label = "perhaps lost" if "/" in part.file and part not in source.dropped else "lost"
+        lost.append(f"{label}: {part.described()} in {shown}/{part.file}, which the log lacks")
+    lost += [f"perhaps lost: {shown}/{line}" for line in _notes(source, NEWER)]
+    kinds = {finding.kind for finding in source.damage}
+    if WRONG_PAGES in kinds:
+        lost.append("perhaps lost: rows of the damaged databases, which stay damaged")
+    if ODD_ENTRY in kinds:
+        lost.append("perhaps lost: a transaction, because the directories disagree")
+    return lost
+
+
+def _perhaps_lost_in(shown: str, other: DataDirectory, source: DataDirectory) -> list[str]:
+    """What damage hides in another directory, and the source does not have."""
+    lost = []
+    if other.lost and other.lost.last > source.end:
+        lost.append(f"perhaps lost: {entries(source.end + 1, other.lost.last)}, which are damaged in {shown}")
+    lost += [f"perhaps lost: {shown}/{line}" for line in _notes(other, NEWER)]
+    return lost + [f"perhaps lost: {dropped.described()} in {shown}/{dropped.file}" for dropped in other.dropped]
+
+
+def lacks_of_a_backup(directory: DataDirectory, database: str) -> list[str]:
+    """What the copy of a database from this directory lacks because of damage."""
+    lacks = []
+    if directory.lost:
+        lacks.append(directory.lost.described(database))
+    lacks += [
+        f"{dropped.described(database)} in {dropped.file}"
+        for dropped in directory.dropped
+        if database in dropped.transactions
+    ]
+    if directory.snapshot and any(finding.file == directory.snapshot.file for finding in directory.damage):
+        lacks.append(f"perhaps pages of {directory.snapshot.file}")
+    return lacks
+
+
+def unused_files(directory: DataDirectory, database: str) -> list[str]:
+    """Name the files that a copy of a database does not use, although they may have a part of it."""
+    # The dropped ones are damage, which `lacks_of_a_backup` names.
+    put_aside = [part for part in directory.left_out if part not in directory.dropped]
+    others = {part.file: part for part in put_aside if database in part.transactions}
+    lines = [f"{name}, which has {part.described(database)} that the log lacks" for name, part in others.items()]
+    lines += [finding.file for finding in unknown_files(directory) if finding.file not in others]
+    return _labelled_lines("not used", [*_notes(directory, NEWER), *lines, *_notes(directory, ASIDE)])
+
+
+def _is_whole(directory: DataDirectory) -> bool:
+    """Whether nothing in a directory shows that its log went on."""
+    return not (directory.lost or directory.dropped or _notes(directory, NEWER))
+
+
+def _labelled_lines(label: str, texts: Sequence[str]) -> list[str]:
+    """A line for each of the first texts, and one with the number of the others."""
+    lines = [f"{label}: {text}" for text in texts[:_MAX_LINES_PER_KIND]]
+    if len(texts) > _MAX_LINES_PER_KIND:
+        lines.append(f"{label}: {len(texts) - _MAX_LINES_PER_KIND} more")
+    return lines

@@ -1,0 +1,87 @@
+"""Copy and read an SQLite file of a member, such as LXD's local.db. It may have secrets, so no copy has a name."""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+
+from ...sqltext.quoting import quoted
+from ...system.atomic_file import scratch_error, scratch_space
+from .page_file import open_database, scratch_database
+from .soundness import check
+
+_BUSY_SECONDS = 5.0  # to wait while the application writes to the database
+_WITH_WAL, _WITHOUT_WAL = b"\2\2", b"\1\1"  # the bytes 18 and 19 of the header
+_TABLES = "SELECT name FROM sqlite_master WHERE type = 'table' AND rootpage > 0"
+
+
+def copy_database(path: str) -> bytes:
+    """The content of an SQLite file between two transactions, without the remains of deleted rows.
+
+    A file that is not sound is returned as it is. Raises OSError, MachineError.
+    """
+    with closing(sqlite3.connect(":memory:")) as memory:
+        try:
+            with closing(open_database(path, timeout=_BUSY_SECONDS)) as source:
+                source.executescript("BEGIN; SELECT count(*) FROM sqlite_master")  # `backup` would wait without a limit
+                source.backup(memory)
+            if _is_sound(memory):
+                memory.executescript("PRAGMA temp_store=MEMORY; VACUUM")
+                return _content_of(memory)
+        except sqlite3.OperationalError as error:  # it is locked, or may not be read
+            if "readonly database" in str(error) and os.path.exists(f"{os.path.realpath(path)}-journal"):
+                raise OSError("it has an unfinished write, which the application undoes at its next start") from None
+            raise OSError(str(error)) from None
+        except (sqlite3.DatabaseError, UnicodeError):
+            pass
+    with open(path, "rb") as file:
+        return file.read()
+
+
+def is_sound_database(content: bytes) -> bool:
+    """Whether this is an SQLite file that has tables, and passes SQLite's check. Raises MachineError."""
+    with _opened(content) as database:
+        return _is_sound(database)
+
+
+def values_in(content: bytes) -> Iterator[bytes]:
+    """Yield the texts and blobs of a sound SQLite file, in which a long one is split. Raises OSError, MachineError."""
+    with _opened(content) as database:
+        try:
+            tables = [name for (name,) in database.execute(_TABLES)]
+            database.text_factory = bytes
+            for table in tables:
+                for row in database.execute(f"SELECT * FROM {quoted(table)}"):
+                    yield from (value for value in row if isinstance(value, bytes))
+        except (sqlite3.Error, UnicodeError) as error:
+            raise OSError(str(error)) from None
+
+
+def _is_sound(database: sqlite3.Connection) -> bool:
+    verdict = check(database, "a database of the member", lambda _: None)
+    return not verdict.flaws and database.execute(f"SELECT count(*) FROM ({_TABLES})").fetchone()[0] > 0
+
+
+def _content_of(database: sqlite3.Connection) -> bytes:
+    file, copy = scratch_database("mode=rw")
+    with file, closing(copy):
+        try:
+            copy.executescript("PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF")
+            database.backup(copy)
+        except sqlite3.Error as error:
+            raise scratch_error(error) from None
+        return file.read()
+
+
+@contextmanager
+def _opened(content: bytes) -> Iterator[sqlite3.Connection]:
+    if content[18:20] == _WITH_WAL:  # SQLite would create the WAL, which would have a name
+        content = content[:18] + _WITHOUT_WAL + content[20:]
+    file, database = scratch_database()
+    with file, closing(database):
+        with scratch_space():
+            while content:  # the file has no buffer, so a write may take only a part
+                content = content[file.write(content) :]
+        yield database

@@ -1,0 +1,116 @@
+"""Bring a member back from an archive, on a machine that has none of its files.
+
+A recovery writes only the directory that it is given. So it leaves the member's files in there, corrected and still
+packed, and the user's next steps put both where the application looks for them.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from ...applications import PLAIN, Application
+from ...applications.facts import Recovered
+from ...system.atomic_file import explained
+from ...system.next_step import NextStep
+from ...system.scratch_folder import scratch_folder
+from ...wording import listed
+from . import placing
+from .data_owner import CLUSTER, INFO
+from .saved_member import MEMBER, SavedFile, SavedMember, lacking_files
+
+_OLD_SUFFIX = ".before-recovery"
+
+
+@dataclass(frozen=True)
+class NewMachine:
+    """What an archive has and lacks for the member that is recovered."""
+
+    application: Application
+    saved: SavedMember | None  # None if the archive has no files that fit this member
+    root: str  # where they belong; "" if that is not known
+    other: str = ""  # the address of another member, if the archive has the files of that one
+
+    @classmethod
+    def plan(
+        cls, application: Application, saved: SavedMember | None, address: str, variables: Mapping[str, str]
+    ) -> NewMachine:
+        """`address`: the one that the recovered member had."""
+        if saved is None or saved.application.files != application.files:
+            return cls(application, None, "")
+        if saved.address in ("", address):
+            return cls(application, saved, application.root_for(saved.root, variables))
+        if application is PLAIN:  # its members differ only in info.yaml, which a recovery writes
+            return cls(application, saved, "")
+        return cls(application, None, "", saved.address)
+
+    @property
+    def lacks(self) -> list[str]:
+        return lacking_files(self.application, self.saved)
+
+    @property
+    def files(self) -> dict[str, SavedFile]:
+        """Those that the user must put back."""
+        written = [os.path.join(self.application.files.data, name) for name in (INFO, CLUSTER)]
+        saved = self.saved.files if self.saved else {}
+        return {path: file for path, file in saved.items() if path not in written}
+
+    def doubts(self) -> Iterator[str]:
+        title = self.application.title
+        if self.other:
+            yield f"the archive has the files of another member; to bring that one back, use `--keep {self.other}`"
+        if self.lacks:
+            yield f"the archive lacks {listed(self.lacks)} of this member, without which {title} does not work"
+        if not self.application.files.is_tested:
+            yield f"not tested: whether {title} comes back from an archive"
+
+    def corrected(self, recovered: Recovered) -> bytes | None:
+        """The content of MEMBER in the recovered directory; None if it needs none. Raises Error."""
+        files = self.files
+        if not (self.saved and files):
+            return None
+        if not self.saved.address or self.saved.absent:  # there is no list of members to correct
+            return replace(self.saved, files=files).encode()
+        with explained("correct", MEMBER), scratch_folder() as root:
+            for name, file in files.items():
+                if not self.application.files.is_secret(name):
+                    path = Path(root, name)
+                    path.parent.mkdir(parents=True, exist_ok=True)
+                    path.write_bytes(file.content)
+            self.application.correct_files(
+                replace(recovered, directory=os.path.join(root, self.application.files.data)), _OLD_SUFFIX
+            )
+            for path in filter(Path.is_file, Path(root).rglob("*")):
+                if _OLD_SUFFIX not in (name := str(path.relative_to(root))):
+                    files[name] = replace(files.get(name, SavedFile(b"")), content=path.read_bytes())
+        return replace(self.saved, files=files).encode()
+
+    def folder_for_replaced(self, shown: str) -> str:
+        """Where the steps keep what is in the way of the recovered directory `shown`, and of the member's files."""
+        return placing.folder_for_replaced(shown, *self._places(shown))
+
+    def _places(self, shown: str) -> tuple[str, str]:
+        """The root of the member's files, and its data directory."""
+        root = self.root or os.path.abspath(shown)
+        return root, os.path.normpath(os.path.join(root, self.application.files.data))
+
+    def steps(self, shown: str) -> Iterator[NextStep]:
+        """What puts the recovered directory, which the user calls `shown`, and the member's files in their places."""
+        assert self.saved
+        title = self.application.title
+        root, place = self._places(shown)
+        replaced = self.folder_for_replaced(shown)
+        is_in_place = os.path.realpath(place) == os.path.realpath(shown)
+        if self.application is not PLAIN or not is_in_place:
+            stop = self.application.service(place).stop
+            yield NextStep(f"Install the same release of {title} as before, mount its disks, and stop it", stop)
+        yield NextStep("Give the data to its former owner alone", placing.make_private(shown, self.saved.owner))
+        if not is_in_place:
+            yield NextStep(f"Copy it to where {title} had its data", placing.copy_data(shown, place, replaced))
+        if self.files:
+            unpack = placing.unpack_files(os.path.join(place, MEMBER), root, replaced)
+            yield NextStep(f"Put {listed(list(self.files), 6)} back", unpack)
+        if not is_in_place and placing.is_inside(shown, place):
+            yield NextStep(f"Move {shown} out of the data directory, which has a copy of its files now")

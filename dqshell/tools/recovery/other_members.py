@@ -1,0 +1,189 @@
+"""Ask the members of a cluster whether it still works, before its data is recovered.
+
+This machine's files and processes say nothing about the others. Only an answer proves that they have a leader, and only
+a refused connection suggests that a node is stopped. A node that answers, but cannot be asked, counts as running:
+
+    what answers                                          a recovery is refused
+    a node that we trust, and that rejects us             always: it may lead a cluster that has left this member out
+    something that may be a node with other certificates  if it is needed to make the running voters a majority
+    a program that is no node, such as a web server       never
+
+Everything else is reported as not checked.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+
+from ...cluster.status.node import Node
+from ...cluster.status.probe import ask_nodes
+from ...cluster.status.quorum import majority
+from ...data_directory.configuration import StoredMember
+from ...driver import VOTER, Network
+from ...driver.routing.advice.absent import Absent, answer_in
+from ...driver.transport import Tls, dialer
+from ...driver.transport.dial import NotAccepted, NotConnected, OtherProgram, Rejected
+from ...driver.transport.via import Via
+from ...errors import ConfigurationError, Error
+from ...system import clock
+from ...wire.framing import PeerSpeaksTls
+from ...wording import listed, plural
+
+_HANDSHAKE_SECONDS = 2.0
+
+
+@dataclass
+class Answers:
+    """What was found at the addresses of the members. The dictionaries have the reason for each address."""
+
+    members: list[Node] = field(default_factory=list)  # they answer, and have data of this cluster
+    foreign: list[str] = field(default_factory=list)  # they answer, and belong to another cluster
+    stopped: list[str] = field(default_factory=list)  # the connection is refused
+    unreached: dict[str, str] = field(default_factory=dict)  # not even their machines answer
+    listening: dict[str, str] = field(default_factory=dict)  # a program accepts the connection, but does not talk to us
+    unusable: list[str] = field(default_factory=list)  # those of `listening` that answer, and may be nodes
+    rejecting: list[str] = field(default_factory=list)  # those of `unusable` that do not accept our certificate
+    other_programs: list[str] = field(default_factory=list)  # those of `listening` that answer as no node does
+
+    @property
+    def answering(self) -> list[str]:
+        return [node.address for node in self.members]
+
+    @property
+    def addresses_in_use(self) -> set[str]:
+        """Those of the members that answer, and all that they list."""
+        return {*self.answering, *(member.address for node in self.members for member in node.members)}
+
+    @property
+    def sign_of_life(self) -> str:
+        """Why the cluster needs no recovery; "" if nothing shows that."""
+        for node in self.members:
+            if node.claims_to_lead:
+                return f"{node.address} leads"
+        for node in self.members:
+            voters = {member.address for member in node.members if member.role == VOTER}
+            if node.address not in voters:  # what other nodes know may be old
+                continue
+            if node.named_leader and node.named_leader not in self.stopped:
+                return f"{node.address} {node.said}"
+            present = sorted(voters.intersection(self.answering))
+            if len(present) >= majority(len(voters)):
+                return f"a majority of its voters answers ({listed(present)}), and may elect a leader at any moment"
+        return ""
+
+    def objection(self, members: Iterable[StoredMember]) -> str:
+        """Why the data of one of these members must not be changed beside the others; "" if nothing shows that."""
+        if self.sign_of_life:
+            return f"the cluster is still running: {self.sign_of_life}"
+        reason = self._why_it_may_work(members)
+        return f"the cluster may still be running: {reason}" if reason else ""
+
+    def _why_it_may_work(self, members: Iterable[StoredMember]) -> str:
+        if self.rejecting:
+            verbs = plural(len(self.rejecting), "is running, but rejects", "are running, but reject")
+            reasons = "; ".join(dict.fromkeys(self.listening[address] for address in self.rejecting))
+            return f"{listed(self.rejecting)} {verbs} this machine ({reasons})"
+        voters = {member.address for member in members if member.role == VOTER}
+        running = sorted(voters.intersection([*self.answering, *self.unusable]))
+        if voters.intersection(self.unusable) and len(running) >= majority(len(voters)):
+            return f"a majority of its voters answers ({listed(running)}), though not all of them can be asked"
+        return ""
+
+    def doubts(self, read: Collection[str]) -> Iterator[str]:
+        """What speaks against a recovery, but proves nothing. `read`: the nodes whose directories we have."""
+        if self.sign_of_life:
+            return
+        if running := self.answering:
+            yield f"still running, without a leader, and perhaps with newer data: {listed(running)}"
+        if self.foreign:
+            yield f"in use by a cluster with other members: {listed(self.foreign)}"
+        if listening := {address: why for address, why in self.listening.items() if address not in self.rejecting}:
+            yield (
+                f"could not be asked, although a program listens there: {_with_reasons(listening)}. The cluster "
+                "may still work. If it needs certificates, name it with -C"
+            )
+        if unreached := {address: why for address, why in self.unreached.items() if address not in read}:
+            they_are = plural(len(unreached), "it is", "they are")
+            yield (
+                f"could not be asked: {_with_reasons(unreached)}. If {they_are} only cut off from this machine, a "
+                "recovery splits the cluster"
+            )
+
+
+def ask_members(members: Sequence[StoredMember], ways: Iterable[Network]) -> Answers:
+    """Ask these members, and all that they name. Where a program does not talk to us, try the next of the `ways`."""
+    known = {(member.id, member.address) for member in members}
+    addresses = list(dict.fromkeys(member.address for member in members))
+    nodes: dict[str, Node] = {}
+    for network in ways:
+        for node in ask_nodes(addresses, network, None, {}, None).nodes:
+            # The first way is the likeliest, so its error stays unless another one has found out more.
+            if node.address not in nodes or _knowledge(node) > _knowledge(nodes[node.address]):
+                nodes[node.address] = node
+        answers = _sort(nodes.values(), known)
+        addresses = list(answers.listening)
+        if not addresses or answers.members:
+            break
+    answers = _sort(nodes.values(), known)
+    unknown = [address for address in answers.listening if address not in answers.unusable + answers.other_programs]
+    answers.unusable += filter(_speaks_tls, unknown)
+    return answers
+
+
+def _speaks_tls(address: str) -> bool:
+    """Without its certificates, a node only closes the connection, as a proxy does whose node is gone. But it shakes
+    hands. Nothing is sent after that, so any certificate will do."""
+    try:
+        dialer("tls", Tls(insecure=True))(address, clock.monotonic() + _HANDSHAKE_SECONDS).close()
+    except Error as error:
+        answer = answer_in(error)
+        return answer is not None and not isinstance(answer, OtherProgram)
+    return True
+
+
+def _has_answered(node: Node) -> bool:
+    """Unlike `is_online`, this also holds for a node that leads a second cluster, or has no data."""
+    return node.named_leader is not None
+
+
+def _knowledge(node: Node) -> int:
+    """How much its answer tells about a node, as a rank."""
+    if _has_answered(node):
+        return 3
+    answer = answer_in(node.error)
+    if isinstance(answer, Rejected):
+        return 2
+    if answer is None or (node.error is not None and isinstance(node.error.__cause__, PeerSpeaksTls)):
+        return 0  # a way with TLS tells what is behind it
+    return 1
+
+
+def _sort(nodes: Collection[Node], known: Collection[tuple[int, str]]) -> Answers:
+    answers = Answers()
+    for node in nodes:
+        if node.error is None or _has_answered(node):
+            if any((member.id, member.address) in known for member in node.members):
+                answers.members.append(node)
+            elif node.members:
+                answers.foreign.append(node.address)
+            continue
+        is_unreached = isinstance(node.error.__cause__, (NotConnected, NotAccepted))
+        if node.refuses_connections:
+            answers.stopped.append(node.address)
+        elif is_unreached or isinstance(node.error, ConfigurationError):
+            answers.unreached[node.address] = node.error.message
+        else:
+            answers.listening[node.address] = node.error.message
+    absent = Absent({node.address: node.error for node in nodes if node.address in answers.listening}, Via())
+    answers.unusable = absent.possible_nodes
+    answers.rejecting = absent.rejecting
+    answers.other_programs = absent.other_programs
+    return answers
+
+
+def _with_reasons(reasons: dict[str, str]) -> str:
+    by_reason: dict[str, list[str]] = {}
+    for address, reason in reasons.items():
+        by_reason.setdefault(reason, []).append(address)
+    return ", ".join(f"{listed(addresses)} ({reason})" for reason, addresses in by_reason.items())

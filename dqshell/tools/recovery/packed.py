@@ -1,0 +1,204 @@
+"""Read an archive (see tools/archive) as if it were a data directory. Its files are packed: see packed_file.py."""
+
+from __future__ import annotations
+
+import os
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from typing import BinaryIO
+
+from ...data_directory.damage import entries
+from ...data_directory.files import Folder
+from ...data_directory.names import (
+    META,
+    ClosedSegment,
+    SnapshotName,
+    closed_segments,
+    complete_snapshots,
+    runs,
+    snapshot_names,
+)
+from ...data_directory.source import ByteSource
+from ...errors import Error, reason_of
+from ...system.shell_command import shell_command
+from .file_times import plausible
+from .packed_file import FileHeader, Mark, read_head, unpack, unpack_as_needed
+
+SUFFIX = ".packed"
+
+END_INDEX = 1 << 63
+"""After all entries."""
+
+
+def is_packed(path: str) -> bool:
+    """Whether this directory is an archive."""
+    try:
+        names = [name.removesuffix(SUFFIX) for name in os.listdir(path) if name.endswith(SUFFIX)]
+    except OSError:
+        return False
+    return bool(closed_segments(names) or snapshot_names(names))
+
+
+class PackedFolder(Folder):
+    """An archive, as if it were a node's data directory with the entries from `first` to `last`.
+
+    It also has what is needed to know the databases then: a snapshot, and the entries after it. By default, it has the
+    newest snapshot and everything after it.
+    """
+
+    def __init__(self, path: str, first: int = END_INDEX, last: int = END_INDEX) -> None:
+        super().__init__(path)
+        self._range = first, last  # the first and the last entry that are wanted
+
+    def during(self, first: int, last: int) -> PackedFolder:
+        """The same archive with other entries."""
+        return PackedFolder(self.path, first, last)
+
+    def missing(self) -> tuple[int, int] | None:
+        """The first and the last entry of the gap before these, if there is one."""
+        runs = self.runs()
+        position = self._choose_run(runs)
+        if not position:
+            return None
+        return runs[position - 1][-1].last + 1, runs[position][0].first - 1
+
+    def check_base(self) -> None:
+        """Raise Error if these entries follow a gap, and have no snapshot."""
+        runs = self.runs()
+        run = runs[self._choose_run(runs)]
+        if run[0].first > 1 and not self.bases(run):
+            first, last = self.missing() or (1, run[0].first - 1)
+            again = shell_command("dqshell", "archive", "DIR", self.path)
+            advice = f"Run `{again}` again: it copies what the node still has."
+            if first > 1:
+                opening = shell_command("dqshell", "sql", "DATABASE", "--directory", self.path, "--at", str(first - 1))
+                advice += f" `{opening}` has what was before the gap."
+            raise Error(
+                f"{self.path} has a gap: without {entries(first, last)}, no later point in time can be restored",
+                advice=advice,
+            )
+
+    def has_before(self, first: int) -> bool:
+        """Whether there are entries before this one, without a gap between them."""
+        return any(run[0].first < first <= run[-1].last + 1 for run in self.runs())
+
+    def _choose_run(self, runs: list[list[ClosedSegment]]) -> int:
+        """The position of the run that has the wanted entries: the last one that does not begin after them."""
+        return max([position for position, run in enumerate(runs) if run[0].first <= self._range[1]], default=0)
+
+    def names(self) -> list[str]:
+        """The files that a node would have: the snapshot before the wanted entries, and all from there to the last."""
+        first, last = self._range
+        runs = self.runs()
+        run = runs[self._choose_run(runs)]
+        snapshots = self.bases(run)
+        # The databases are rebuilt from the newest snapshot before the first wanted entry.
+        base = max([snapshot.index for snapshot in snapshots if snapshot.index <= first], default=0)
+        if not base and snapshots:
+            last = max(last, snapshots[0].index)  # which tells what older pages contained
+        begin = next((position for position, segment in enumerate(run) if segment.last >= base), len(run))
+        begin = max(begin - 1, 0)  # one more segment, for its time
+        chosen = [segment for segment in run[begin:] if segment.first <= last]
+        end = max([base, *(segment.last for segment in chosen)])
+
+        names = [segment.file for segment in chosen if segment.file]
+        for snapshot in snapshots:
+            if base <= snapshot.index <= end:
+                names += [snapshot.file, snapshot.file + META]
+        names += [name for name in super().names() if name.startswith("metadata")]
+        return sorted(names)
+
+    def open(self, name: str) -> BinaryIO:
+        try:
+            file = super().open(name + SUFFIX)
+        except FileNotFoundError:  # not every file is packed
+            return super().open(name)
+        with file:
+            return unpack(file)
+
+    @contextmanager
+    def source_as_needed(self, name: str) -> Iterator[ByteSource]:
+        """Open a segment to read parts of it. Reading raises OSError if it is damaged."""
+        with super().open(name + SUFFIX) as file, unpack_as_needed(file) as content:
+            yield ByteSource(content)
+
+    def modified(self, name: str) -> float:
+        marks = self.marks(name)
+        if not marks:
+            return super().modified(name)
+        return marks[-1].time  # the packed file was written later than the node's
+
+    def marks(self, name: str) -> list[Mark]:
+        """Up to which entries a file was written, and when."""
+        try:
+            return self.head(name).marks
+        except FileNotFoundError:
+            return []
+
+    def size(self, name: str) -> int:
+        """The bytes of a file's content."""
+        return self.head(name).size
+
+    def head(self, name: str) -> FileHeader:
+        """Read the first lines of a packed file. Raises OSError, also if they are damaged."""
+        with super().open(name + SUFFIX) as file:
+            try:
+                return read_head(file)
+            except OSError as error:
+                if error.errno:  # an error of the system; those for damage have no number
+                    raise
+                raise OSError(f"{name}{SUFFIX}: {reason_of(error)}") from None
+
+    def segments(self) -> list[ClosedSegment]:
+        """All segments, without those whose entries a longer one has, too."""
+        kept: list[ClosedSegment] = []
+        for segment in sorted(
+            closed_segments(self._packed_names()), key=lambda segment: (segment.first, -segment.last)
+        ):
+            if not kept or segment.last > kept[-1].last:
+                kept.append(segment)
+        return kept
+
+    def runs(self) -> list[list[ClosedSegment]]:
+        """The segments, without a gap between those of each run.
+
+        If a node had only a snapshot, the last run is a segment without entries and without a file.
+        """
+        segments = self.segments()
+        snapshots = self.snapshots()
+        last = segments[-1].last if segments else 0
+        if snapshots and snapshots[-1].index > last:
+            segments.append(ClosedSegment(snapshots[-1].index + 1, snapshots[-1].index, ""))
+        return runs(segments)
+
+    def snapshots(self) -> list[SnapshotName]:
+        """All complete snapshots, by their entry."""
+        return sorted(complete_snapshots(set(self._packed_names())), key=lambda snapshot: snapshot.index)
+
+    def _packed_names(self) -> list[str]:
+        return [name.removesuffix(SUFFIX) for name in super().names() if name.endswith(SUFFIX)]
+
+    def entry_before(self, time: float) -> int:
+        """The last entry that was certainly written by this time, or 0."""
+        times = self.times(self.segments())
+        position = bisect_right(list(times.values()), time)
+        return list(times)[position - 1] if position else 0
+
+    def entry_after(self, time: float) -> int:
+        """The first entry that may be the last one by this time, or one after all."""
+        times = self.times(self.segments())
+        position = bisect_left(list(times.values()), time)
+        return list(times)[position] if position < len(times) else END_INDEX
+
+    def times(self, segments: Iterable[ClosedSegment]) -> dict[int, float]:
+        """The times by which some entries of these segments were written, without those of a wrong clock."""
+        times = {}
+        for segment in segments:
+            with suppress(OSError):  # the damage is reported if the segment is needed
+                times.update({mark.entry: mark.time for mark in self.marks(segment.file)})
+        return dict(zip(times, plausible(list(times.values())), strict=True))
+
+    def bases(self, run: Sequence[ClosedSegment]) -> list[SnapshotName]:
+        """The snapshots that this run continues."""
+        return [snapshot for snapshot in self.snapshots() if run[0].first - 1 <= snapshot.index <= run[-1].last]

@@ -1,0 +1,118 @@
+"""Write database pages into files of this machine, and open them with SQLite."""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+from tempfile import mkstemp
+from typing import BinaryIO
+from urllib.parse import quote
+
+from ...data_directory.header import JOURNAL_MODE_OFFSET, database_size, written_by
+from ...errors import reason_of
+from ...system.atomic_file import MachineError, scratch_directory, scratch_error, scratch_space
+
+_SQLITE_MAX_PAGES = 0xFFFFFFFE
+_PAGES_PER_WRITE = 64
+# Python tells the codes of errors only from 3.11 on.
+_MACHINE_FAILURES = (
+    "access permission denied",
+    "attempt to write a readonly database",
+    "database is locked",
+    "database or disk is full",
+    "disk I/O error",
+    "locking protocol",
+    "unable to open database file",
+)
+
+
+class PageFile:
+    """Writes the pages of a database into a file. Consecutive pages are written together, which is faster.
+
+    Its methods raise MachineError.
+    """
+
+    def __init__(self, file: BinaryIO) -> None:
+        self.file = file
+        self.size = 0  # in bytes, according to the first page
+        self.written_by = 0  # the version of the SQLite that wrote the first page, such as 3040001
+        self.end = 0  # the offset after the last byte that was written
+        self.waiting: list[bytes] = []  # consecutive pages that are not written yet
+        self.next = 1  # the number after the waiting pages
+
+    def clear(self) -> None:
+        self.waiting.clear()
+        self.file.truncate(0)
+        self.size = self.end = 0
+
+    def write(self, number: int, page: bytes) -> None:
+        """Write a page."""
+        if number > _SQLITE_MAX_PAGES:
+            return  # SQLite has no such page
+        if number != self.next or len(self.waiting) == _PAGES_PER_WRITE:
+            self.flush()
+        if number == 1:
+            self.size = database_size(page)
+            self.written_by = written_by(page)
+        self.waiting.append(page)
+        self.next = number + 1
+
+    def flush(self) -> None:
+        """Write the waiting pages."""
+        if self.waiting:
+            data = b"".join(self.waiting)
+            offset = (self.next - 1 - len(self.waiting)) * len(self.waiting[0])
+            self.waiting.clear()
+            self.put(data, offset)
+
+    def put(self, data: bytes, offset: int) -> None:
+        """Write to this offset."""
+        while data:  # a disk that fills up accepts only a part
+            try:
+                written = os.pwrite(self.file.fileno(), data, offset)
+            except OSError as error:
+                if isinstance(self.file.name, str):  # a temporary file has no name
+                    raise MachineError(f"cannot write {self.file.name}: {reason_of(error)}") from None
+                raise scratch_error(error) from None
+            offset += written
+            data = data[written:]
+        self.end = max(self.end, offset)
+
+    def finish(self) -> None:
+        """Truncate the file to the database's size, and leave WAL mode, because there is no WAL."""
+        self.flush()
+        self.file.truncate(min(self.size, self.end))
+        self.put(b"\1\1", JOURNAL_MODE_OFFSET)
+
+
+def is_machine_failure(error: sqlite3.Error) -> bool:
+    """Whether an error of SQLite is about this machine's files, and not about their content."""
+    return str(error) in _MACHINE_FAILURES
+
+
+def open_database(path: str, options: str = "mode=ro", timeout: float = 5.0) -> sqlite3.Connection:
+    """Open an SQLite file that exists. Texts that are not UTF-8 are kept. Raises sqlite3.Error."""
+    uri = f"file:{quote(os.fsencode(os.path.realpath(path)))}?{options}"
+    connection = sqlite3.connect(uri, timeout=timeout, uri=True, isolation_level=None, check_same_thread=False)
+    connection.text_factory = lambda data: data.decode("utf-8", "surrogateescape")
+    return connection
+
+
+def scratch_database(options: str = "mode=ro") -> tuple[BinaryIO, sqlite3.Connection]:
+    """A new file without a name, and a connection that uses it as a database once it is written. Raises MachineError.
+
+    SQLite can open a file only by its name, so it has one for a moment.
+    """
+    with scratch_space():
+        descriptor, path = mkstemp(prefix="dqshell-", dir=scratch_directory())
+    file = open(descriptor, "r+b", buffering=0)  # noqa: SIM115
+    try:
+        return file, open_database(path, options)
+    except sqlite3.Error as error:
+        file.close()
+        raise scratch_error(error) from None
+    except BaseException:
+        file.close()
+        raise
+    finally:
+        os.unlink(path)

@@ -1,0 +1,86 @@
+"""Recognise two logs that have parted at a recovery.
+
+Within one cluster, the log with the higher term has all that was committed. After a recovery, the old members may go on
+as a second cluster. Then both commit, and their terms say nothing about which data is worth more.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass
+
+from ...cluster.status.quorum import majority
+from ...data_directory.contents import read_contents
+from ...data_directory.damage import entries
+from ...data_directory.description import DataDirectory
+from ...data_directory.metadata import TERM_STEP
+from ...wording import counted
+
+
+@dataclass(frozen=True)
+class Parting:
+    """The place from which two logs differ."""
+
+    index: int
+    is_certain: bool  # whether the logs still have the entry of the recovery, and the last one that they share
+    is_guess: bool = False  # the logs do not overlap, so no entry is known to differ
+
+    def __str__(self) -> str:
+        return f"{'have' if self.is_certain else 'may have'} parted at a recovery"
+
+
+def find_parting(one: DataDirectory, other: DataDirectory) -> Parting | None:
+    """Where two logs have parted at a recovery. None if nothing speaks against their being of one cluster."""
+    shared = sorted(one.entries.keys() & other.entries.keys())
+    # Terms are not enough: dqlite's own recovery, and dqshell's up to 0.5.0, use one that the old members may use, too.
+    index = next((index for index in shared if one.entries[index] != other.entries[index]), None)
+    if index is None:
+        end = min(one.last.index, other.last.index)
+        is_hidden = end > 0 and not shared and _seem_apart(one, other)
+        return Parting(end + 1, is_certain=False, is_guess=True) if is_hidden else None
+    if index == 1:  # they have never been one cluster
+        return None
+    if max(one.recovered_at, other.recovered_at) >= index:
+        return Parting(index, is_certain=index > shared[0])
+    # An only voter commits by itself: it may be a first node that was set up anew, or put back from an early copy.
+    if one.members != other.members and any(_is_alone_at(side, index) for side in (one, other)):
+        return Parting(index, is_certain=False)
+    # A snapshot has only committed entries, and within one cluster those never differ.
+    both_committed = all(side.snapshot and side.snapshot.index >= index for side in (one, other))
+    if index == shared[0] and (both_committed or _seem_apart(one, other)):
+        return Parting(index, is_certain=False)
+    return None
+
+
+def _is_alone_at(directory: DataDirectory, index: int) -> bool:
+    """Whether the log has had a single voter from this entry on."""
+    configuration = directory.configuration
+    return configuration is not None and len(configuration.voters) == 1 and configuration.index <= index
+
+
+def _seem_apart(one: DataDirectory, other: DataDirectory) -> bool:
+    """Whether the terms or the members suggest a recovery whose entry is gone."""
+    if one.last.term // TERM_STEP != other.last.term // TERM_STEP:
+        return True
+    if not (one.configuration and other.configuration):
+        return False
+    common = {member.id for member in one.members} & {member.id for member in other.members}
+    sides = one.configuration.voters, other.configuration.voters
+    return bool(common) and any(len(voters - common) >= majority(len(voters)) for voters in sides)
+
+
+def describe_own_part(directory: DataDirectory, parting: Parting) -> str:
+    """Say what a log has from the parting on, with its transactions by database. Raises OSError."""
+    first, last = max(parting.index, directory.first), directory.last.index
+    if first > last:
+        return "an unknown number of transactions"
+    counts: Counter[str] = Counter()
+    for segment in directory.segments:
+        if segment.last >= first:
+            items = read_contents(directory.files, segment.file).items[segment.skipped :]
+            for index, item in enumerate(items, segment.first):
+                if item and item.database is not None and first <= index <= min(last, segment.last):
+                    counts[item.database] += 1
+    counts_in_words = [f"{counted(count, 'transaction')} in {name}" for name, count in sorted(counts.items())]
+    own = f"{entries(first, last)} ({', '.join(counts_in_words) or 'no transactions'})"
+    return own if parting.is_certain else f"{own}, and perhaps earlier ones"

@@ -1,0 +1,404 @@
+"""Replace a data directory by a recovered one in a single step, and keep the old one beside it.
+
+    DIR                    the directory that the node uses
+    DIR.new-TIME           the new directory while it is being made; worthless if that was killed
+    DIR.before-TIME        DIR as it was before a recovery
+    DIR.undone-TIME        a recovery that was undone
+    DIR.before-TIME.aside  DIR for a moment, where the file system cannot exchange two names at once
+
+Everything is written and verified before anything in DIR changes. Then the system exchanges two names (renameat2 with
+RENAME_EXCHANGE). So at any moment, DIR is either the old directory or the new one. Until then, the file UNFINISHED
+marks the new one. Nodes never write to closed segments and snapshots, so both directories share these files.
+
+Two more marks tell the next run that the process was killed after the exchange, when the rest was still to be done:
+
+    UNREPORTED             in DIR, until the application's files are corrected and the user has the next steps
+    UNDOING.before-TIME    put into the recovered directory before an undo. If the directory with that name has it, the
+                           exchange has happened, and only the new name DIR.undone-TIME is missing
+"""
+
+from __future__ import annotations
+
+import ctypes
+import errno
+import os
+import re
+import shutil
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager, suppress
+from time import gmtime, strftime
+
+from ...data_directory.directory import read_directory
+from ...data_directory.files import Folder
+from ...data_directory.names import INCOMPLETE, LOCK, PUT_ASIDE, segment_in, snapshot_in
+from ...data_directory.recovery import RecoveredLog, find_flaw
+from ...errors import Cancelled, Effect, Error, Interrupted, Refused, reason_of
+from ...system import small_files
+from ...system.atomic_file import cannot, explained, lock, sync_directory
+from ...system.log import Logger
+from ...system.shell_command import shell_command
+from .file_copies import NOT_SUPPORTED, copy_access, copy_all, copy_content, copy_owner, link, write_new
+from .packed import SUFFIX, is_packed
+from .placing import COPIED, REPLACED, copy_data, folder_for_replaced
+
+_log = Logger(__name__)
+
+UNFINISHED, UNREPORTED, UNDOING = "dqshell-unfinished", "dqshell-unreported", "dqshell-undoing"
+NEW, BEFORE, UNDONE = ".new-", ".before-", ".undone-"
+ASIDE = ".aside"
+COPY = ".copy-"  # of a mount point; the user makes it
+
+Texts = Mapping[str, str | bytes | None]
+"""New contents of files, by name. Bytes may be secret, so only the owner can read their file."""
+
+_RENAME_EXCHANGE = 2
+_AT_FDCWD = -100
+
+
+def replace(directory: str, source: Folder, log: RecoveredLog, texts: Texts) -> str:
+    """Put `log`, made from the files in `source`, into a node's directory. Returns the path of the old directory.
+
+    Everything else in the directory is kept, except the files in `texts`, which get new content, or go if that is None.
+    Raises Error: then the directory is unchanged, unless the error's outcome says that it was applied.
+    """
+    directory = os.path.realpath(directory)
+    before = directory  # for messages, until it has a name
+    is_exchanged = False
+    try:
+        with _claimed(directory):
+            try:
+                before = _unused_name(directory, BEFORE)
+                _clean_up(directory)
+                new = _unused_name(directory, NEW)
+                _make(new, directory, source, log, texts)
+                _log.info("wrote %s, whose log ends with entry %d", new, log.last.index)
+                _verify(new, log)
+                _log.info("verified %s", new)
+                os.rename(new, before)  # so that the exchange gives the old directory its final name
+                exchange(directory, before)
+                is_exchanged = True
+            finally:
+                # `exchange` can also fail after it has exchanged the names. Then the mark has come along.
+                is_exchanged = is_exchanged or os.path.exists(os.path.join(directory, UNFINISHED))
+                _clean_up(directory)
+    except (OSError, Cancelled) as cause:
+        error = _as_error(cause, directory, before)
+        if not is_exchanged:
+            raise error.amended(detail=_describe_unchanged(directory, before)) from None
+        state = f"{directory} is recovered; the old directory is {_first_existing(before, before + ASIDE)}"
+        raise error.amended(Effect.APPLIED, detail=state) from None
+    return before
+
+
+def put_back(directory: str) -> None:
+    """Restore a directory's name if a process was killed while it exchanged names step by step. Raises Error."""
+    directory = os.path.realpath(directory)
+    for path in _directories_beside(directory, BEFORE, ASIDE)[:1]:
+        # The first of the three steps is taken back. After the second one, the third is taken.
+        name = path.removesuffix(ASIDE) if os.path.lexists(directory) else directory
+        if not os.path.lexists(name):
+            _log.info("an earlier run was interrupted; renaming %s to %s", path, name)
+            with explained("rename", path):
+                os.rename(path, name)
+
+
+def is_half_exchanged(directory: str) -> bool:
+    """Whether `put_back` has something to do."""
+    return bool(_directories_beside(directory, BEFORE, ASIDE))
+
+
+def _clean_up(directory: str) -> None:
+    """Remove incomplete directories, and the mark of a completed one. Failures do no harm."""
+    with suppress(OSError):
+        for path in _directories_beside(directory, BEFORE):
+            if _is_undone(path):
+                os.rename(path, _unused_name(directory, UNDONE))
+            elif os.path.exists(os.path.join(path, UNFINISHED)):
+                # It is renamed first: half removed and without its mark, it would pass for an old directory.
+                os.rename(path, _unused_name(directory, NEW))
+        for path in _directories_beside(directory, NEW):
+            shutil.rmtree(path, ignore_errors=True)
+        os.unlink(os.path.join(directory, UNFINISHED))
+
+
+def _as_error(cause: OSError | Cancelled, directory: str, before: str) -> Error:
+    """The error for what has stopped a recovery."""
+    if isinstance(cause, Cancelled):
+        return Interrupted("interrupted")
+    # The node's own directory is only read. All writing happens beside it.
+    action = "read" if str(cause.filename).startswith(f"{directory}/") else "write"
+    advice = "Try sudo." if isinstance(cause, PermissionError) else None
+    return Error(f"cannot {action} {cause.filename or before}: {reason_of(cause)}", advice=advice)
+
+
+def _describe_unchanged(directory: str, before: str) -> str:
+    """The state of a directory whose name was not exchanged with `before`."""
+    if os.path.lexists(before + ASIDE) and not os.path.lexists(directory):  # see `put_back`
+        return f"{directory} has the name {before + ASIDE} now, and gets its own back when you run this again"
+    return f"{directory} is as it was"
+
+
+def _first_existing(*paths: str) -> str:
+    """Which of several names a directory has got, if its renaming was cut short."""
+    return next(filter(os.path.lexists, paths), paths[0])
+
+
+def undo(directory: str, before: str, restore_others: Callable[[], None] = lambda: None) -> str:
+    """Restore a directory as it was before a recovery. Returns the new path of the recovered one.
+
+    `before` may also be the result of `interrupted_undo`. `restore_others` is called once the old directory is in
+    place. Raises Error: then the directory is unchanged, unless the error's outcome says that it was applied.
+    """
+    directory = os.path.realpath(directory)
+    mark = UNDOING + mark_of(before)
+    with _claimed(directory):
+        undone = _unused_name(directory, UNDONE)
+        try:
+            if not _is_undone(before):
+                _mark(directory, mark)
+                exchange(directory, before)
+            restore_others()
+            os.rename(before, undone)  # from here on, another undo would take the recovery before this one back
+            sync_directory(os.path.dirname(directory))
+        except (OSError, Cancelled) as cause:
+            error = cannot("rename", before, cause) if isinstance(cause, OSError) else Interrupted("interrupted")
+            # Each of these steps can fail after the names were exchanged. Only the disk tells whether they were.
+            recovered = _first_existing(undone, before + ASIDE, before)
+            if not os.path.lexists(directory) or not os.path.exists(os.path.join(recovered, mark)):
+                _unmark(directory, mark)
+                raise error.amended(detail=_describe_unchanged(directory, before)) from None
+            state = f"{directory} is in the state before the recovery; the recovered directory is {recovered}"
+            advice = "" if recovered == undone else "Run this command again: it only finishes this undo."
+            raise error.amended(Effect.APPLIED, detail=state, advice=advice) from None
+    _unmark(undone, mark)
+    _log.info("undid the recovery of %s; the recovered directory is now %s", directory, undone)
+    return undone
+
+
+def _mark(directory: str, mark: str) -> None:
+    """Put an empty file into a directory, which needs no space on a full disk. Raises OSError."""
+    os.close(os.open(os.path.join(directory, mark), os.O_WRONLY | os.O_CREAT | os.O_NOFOLLOW, 0o644))
+    sync_directory(directory)
+
+
+def _unmark(directory: str, mark: str) -> None:
+    with suppress(OSError):
+        os.unlink(os.path.join(directory, mark))
+
+
+def _is_undone(before: str) -> bool:
+    """Whether the directory with the name of an old one is in fact the recovered one."""
+    return os.path.exists(os.path.join(before, UNDOING + mark_of(before)))
+
+
+def interrupted_undo(directory: str) -> str | None:
+    """The path of the recovered directory, if an undo has put the old one back, but has not finished."""
+    return next(filter(_is_undone, _directories_beside(directory, BEFORE)), None)
+
+
+def unreported(directory: str) -> str | None:
+    """The text of the mark UNREPORTED, if the directory has it."""
+    with suppress(OSError):
+        return small_files.read(os.path.join(directory, UNREPORTED)).decode(errors="replace")
+    return None
+
+
+def mark_as_reported(directory: str) -> None:
+    _unmark(directory, UNREPORTED)
+
+
+def check_replaceable(directory: str) -> None:
+    """Raise Refused for a mount point, which cannot be renamed."""
+    directory = os.path.realpath(directory)
+    if not is_mount_point(directory):
+        return
+    copy = _unused_name(directory, COPY)
+    advice = f"Make a copy, and run this command on that:\n  {shell_command('cp', '-a', directory, copy)}"
+    if not is_packed(directory):  # for an archive, the steps of the recovery say where the data goes
+        back = copy_data(copy, directory, folder_for_replaced(copy))
+        advice += f"\nBefore the node starts, copy it back, which keeps the old files in {copy}{REPLACED}:\n  {back}"
+    raise Refused(f"{directory} is a mount point, so it cannot be replaced", advice=advice)
+
+
+def is_mount_point(directory: str) -> bool:
+    """Unlike `ismount`, this also finds a directory of the same file system that is mounted with --bind."""
+    directory = os.path.realpath(directory)
+    escaped = re.sub(rb"[ \t\n\\]", lambda match: b"\\%03o" % ord(match[0]), os.fsencode(directory))
+    with suppress(OSError), open("/proc/self/mountinfo", "rb") as mounts:
+        if any(line.split(b" ")[4] == escaped for line in mounts):
+            return True
+    return os.path.ismount(directory)
+
+
+@contextmanager
+def _claimed(directory: str) -> Iterator[None]:
+    """Keep a node from starting in the directory (from dqlite 1.16.5 on), and another dqshell from changing it. Raises
+    Refused."""
+    check_replaceable(directory)
+    with ExitStack() as stack:
+        # Another dqshell locks the directory, and a node its lock file.
+        for path in (directory, os.path.join(directory, LOCK)):
+            try:
+                descriptor = os.open(path, os.O_RDONLY)
+                stack.callback(os.close, descriptor)
+                lock(descriptor)
+            except FileNotFoundError:
+                continue
+            except BlockingIOError:
+                raise Refused(f"{directory} is in use: its node, or another dqshell, holds a lock") from None
+            except OSError as error:
+                raise cannot("lock", path, error) from None
+        yield
+
+
+def mark_of(before: str) -> str:
+    """The end of an old directory's name, from BEFORE on."""
+    return before[before.rindex(BEFORE) :]
+
+
+def copies_before(directory: str) -> list[str]:
+    """The old versions of a directory, the latest first."""
+    paths = _directories_beside(directory, BEFORE)
+    return [path for path in paths if not (os.path.exists(os.path.join(path, UNFINISHED)) or _is_undone(path))]
+
+
+def copies_replaced(directory: str) -> list[str]:
+    """The old content of a mount point into which a recovered copy was copied back, the latest first."""
+    return [os.path.join(path, "data") for path in _directories_beside(directory, COPY, REPLACED)]
+
+
+def copies_undone(directory: str) -> list[str]:
+    """The recovered versions of a directory that were undone, the latest first."""
+    return _directories_beside(directory, UNDONE)
+
+
+def is_put_aside(name: str) -> bool:
+    """Whether a recovery has given the directory this name."""
+    return any(mark in name for mark in (NEW, BEFORE, UNDONE)) or name.endswith(REPLACED)
+
+
+def _directories_beside(directory: str, mark: str, end: str = "") -> list[str]:
+    """The directories beside it with this mark in their names, the latest first."""
+    parent, name = os.path.split(os.path.realpath(directory))
+    pattern = re.compile(re.escape(name + mark) + r"\d{8}-\d{6}(-\d+)?" + re.escape(end))
+    try:
+        neighbours = sorted(filter(pattern.fullmatch, os.listdir(parent)), reverse=True)
+    except OSError:
+        return []
+    return [os.path.join(parent, neighbour) for neighbour in neighbours]
+
+
+def exchange(path: str, other: str) -> None:
+    """Exchange the names of two directories. Raises OSError."""
+    renameat2 = getattr(ctypes.CDLL(None, use_errno=True), "renameat2", None)  # glibc has it
+    code = 0
+    if renameat2 is None:
+        code = errno.ENOSYS
+    elif renameat2(_AT_FDCWD, os.fsencode(path), _AT_FDCWD, os.fsencode(other), _RENAME_EXCHANGE) != 0:
+        code = ctypes.get_errno()
+    if code in NOT_SUPPORTED:
+        _exchange_in_steps(path, other)
+    elif code:
+        raise OSError(code, os.strerror(code), path)
+    _log.info("exchanged %s and %s", path, other)
+    sync_directory(os.path.dirname(path))
+
+
+def _exchange_in_steps(path: str, other: str) -> None:
+    """For file systems that cannot exchange names at once, such as NFS, and ZFS before 2.2.
+
+    If this is killed halfway, `path` does not exist, and both directories are beside it.
+    """
+    aside = other + ASIDE
+    os.rename(path, aside)
+    try:
+        os.rename(other, path)
+    except BaseException:
+        os.rename(aside, path)
+        raise
+    os.rename(aside, other)
+
+
+def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Texts) -> None:
+    """Write the new directory: the files that are not dqlite's, the `texts`, and the log."""
+    os.mkdir(new, 0o700)
+    write_new(os.path.join(new, UNFINISHED), b"", None)
+    names = os.listdir(directory)
+    data = _data_files(names)
+    first = min(data, key=lambda name: (not name.startswith("metadata"), name), default=None)
+    # New files get the owner and mode of one that the node wrote, so that it can use them after a recovery as root.
+    model = os.path.join(directory, first) if first else None
+    for name in names:
+        if name not in data and name not in texts and not name.startswith((UNFINISHED, UNREPORTED, UNDOING, COPIED)):
+            copy_all(os.path.join(directory, name), os.path.join(new, name))
+    for name, text in texts.items():
+        if isinstance(text, bytes):
+            write_new(os.path.join(new, name), text, model)
+            os.chmod(os.path.join(new, name), 0o600)  # nobody else can enter the directory yet
+        elif text is not None:
+            old = os.path.join(directory, name)
+            own_model = old if os.path.exists(old) else model
+            write_new(os.path.join(new, name), text.encode(), own_model)
+    _write_log(new, directory, source, log, model)
+    for name in [*_data_files(os.listdir(new)), *filter(texts.get, texts)]:
+        if _has_wrong_owner(path := os.path.join(new, name), directory):
+            copy_owner(path, directory)
+    copy_access(new, directory)
+    if is_packed(directory):  # an archive's modes are those that its last copy gave it
+        for name in _data_files(os.listdir(new)):
+            os.chmod(os.path.join(new, name), 0o600)
+        os.chmod(new, 0o700)
+    sync_directory(new)
+
+
+def _has_wrong_owner(path: str, directory: str) -> bool:
+    """Files that were copied into a service's directory with sudo belong to root, and its node could not open them."""
+    return os.geteuid() == 0 and os.lstat(path).st_uid == 0 and os.stat(directory).st_uid != 0
+
+
+def _write_log(new: str, directory: str, source: Folder, log: RecoveredLog, model: str | None) -> None:
+    """Put the files of the recovered log into the new directory. `model` gives new files their owner and mode."""
+    is_archive = type(source) is not Folder
+    is_same_directory = not is_archive and os.path.realpath(source.path) == directory
+    for kept in log.kept:
+        old, path = os.path.join(directory, kept.source), os.path.join(new, kept.name)
+        # A whole file can be shared, which needs no space.
+        if is_same_directory and not kept.size and not _has_wrong_owner(old, directory) and link(old, path):
+            continue
+        with source.open(kept.source) as file:
+            copy_content(file, path, old if is_same_directory else model, kept.size)
+    for name, content in log.written.items():
+        write_new(os.path.join(new, name), content, model)
+
+
+def _verify(new: str, log: RecoveredLog) -> None:
+    """Read everything that was written again, and compare it with the old files. Raises Error, OSError."""
+    if flaw := find_flaw(log, read_directory(new)):
+        raise Error(
+            f"nothing was replaced, because the new directory is not as planned: {flaw}",
+            advice="If the files were changed in the meantime, run it again. If not, the disk may be failing.",
+        )
+
+
+def _data_files(names: Iterable[str]) -> set[str]:
+    """The files of dqlite's log and snapshots, including leftovers and renamed ones, and those of an archive."""
+    prefixes = (INCOMPLETE, PUT_ASIDE, "metadata", "open-")
+    return {
+        name
+        for name in names
+        if name.startswith(prefixes) or name.endswith(SUFFIX) or segment_in(name) or snapshot_in(name)
+    }
+
+
+def _unused_name(directory: str, mark: str) -> str:
+    """An unused name beside the directory, which contains the time."""
+    neighbours: list[str] = []
+    with suppress(OSError):  # whoever uses the name reports that
+        neighbours = os.listdir(os.path.dirname(directory))
+    first = mark + strftime("%Y%m%d-%H%M%S", gmtime())
+    end, number = first, 1
+    # The copies of an application's files get the same end, and outlast an undo.
+    while os.path.lexists(directory + end) or any(name.endswith(end) for name in neighbours):
+        number += 1
+        end = f"{first}-{number}"
+    return directory + end

@@ -1,0 +1,558 @@
+"""Plan a recovery: source and target directory, the new members, possible losses, and dangers."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import closing, suppress
+from dataclasses import dataclass, field, replace
+from glob import glob
+
+from ... import applications
+from ...applications import PLAIN, Application
+from ...applications.facts import Recovered, Tables
+from ...cluster.status.application_members import tables_of, tables_sql
+from ...cluster.status.node import find_member
+from ...data_directory.configuration import StoredMember
+from ...data_directory.description import DataDirectory, Position
+from ...data_directory.names import LOCK
+from ...data_directory.recovery import find_flaw, recover_log
+from ...driver import ROLE_NAMES, SPARE, STANDBY, VOTER
+from ...errors import Error, InterfaceError
+from ...system.atomic_file import explained
+from ...system.log import Logger
+from ...system.progress import ReportProgress, ignore
+from ...system.shell_command import shell_command
+from ...wording import listed
+from . import recover_directory
+from .app_files import JOIN, belongs_to_app, new_app_files
+from .data_owner import APP, INFO, Owner, application_of, is_of_this_machine, owner_of, why_running
+from .data_places import DataPlace
+from .database_copies import Copies
+from .deleted_databases import check_deletions
+from .diagnosis import ODD_ENTRY, WRONG_PAGES
+from .inspect import age, check_format, find_odd_entries, own_member, read_and_check
+from .losses import describe_losses
+from .new_machine import NewMachine
+from .other_members import Answers
+from .packed import PackedFolder, is_packed
+from .recover_directory import UNREPORTED, mark_of
+from .saved_member import MEMBER, SavedFolder, SavedMember, UnusableMember, application_in, read_member
+from .spares import why_left_behind
+
+_log = Logger(__name__)
+
+
+@dataclass
+class Home:
+    """A data directory that takes part in a recovery, and the node that it belongs to."""
+
+    path: str  # "" if it is in an archive
+    shown: str  # the path as the user wrote it
+    directory: DataDirectory  # its content
+    owner: Owner
+    id: int  # of its node; 0 if unknown
+    names: Mapping[int, str] = field(default_factory=dict)  # the application's names for the members, by id
+    tables: Tables = field(default_factory=dict)  # those of the application's database
+    by_tables: Application = PLAIN  # the application that its databases suggest
+    # Only for a folder of `dqshell archive`:
+    archived: Application | None = None  # the application that it seems to be of
+    saved: SavedMember | None = None  # the member's files in it
+    unusable: str = ""  # why these cannot be read
+    # If it is already recovered, but unchanged since, the other fields describe the archive that is kept beside it.
+    recovered_with: tuple[StoredMember, ...] = ()  # the members that it got
+
+    @property
+    def has_sound_databases(self) -> bool:
+        """Whether SQLite finds no damage in the databases, and the log agrees with the other directories."""
+        return not any(finding.kind in (WRONG_PAGES, ODD_ENTRY) for finding in self.directory.damage)
+
+    @property
+    def left_behind(self) -> str:
+        """Why its node got no more changes; "" if nothing shows that."""
+        files = SavedFolder(self.saved) if self.saved else self.directory.files
+        return why_left_behind(files, owner_of(files), self.directory.members)
+
+    @property
+    def position(self) -> str:
+        """Where its log ends, in words."""
+        last = self.directory.last
+        if not last.index:
+            return "empty"
+        return f"entry {last.index} of term {last.term}"
+
+
+@dataclass
+class Recovery:
+    """The plan of a recovery: the newest log is put into the directory of a remaining node, with new members.
+
+    That node is the only voter of the new cluster, so it leads immediately. The other remaining nodes are stand-bys.
+    Lost members stay as spares if the application must remove them itself.
+    """
+
+    application: Application
+    homes: list[Home]  # all directories that were read
+    source: Home  # the one whose log is used
+    target: Home  # the one that is replaced
+    before: tuple[StoredMember, ...]  # the present members
+    after: tuple[StoredMember, ...]  # those of the new cluster, the voter first
+    losses: list[str] = field(default_factory=list)  # data that is or may be lost
+    answers: Answers = field(default_factory=Answers)  # those of the members, once they were asked
+    obstacles: list[str] = field(default_factory=list)  # reasons why the node may abort even afterwards
+    corrected: list[str] | None = None  # the application's files that were changed, too; None until that has succeeded
+    machine: NewMachine | None = None  # if the target is a folder of `dqshell archive`
+    outdated_servers: list[str] = field(default_factory=list)  # the places of settings that name no remaining node
+
+    @property
+    def kept(self) -> list[StoredMember]:
+        """The remaining members, with their new addresses and roles."""
+        return [member for member in self.after if member.role != SPARE]
+
+    @property
+    def lost(self) -> list[StoredMember]:
+        """The members that are left out."""
+        kept = {member.id for member in self.kept}
+        return [member for member in self.before if member.id not in kept]
+
+    @property
+    def moved(self) -> list[tuple[StoredMember, StoredMember]]:
+        """The members that get a new address, before and after."""
+        old = {member.id: member for member in self.before}
+        return [(old[member.id], member) for member in self.after if member.address != old[member.id].address]
+
+    @property
+    def is_written(self) -> bool:
+        """Whether an earlier run has already made the target what this plan would make it."""
+        target = self.target
+        if self.source is not target or target.recovered_with != self.after:
+            return False
+        return not (self.machine and self.machine.files) or os.path.exists(os.path.join(target.path, MEMBER))
+
+    @property
+    def lacks(self) -> list[str]:
+        """The application's files that the member needs, and is known not to have."""
+        if self.machine:
+            return self.machine.lacks
+        return self._not_beside if self._is_in_place else []  # a copy goes back to a machine that we cannot see
+
+    @property
+    def _not_beside(self) -> list[str]:
+        """The needed files that are not in their places around the target."""
+        files = self.application.files
+        root = files.root_of(self.target.path)
+        patterns = files.public + files.secret if root else ()
+        present = [path for pattern in patterns for path in glob(pattern, root_dir=root)]
+        return files.absent(present, is_clustered=len(self.before) > 1)
+
+    @property
+    def _is_in_place(self) -> bool:
+        """Whether the target is the application's own directory."""
+        places = [os.path.realpath(self.application.data_directory(home)) for home in self.application.directories]
+        return os.path.realpath(self.target.path).endswith(tuple(places))
+
+    @property
+    def is_apart(self) -> bool:
+        """Whether no remaining node has an address of the old cluster, so that neither calls the other."""
+        old = {member.address for member in self.before} | self.answers.addresses_in_use
+        return old.isdisjoint(member.address for member in self.kept)
+
+    @property
+    def is_drill(self) -> bool:
+        """Whether a copy becomes a separate cluster, beside the one that still works."""
+        if not (self.answers.sign_of_life and self.is_apart):
+            return False
+        # The application's own directory holds a copy only if the original runs elsewhere.
+        return not self._is_in_place or all(old.address in self.answers.answering for old, _ in self.moved)
+
+    @property
+    def splits_the_cluster(self) -> bool:
+        return bool(self.answers.sign_of_life) and not self.is_drill
+
+    @property
+    def objection(self) -> str:
+        """Why the answers of the members forbid it; "" if they do not."""
+        # A cluster at other addresses calls none of the old members, so it need not be known whether they work.
+        is_harmless = self.is_drill or (self.is_apart and not self.answers.sign_of_life and not self._is_in_place)
+        return "" if is_harmless else self.answers.objection(self.before)
+
+    @property
+    def is_of_a_copy(self) -> bool:
+        """Whether the target is not the directory from which its node runs: an archive, or another machine's data."""
+        own = [member.address for member in self.before if member.id == self.target.id]
+        return isinstance(self.target.directory.files, PackedFolder) or not any(map(is_of_this_machine, own))
+
+    @property
+    def running(self) -> list[str]:
+        """Reasons to believe that a node runs on this machine right now, which must not."""
+        target = self.target
+        # Without a lock file, only its address shows that a node uses the directory itself, and not a copy.
+        has_lock = os.path.exists(os.path.join(target.path, LOCK))
+        if self.is_drill and (has_lock or isinstance(target.directory.files, PackedFolder)):
+            return [reason] if (reason := why_running(target.path, ())) else []
+        lost = {member.address for member in self.lost}
+        return running(self.homes, but=lost.intersection(self.answers.other_programs))
+
+    @property
+    def dangers(self) -> list[str]:
+        """Reasons not to do it."""
+        dangers = [self.objection] if self.objection else []
+        if self.moved and (objection := self.application.move_objection(self.source.tables)[0]):
+            dangers.append(objection)
+        if self.source.directory.damage:
+            dangers.append(f"{self.source.shown} is damaged")
+        return dangers + self._running_nodes
+
+    @property
+    def dangers_of_a_real_run(self) -> list[str]:
+        """Those of the `dangers` that do not fail a dry run. People rehearse with a copy while the cluster is in use,
+        and often without its certificates."""
+        if not self.objection or (self.splits_the_cluster and not self.is_of_a_copy):
+            return []
+        if not self.is_of_a_copy or why_running(self.target.path, ()):
+            return [self.objection]
+        return [self.objection, *self._running_nodes]
+
+    @property
+    def _running_nodes(self) -> list[str]:
+        return [f"a node is running: {reason}" for reason in self.running]
+
+    @property
+    def doubts(self) -> list[str]:
+        """What the user must know about the other machines before deciding."""
+        if self.is_drill:
+            return [
+                f"the cluster is still running ({self.answers.sign_of_life}), so this makes a second, separate one, as "
+                "for a drill. If a node has only moved, do not recover it: remove it, and add it under its new address"
+            ]
+        doubts = list(self.answers.doubts(self._read_addresses))
+        with_data = {member.id for member in self.before if member.role != SPARE}
+        if unread := [
+            one.address for one in self.kept if one.id in with_data and one.address not in self._read_addresses
+        ]:
+            doubts.append(
+                f"not read: the data of {', '.join(unread)}. Recover on only one machine: if that was already done "
+                "there, this makes a second cluster"
+            )
+        if self.target.unusable:
+            doubts.append(f"not used: {self.target.unusable}")
+        if self.machine:
+            doubts += self.machine.doubts()
+        elif self.lacks:
+            doubts.append(
+                f"this member lacks {listed(self.lacks)}, without which {self.application.title} does not work"
+            )
+        return doubts
+
+    @property
+    def _read_addresses(self) -> set[str]:
+        """The old and new addresses of the nodes whose directories were read."""
+        ids = {home.id for home in self.homes}
+        return {member.address for member in (*self.before, *self.after) if member.id in ids}
+
+    @property
+    def for_the_application(self) -> Recovered:
+        """The facts that the application needs to correct its files, and to name its next steps."""
+        # The source comes last, so that its names win.
+        names = {id: name for home in [*self.homes, self.source] for id, name in home.names.items()}
+        moved = [new for _, new in self.moved]
+        return Recovered(self.target.path, self.kept, self.lost, moved, names, self._former_directory)
+
+    @property
+    def _former_directory(self) -> str:
+        """Where the newest data stays as it was. That is known only once the target is written."""
+        if self.source is not self.target:
+            return os.path.abspath(self.source.shown)
+        return next(iter(recover_directory.copies_before(self.target.path)), "")
+
+    def lines(self, with_minor: bool = True) -> list[str]:
+        """The plan as text. Minor lines say only what the user expects."""
+        members = ", ".join(f"{member.address} ({ROLE_NAMES[member.role]})" for member in self.kept)
+        names_directories = with_minor or len(self.homes) > 1
+        lines = [f"newest data: {self.source.shown}, {self.source.position}"] if names_directories else []
+        lines += [f"also read: {home.shown}, {home.position}" for home in self.homes if home is not self.source]
+        lines.append(f"new cluster: {members}")
+        lines += [f"new address: {new.address} instead of {old.address}" for old, new in self.moved]
+        if self.lost:
+            left_out = ", ".join(member.address for member in self.lost)
+            if self.application.keeps_lost:
+                left_out += f"; spares until {self.application.title} removes them"
+            lines.append(f"left out: {left_out}")
+        stopped = [address for address in self.answers.stopped if address not in self._read_addresses]
+        if stopped and with_minor:
+            lines.append(f"stopped, as the connection is refused: {', '.join(stopped)}")
+        lines += self._about_the_target(with_minor) + self.losses
+        return lines + [f"the node may abort even after the recovery: {obstacle}" for obstacle in self.obstacles]
+
+    def _about_the_target(self, with_minor: bool) -> list[str]:
+        lines = []
+        written = self.target.shown
+        if self.source is not self.target:
+            written += f" with the data of {self.source.shown}"
+        if self.is_written:
+            lines.append(f"already recovered with these members: {written}, which stays as it is")
+        elif with_minor or self.source is not self.target:
+            lines.append(f"to be written: {written}; the old directory is kept beside it")
+        if not (self.machine or self._is_in_place) and (needed := self._not_beside):
+            lines.append(f"not checked: whether the member's machine still has its {listed(needed)}, which it needs")
+        if INFO in (texts := {} if self.is_written else self.texts()):
+            lines.append(f"{INFO} gets: ID {self.after[0].id}, address {self.after[0].address}")
+        if JOIN in texts:
+            lines.append(f"the file {JOIN} is removed, because the node is a member")
+        return lines
+
+    def texts(self) -> dict[str, str | None]:
+        """The files of go-dqlite's app that change."""
+        target = self.target
+        had_info = target.saved and INFO in map(os.path.basename, target.saved.files)
+        if not (had_info or belongs_to_app(target.directory, target.owner)):
+            return {}
+        with explained("read", target.shown, sudo=True):
+            return new_app_files(target.directory.files, self.after)
+
+
+def read_home(place: DataPlace, progress: ReportProgress = ignore) -> Home:
+    """Read a data directory. Raises Error."""
+    owner = owner_of(place.files)
+    with explained("read", place.shown, sudo=True), closing(Copies()) as copies:
+        directory = read_and_check(place.files, copies, progress, to_start=True)
+        tables, names = _application_tables(copies, owner, directory.members)
+        # The steps of a recovery remove MEMBER when they have put the member's files back.
+        is_of_an_archive = isinstance(place.files, PackedFolder) or (place.path and MEMBER in directory.foreign)
+        by_tables = application_in(copies)
+    archived = by_tables if is_of_an_archive else None
+    own = own_member(directory, owner)
+    id = own.id if own else owner.id
+    shown = place.shown
+    if os.path.basename(shown) in (".", ".."):  # the directory is replaced, so "." would mean the old one afterwards
+        shown = os.path.realpath(place.path)
+    _log.debug(
+        "read %s: node %x, last entry %d of term %d, damage: %s",
+        shown,
+        id,
+        directory.last.index,
+        directory.last.term,
+        [finding.kind for finding in directory.damage],
+    )
+    home = Home(place.path, shown, directory, owner, id, names, tables, by_tables, archived)
+    if archived:
+        try:
+            with explained("read", shown, sudo=True):
+                home.saved = read_member(place.path)
+        except UnusableMember as error:
+            home.unusable = str(error)
+        if home.saved and home.saved.application_name:
+            home.archived = home.saved.application
+    return home
+
+
+def as_before_its_recovery(home: Home, progress: ReportProgress = ignore) -> Home:
+    """The archive that a directory was recovered from, if nothing has changed since; otherwise the directory itself.
+
+    Only the archive knows the lost members, so only a plan that begins with it has the same steps again. Raises Error.
+    """
+    present = home.directory
+    if not home.path or isinstance(present.files, PackedFolder):
+        return home
+    kept = next(filter(is_packed, recover_directory.copies_before(home.path)), None)
+    if not kept:
+        return home
+    archive = read_home(DataPlace(kept, kept), progress)
+    if archive.directory.last.index + 1 != present.last.index:
+        return home
+    with explained("read", kept, sudo=True):
+        # Any term will do, because dqshell up to 0.5.0 has written a lower one.
+        if find_flaw(replace(recover_log(archive.directory, present.members), last=present.last), present):
+            return home
+    return replace(archive, path=home.path, shown=home.shown, recovered_with=present.members)
+
+
+def _application_tables(copies: Copies, owner: Owner, members: Sequence[StoredMember]) -> tuple[Tables, dict[int, str]]:
+    """The tables of the application's database, and its names for the members, by id. Its files often lack them."""
+    ids = {member.address: member.id for member in members}
+    names = {ids[address]: name for address, name in owner.names.items() if address in ids}
+    for family in applications.ALL:
+        tables = tables_of(copies.rows(family.database, tables_sql(family.member_tables)))
+        if sql := family.members_sql(tables):
+            with suppress(ValueError, TypeError, AttributeError):
+                for member in map(family.member, copies.rows(family.database, sql)):
+                    # Juju has the id, but no port, or no address at all. The others have only the address.
+                    if id := member.id or ids.get(member.address):
+                        names[id] = member.name
+            return tables, names
+    return {}, names
+
+
+def plan(
+    homes: Sequence[Home],
+    keep: Sequence[str],
+    moves: Mapping[str, str],
+    cluster: str | None = None,
+    library: Callable[[], str] = lambda: "",
+    variables: Mapping[str, str] | None = None,
+) -> Recovery:
+    """Choose the newest directory, and plan the new cluster.
+
+    `keep` and the keys of `moves` name members by address, id, name, or a prefix. `cluster`: the application that the
+    user named. `library`: as for `inspect`. `variables`: the environment. Raises InterfaceError, Refused.
+    """
+    source = _choose_source(homes)
+    before = source.directory.members
+    by_address = {member.address: member for member in before}
+    moving = {by_address[find_member(before, wanted, source.names)].id: address for wanted, address in moves.items()}
+    kept = [by_address[find_member(before, wanted, source.names)] for wanted in keep]
+    if len({member.id for member in kept}) < len(kept):
+        raise InterfaceError("a node is named twice")
+    if unkept := [old.address for old in before if old.id in moving and old not in kept]:
+        raise InterfaceError(f"{unkept[0]} has a new address, but is not among those that are kept")
+    _assign_owners(homes, kept, before)
+    target = _choose_target(homes, source, kept)
+    application = application_of(target.owner, target.directory, target.shown, cluster)
+    machine = None
+    if target.archived:
+        address = next(member.address for member in kept if member.id == target.id)
+        known = target.archived if application is PLAIN else application
+        machine = NewMachine.plan(known, target.saved, address, variables or {})
+        if not moving:  # a drill must neither be refused for the application's sake, nor keep the old members as spares
+            application = known
+        elif known is PLAIN:  # the address may be part of the path
+            machine = replace(machine, root="")
+    after = _new_members(kept, moving, target.id)
+    if application.keeps_lost:
+        after += tuple(StoredMember(old.id, old.address, SPARE) for old in before if old not in kept)
+    _check_addresses(after)
+    recovery = Recovery(application, list(homes), source, target, before, after, machine=machine)
+    directories = {home.shown: (home.id, home.directory) for home in homes}
+    recovery.losses = describe_losses(source.shown, directories, source.left_behind)
+    recovery.obstacles = _obstacles(recovery, library)
+    return recovery
+
+
+def _choose_source(homes: Sequence[Home]) -> Home:
+    """The directory whose log is used. Adds contradictions between the logs to their damage. Raises Error."""
+    for home, odd in zip(homes, find_odd_entries([home.directory for home in homes]), strict=True):
+        if odd:
+            home.directory.damage.append(odd)
+    source = max(homes, key=_merit)
+    if not source.directory.last.index:
+        raise Error(f"{source.shown} has no entry and no snapshot: it is not a data directory, or its node is new")
+    if not source.directory.has_all_pages:
+        raise Error(
+            f"the snapshot in {source.shown} is damaged, and no node can start with it",
+            advice="Save what can be read:\n  "
+            + shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", source.shown),
+        )
+    if not source.directory.members:
+        raise Error(f"{source.shown} does not say who the members are")
+    return source
+
+
+def _merit(home: Home) -> tuple[bool, bool, Position, bool]:
+    """What makes a directory the better source, the most important first.
+
+    Sound data comes before new data: no node starts from a damaged snapshot, and wrong pages would spread to all.
+    """
+    directory = home.directory
+    has_deleted_pages = any(snapshot.half_deleted for snapshot in directory.snapshots)
+    return directory.has_all_pages, home.has_sound_databases, age(directory), not has_deleted_pages
+
+
+def _new_members(kept: Sequence[StoredMember], moving: Mapping[int, str], voter: int) -> tuple[StoredMember, ...]:
+    """The kept members with their new addresses and roles. The only `voter` comes first."""
+    members = []
+    for member in sorted(kept, key=lambda member: member.id != voter):
+        role = VOTER if member.id == voter else STANDBY
+        members.append(StoredMember(member.id, moving.get(member.id, member.address), role))
+    return tuple(members)
+
+
+def _check_addresses(members: Sequence[StoredMember]) -> None:
+    """Raise InterfaceError if two members have the same address."""
+    addresses = [member.address for member in members]
+    for address in addresses:
+        if addresses.count(address) > 1:
+            advice = "Choose another one with --move."
+            raise InterfaceError(f"two members would have the address {address}", advice=advice)
+
+
+def _assign_owners(homes: Sequence[Home], kept: Sequence[StoredMember], before: Sequence[StoredMember]) -> None:
+    """Assign directories to nodes by their order. Programs that use libdqlite directly do not record the owner, and
+    info.yaml may be wrong."""
+    if len(homes) == 1 and homes[0].owner.kind == APP:
+        is_member = any(member.id == homes[0].id for member in before)
+        if not is_member:  # info.yaml is wrong, so --keep decides
+            homes[0].id = 0
+    unknown = [home for home in homes if not home.id]
+    taken = {home.id for home in homes}
+    free = [member for member in kept if member.id not in taken]
+    if len(unknown) > len(free):
+        raise InterfaceError(
+            f"{unknown[-1].shown} does not say which node it belongs to",
+            advice="Name as many nodes with --keep as directories, in the same order.",
+        )
+    for home, member in zip(unknown, free, strict=False):
+        home.id = member.id
+
+
+def _choose_target(homes: Sequence[Home], source: Home, kept: Sequence[StoredMember]) -> Home:
+    """The directory of a node that is kept, preferably the newest."""
+    ids = {member.id for member in kept}
+    for home in sorted(homes, key=lambda home: home is not source):
+        if home.id in ids and home.path:
+            return home
+    if packed := next((home for home in homes if home.id in ids), None):
+        raise InterfaceError(
+            f"{packed.shown} is in an archive, which stays as it is",
+            advice="Unpack it, and name the directory instead.",
+        )
+    raise InterfaceError(
+        "none of the directories belongs to a node that is kept",
+        advice=f"{source.shown} has the newest data. Name the directory of a kept node, too, to put it there.",
+    )
+
+
+def _obstacles(recovery: Recovery, library: Callable[[], str]) -> list[str]:
+    """What a recovery does not mend, and a node may not survive."""
+    directory = recovery.source.directory
+    obstacles = [f"the {finding.file} is damaged" for finding in directory.damage if finding.kind == WRONG_PAGES]
+    snapshot = directory.snapshot
+    if snapshot and (snapshot.wal or not snapshot.compressed):  # otherwise, the library need not be loaded
+        for diagnosis, is_fatal in check_format(snapshot, library(), recovery.application.compresses):
+            if is_fatal:
+                obstacles.append(f"libdqlite on this machine cannot load {snapshot.file}: {diagnosis.finding.what}")
+    if recovery.machine and recovery.moved:
+        obstacles += filter(None, recovery.machine.application.move_objection(recovery.source.tables)[:1])
+    for diagnosis, _ in check_deletions(directory, library):
+        finding = diagnosis.finding
+        obstacles.append(f"{finding.file or recovery.source.shown}: {finding.what}. {diagnosis.means}")
+    return obstacles
+
+
+def running(homes: Sequence[Home], but: Collection[str] = ()) -> list[str]:
+    """Reasons to believe that a node of these directories, or another member on this machine, is running. `but`: the
+    addresses at which something else is known to listen."""
+    members = [member for home in homes for member in home.directory.members]
+    addresses = dict.fromkeys(member.address for member in members if member.address not in but)
+    with explained("read", "/proc"):
+        reasons = [why_running(home.path, addresses) for home in homes if home.path]
+    return [reason for reason in dict.fromkeys(reasons) if reason]
+
+
+def carry_out(recovery: Recovery) -> str:
+    """Carry out the recovery. Returns the path of the target's old directory. Raises as `recover_directory.replace`
+    does.
+
+    The new directory has the mark UNREPORTED, with the index of its last entry. Remove it after the next steps.
+    """
+    members = [member.address for member in recovery.after]
+    _log.info("recovering %s from %s, with the members %s", recovery.target.shown, recovery.source.shown, members)
+    with explained("read", recovery.source.shown, sudo=True):
+        log = recover_log(recovery.source.directory, recovery.after)
+    target = recovery.target
+    texts: dict[str, str | bytes | None] = {**recovery.texts(), UNREPORTED: str(log.last.index)}
+    if recovery.machine:
+        texts[MEMBER] = recovery.machine.corrected(recovery.for_the_application)
+    before = recover_directory.replace(target.path, recovery.source.directory.files, log, texts)
+    with suppress(OSError):  # then the next steps say how to do it
+        recovery.corrected = recovery.application.correct_files(recovery.for_the_application, mark_of(before))
+        _log.info("corrected the application's files: %s", recovery.corrected)
+    return before

@@ -1,0 +1,184 @@
+"""Say what is left to do after a recovery, and on which machine. No step deletes data."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from functools import partial
+from shlex import quote
+
+from ...applications import PLAIN
+from ...applications.services import Service
+from ...system.next_step import NextStep
+from ...system.shell_command import shell_command
+from ...wording import listed, plural
+from .app_files import address_line
+from .data_owner import APP, BARE, CLUSTER, INFO, is_of_this_machine
+from .recovery import Recovery
+from .saved_member import MEMBER
+
+
+def next_steps(recovery: Recovery) -> Iterator[NextStep]:
+    """The next steps, in order."""
+    if recovery.is_drill:
+        yield from _steps_of_a_drill(recovery)
+        return
+    yield from _before_the_start(recovery)
+    root = recovery.machine.root if recovery.machine else ""
+    yield from _starting(recovery, recovery.application.service(root or recovery.target.path))
+    yield from recovery.application.steps_for_lost(recovery.for_the_application)
+    yield from _growing(recovery)
+    for place in recovery.outdated_servers:
+        yield NextStep(
+            f"Add {listed([member.address for member in recovery.kept])} to {place}, because that setting names no "
+            "remaining node. Do that here, and on every machine with the same setting"
+        )
+
+
+def _steps_of_a_drill(recovery: Recovery) -> Iterator[NextStep]:
+    """The application's commands are left out, because they may act on the cluster that is in use."""
+    live = listed(sorted(recovery.answers.addresses_in_use))
+    yield NextStep(
+        f"Leave {live} untouched. The application may have these addresses in its own data or settings, so run it on "
+        "the copy only where it cannot reach them"
+    )
+    if recovery.machine and recovery.machine.files:
+        yield NextStep(
+            f"If it needs the member's other files, unpack {os.path.join(recovery.target.shown, MEMBER)} there"
+        )
+    yield from _starting(recovery, Service())
+    yield NextStep("After the drill, stop what you have started. Never add it to the other cluster")
+
+
+def _before_the_start(recovery: Recovery) -> Iterator[NextStep]:
+    answers, application, target = recovery.answers, recovery.application, recovery.target
+    recovered = recovery.for_the_application
+    first = recovery.kept[0]
+    if (running := [*answers.answering, *answers.listening]) and not recovery.is_apart:
+        undo = shell_command("dqshell", "recover", "--undo", target.shown)
+        yield NextStep(
+            f"Check on the {plural(len(running), 'machine', 'machines')} of {listed(running)} whether the cluster "
+            f"still works. If it does, run `{undo}` here, and skip the other steps. If not, stop the nodes there"
+        )
+    if recovery.is_apart and application is not PLAIN:
+        yield NextStep(
+            f"If this is a drill, go on only on a machine from which {application.title} cannot reach the old cluster"
+        )
+    yield from _about_the_lost(recovery)  # before anything is copied, because it may lead to another recovery
+    machine = recovery.machine
+    if machine and machine.lacks and application.database and application.files.is_tested:
+        save = shell_command("dqshell", "backup", application.database, "FILE", "--directory", target.shown)
+        yield NextStep(
+            f"Find this member's {listed(recovery.lacks)}. If you have no copy, skip the other steps, set "
+            f"{application.title} up anew with the members' old names, and restore the backup that this makes",
+            save,
+        )
+    if machine and machine.saved:
+        if not is_of_this_machine(first.address):
+            yield NextStep(
+                f"Copy {target.shown} to a machine with the address of {recovered.named(first)}, and go on there"
+            )
+        yield from machine.steps(target.shown)
+        yield from _own_copies(recovery, machine.root or target.shown)
+        return
+    yield from _own_copies(recovery, "the application's directory")
+    # An application that keeps the role in a file of its own has a step that puts both back.
+    if len(recovery.homes) > 1 and not is_of_this_machine(first.address) and not application.keeps_role:
+        yield NextStep(
+            f"Copy {target.shown} back to the machine of {recovered.named(first)}, in place of its data directory. "
+            "Move the old one away first, and give the files the same owner"
+        )
+    # Files that the user has yet to bring for an archive were not corrected.
+    yield from application.steps_before_start(recovered, recovery.corrected is not None and not machine)
+
+
+def _own_copies(recovery: Recovery, root: str) -> Iterator[NextStep]:
+    if recovery.machine and recovery.lacks:
+        yield NextStep(f"Make sure that {root} has the member's former {listed(recovery.lacks)}")
+
+
+def _starting(recovery: Recovery, service: Service) -> Iterator[NextStep]:
+    target, recovered = recovery.target, recovery.for_the_application
+    first, *others = recovery.kept
+    named = recovered.named
+    # It is its own quorum, and the next steps need it. But a wait for a node that fails would last ten minutes.
+    command = service.start if recovery.obstacles or recovery.lacks else service.with_quorum().start
+    start = partial(NextStep, f"Start {named(first)}", command)
+    if recovery.obstacles:
+        yield start(after=f"It may abort, at once or later, because {recovery.obstacles[0]}.")
+        save = shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", target.shown)
+        yield NextStep("If it does, keep the data of all nodes, and save what can be read for a new cluster", save)
+    elif recovery.lacks:
+        yield start(after=f"It works only with its former {listed(recovery.lacks, 6)}.")
+    elif recovery.machine and not recovery.machine.application.files.is_tested:
+        yield start(after="Check its log, because it may need more than an archive has.")
+    else:
+        yield start(after="It leads within seconds.")
+    if not others:
+        return
+    if recovery.moved and target.owner.kind == APP:
+        # go-dqlite's app refuses to start, or finds no other node, if these files have old addresses.
+        yield NextStep(f"Copy {os.path.join(target.path, CLUSTER)} into the data directory of {named(*others)}")
+        for moved in recovered.moved:
+            if moved.id != first.id:
+                yield NextStep(f"Write '{address_line(moved.address)}' into {INFO} of {named(moved)}")
+    yield from recovery.application.steps_for_others(recovered)
+    if recovery.is_drill:  # the logs of their copies have the old members, whom they would ask for votes
+        yield NextStep(f"Start {named(*others)} only on a network without a route to the other cluster")
+    else:
+        yield NextStep(f"Start {named(*others)}, without a recovery or any other change of the data there")
+
+
+def _about_the_lost(recovery: Recovery) -> Iterator[NextStep]:
+    answers = recovery.answers
+    lost = [member for member in recovery.lost if member.address not in answers.foreign]
+    if not lost:
+        return
+    names = recovery.for_the_application.named(*lost)
+    if recovery.is_apart:
+        they_start = plural(len(lost), "it starts", "they start")
+        yield NextStep(
+            f"If this is a drill, leave {names} untouched. If not, move that data aside before {they_start} again"
+        )
+        return
+    step = NextStep(f"Make sure that {names} cannot start with the old data: move it aside, and keep it")
+    if _is_protected_by_a_move(recovery):
+        undo = shell_command("dqshell", "recover", "--undo", recovery.target.shown)
+        old = {member.id: member.address for member in recovery.before}
+        exposed = [old[member.id] for member in recovery.kept if member.address in old.values()]
+        moves = " ".join(f"--move {quote(f'{address}=NEW_ADDRESS')}" for address in exposed)
+        # Applications dial the port of their own settings, so no new member could join at another one.
+        is_plain = recovery.application is PLAIN and recovery.source.by_tables is PLAIN
+        new = "a new address or port" if is_plain else "a new IP address with the same port"
+        step = step._replace(after=f"If you cannot, run `{undo}`, and recover to {new}: `{moves}`.")
+    yield step
+
+
+def _is_protected_by_a_move(recovery: Recovery) -> bool:
+    """Whether the members can get new addresses, which the lost ones would not learn."""
+    application = recovery.application
+    if recovery.machine and application is not PLAIN:  # its archive is moved only for a drill
+        return False
+    return not (application.keeps_lost or application.move_objection(recovery.source.tables)[0])
+
+
+def _growing(recovery: Recovery) -> Iterator[NextStep]:
+    application = recovery.application
+    first, *others = recovery.kept
+    if application is not PLAIN and first.address.isdecimal():  # a server that is not clustered has no real address
+        return
+    is_bare = recovery.target.owner.kind == BARE and not recovery.target.saved
+    has_only_moved = bool(recovery.moved) and not recovery.lost
+    if application is PLAIN and is_bare:  # no program assigns the roles
+        here = ("dqshell", "-s", first.address)
+        for member in others:
+            yield NextStep("When it has caught up, run", shell_command(*here, "assign", member.address, "voter"))
+        if not has_only_moved:
+            add = shell_command(*here, "add", "ADDRESS", "--id", "ID", "--role", "voter")
+            yield NextStep("Add fresh nodes by their ids", add)
+    elif not has_only_moved:
+        if command := application.add_command():
+            when = f", once {application.title} lists this member as online" if application.has_heartbeats else ""
+            yield NextStep(f"Add new nodes{when}", command, "The application makes them voters.")
+        else:  # a node that joins through a stand-by waits forever, because only voters name the leader
+            yield NextStep(f"Add new nodes in the application's usual way, and let them join through {first.address}")

@@ -1,0 +1,117 @@
+"""Find the data directory that a member is running on, if that is on this machine.
+
+The files in a directory do not prove whose it is, because a copy names the same node. So ask the kernel which process
+listens at the member's address, and which directory that process uses:
+
+    running_directory(view, "10.0.0.1:9001", servers)  # "/var/lib/app/dqlite", or "" on another machine
+
+That process may be hidden: in another container, behind NAT, or as another user's. Then a directory counts if its files
+name the member, and a node runs on it.
+"""
+
+from __future__ import annotations
+
+import os
+import socket
+import sys
+from collections.abc import Iterator
+from contextlib import suppress
+from ipaddress import IPv4Address, IPv6Address, ip_address
+
+from ...cluster.status.node import Node, View
+from ...cluster.status.this_machine import is_on_this_machine
+from ...data_directory.names import LOCK, METADATA, open_segments
+from ...driver.transport.dial import split_address
+from .data_owner import why_running
+from .local_directories import directory_of_application, folder_of_servers, owner_at
+
+_LISTENING = "0A"  # a state in /proc/net/tcp
+
+
+def running_directory(view: View, address: str, servers: str, given: str = "") -> str:
+    """The directory of the member with this address; "" if it is not found, or cannot be read.
+
+    `servers`: that setting, which may name a cluster.yaml. `given`: a directory that the user has named.
+    """
+    node = next((one for one in view.nodes if one.address == address), None)
+    if node is None or view.via.routes:  # behind a tunnel, the same address is another node
+        return ""
+    with suppress(OSError):
+        for path in _candidates(view, node, servers, given):
+            if os.access(os.path.join(path, METADATA[0]), os.R_OK):
+                return path
+    return ""
+
+
+def _candidates(view: View, node: Node, servers: str, given: str) -> Iterator[str]:
+    of_application = directory_of_application(view)
+    if process := _process_at(node.address):
+        in_use = _directories_in_use(process)
+        if len(in_use) == 1:
+            yield from in_use
+            return
+        # A program may run several nodes. And before dqlite 1.16.5, a node has no file open until its first write.
+        paths = in_use or [of_application, os.path.realpath(f"{process}/cwd")]
+        yield from (path for path in paths if _names(path, node))
+    if node.is_online:
+        for path in given, of_application, folder_of_servers(servers):
+            if _names(path, node) and not view.runs_elsewhere(node, path) and why_running(path, ()):
+                yield path
+
+
+def _names(directory: str, node: Node) -> bool:
+    if not os.access(directory, os.R_OK):
+        return False
+    owner = owner_at(directory)
+    return bool(owner.address) and owner.address in (node.address, node.listed_as) and owner.id in (0, node.id)
+
+
+def _process_at(address: str) -> str:
+    """The folder in /proc of the process that listens there; "" if none is visible."""
+    if not is_on_this_machine(address):
+        return ""
+    if sockets := set(_listening_sockets(*split_address(address))):
+        # The newest comes first, because systemd keeps the sockets that it has passed to a service.
+        for pid in sorted(map(int, filter(str.isdigit, os.listdir("/proc"))), reverse=True):
+            if sockets.intersection(_open_files(f"/proc/{pid}").values()):
+                return f"/proc/{pid}"
+    return ""
+
+
+def _listening_sockets(host: str, port: int) -> Iterator[str]:
+    """Their names among the open files of a process."""
+    wanted = {ip_address(endpoint[0]) for *_, endpoint in socket.getaddrinfo(host, port)}
+    for table in "/proc/thread-self/net/tcp", "/proc/thread-self/net/tcp6":
+        with suppress(FileNotFoundError), open(table, encoding="ascii") as lines:
+            for _, own, _, state, _, _, _, _, _, inode, *_ in map(str.split, lines):
+                if state == _LISTENING and own.endswith(f":{port:04X}"):
+                    ip = _decode_ip(own.partition(":")[0])
+                    if ip.is_unspecified or ip in wanted:
+                        yield f"socket:[{inode}]"
+
+
+def _decode_ip(digits: str) -> IPv4Address | IPv6Address:
+    """The kernel prints each four bytes as a number."""
+    words = [int(digits[start : start + 8], 16) for start in range(0, len(digits), 8)]
+    return ip_address(b"".join(word.to_bytes(4, sys.byteorder) for word in words))
+
+
+def _open_files(process: str) -> dict[str, str]:
+    """The name of each, by the path of its descriptor. Only root can see those of other users."""
+    files = {}
+    with suppress(OSError), os.scandir(f"{process}/fd") as descriptors:
+        for descriptor in descriptors:
+            with suppress(FileNotFoundError):  # it was closed in the meantime
+                files[descriptor.path] = os.readlink(descriptor.path)
+    return files
+
+
+def _directories_in_use(process: str) -> list[str]:
+    directories = set()
+    for descriptor, path in _open_files(process).items():
+        directory, name = os.path.split(path)
+        with suppress(OSError):
+            # A container has its own paths.
+            if (name == LOCK or open_segments([name])) and os.path.samefile(descriptor, path):
+                directories.add(directory)
+    return sorted(directories)

@@ -1,0 +1,71 @@
+"""Recognise the directory of a node that gets no more entries, because it was made a spare, or was removed.
+
+The leader does not send a node the entry that does this, so its log still calls it a voter. Only the application's own
+list of members tells: cluster.yaml, or LXD's local.db. The application rewrites that every 10 to 30 s, so for that long
+it still calls a node a spare that has just joined, or was just promoted.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from contextlib import suppress
+from os.path import basename
+from typing import TYPE_CHECKING
+
+from ...data_directory.configuration import StoredMember
+from ...data_directory.damage import Damaged
+from ...data_directory.files import Folder
+from ...data_directory.names import METADATA, open_segments
+from ...data_directory.segments import FIRST_BATCH_OFFSET, goes_on
+from ...driver import SPARE, VOTER, ServerInfo
+from .data_owner import APP, CLUSTER, Owner, owner_of, why_running
+
+if TYPE_CHECKING:
+    from .data_places import DataPlace  # slow to import, and `health` does not need it
+
+
+def may_be_left_behind(owner: Owner) -> bool:
+    """Whether the application's list calls the node a spare, or lacks it. Only then is it worth reading its log."""
+    return bool(owner.roles) and owner.roles.get(owner.id, SPARE) == SPARE
+
+
+def why_left_behind(files: Folder, owner: Owner, members: Collection[StoredMember | ServerInfo]) -> str:
+    """Why the directory's node gets no changes; "" if nothing shows that. `members`: those in its log."""
+    if not may_be_left_behind(owner):
+        return ""
+    is_removed = owner.id not in owner.roles
+    if is_removed and all(member.id != owner.id for member in members):  # more likely, the id is wrong
+        return ""
+    voters = [member.id for member in members if member.role == VOTER]
+    if voters == [owner.id]:  # nobody can replace the only voter without its knowledge
+        return ""
+    member_list = CLUSTER if owner.kind == APP else owner.family.beside
+    if _has_entries_after(files, member_list):
+        return ""
+    state = "no longer a member" if is_removed else "a spare"
+    return f"{basename(member_list)} says that {owner.address} is {state}, so it gets no changes"
+
+
+def caveats_if_left_behind(place: DataPlace, members: Collection[StoredMember]) -> list[str]:
+    """What to tell whoever reads such a directory; nothing for any other."""
+    why = why_left_behind(place.files, owner_of(place.files), members)
+    return [f"{place.shown} may be far behind the cluster: {why}"] if why else []
+
+
+def _has_entries_after(files: Folder, member_list: str) -> bool:
+    """Whether the node has received an entry since this file was written.
+
+    Closed segments do not tell, because a stop or a start gives them a new time. Nor do the times of a careless copy,
+    so without a running node, the segment must be newer than all other files, as it is in the original.
+    """
+    with suppress(OSError, Damaged):
+        names = [name for name in files.names() if name not in METADATA]
+        for segment in reversed(open_segments(names)):
+            with files.source(segment) as source:
+                if not goes_on(source, FIRST_BATCH_OFFSET):
+                    continue
+            written = files.modified(segment)
+            if files.path and why_running(files.path, ()):
+                return written >= files.modified(member_list)
+            return all(written > files.modified(name) for name in (member_list, *names) if name != segment)
+    return False

@@ -1,0 +1,33 @@
+"""Detect that a data directory has changed while dqshell waited for the user's confirmation."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+
+from ...errors import Refused
+from .recovery import Home
+
+
+@contextmanager
+def unchanged(homes: Sequence[Home]) -> Iterator[None]:
+    """Around a question. Raises Refused afterwards if a node has run meanwhile, or its files were replaced."""
+    before = [(home, _files_of(home.path)) for home in homes if home.path]
+    yield
+    for home, files in before:
+        if _files_of(home.path) != files:
+            raise Refused(
+                f"not done: {home.shown} has changed in the meantime, so the plan no longer holds",
+                advice="See that its node is stopped, then try again.",
+            )
+
+
+def _files_of(path: str) -> dict[str, tuple[int, int]]:
+    """The size of each file and the time of its last change, by name; none if they cannot be read."""
+    try:
+        with os.scandir(path) as entries:
+            files = {entry.name: entry.stat() for entry in entries if entry.is_file()}
+    except OSError:
+        return {}
+    return {name: (status.st_size, status.st_mtime_ns) for name, status in files.items()}

@@ -1,0 +1,106 @@
+"""A backup is compressed by its name, and read by its content."""
+
+from __future__ import annotations
+
+import bz2
+import gzip
+import json
+import lzma
+import shutil
+import zipfile
+from hashlib import sha256
+from io import BytesIO
+from pathlib import Path
+
+import pytest
+
+from dqshell.errors import Error
+from dqshell.tools.backups.compressed import unpacked
+from tests.addresses import NOBODY
+from tests.cli.program import within
+from tests.facts import Facts
+from tests.small_disk import small_disk
+from tests.tools.backups.awkward import everything_in
+from tests.tools.backups.test_every_backup import as_a_program, dqshell, node
+from tests.tools.backups.test_restore import make
+
+__all__ = ["node"]
+
+FORCE = ("restore", "--force", "--yes")
+TABLE = "CREATE TABLE t(a, ok BOOLEAN); INSERT INTO t VALUES (hex(randomblob(30000)), 'true')"
+UNPACK = {
+    "a.db.gz": gzip.decompress,
+    "a.db.BZ2": bz2.decompress,
+    "a.db.xz": lzma.decompress,
+    "a.db.zip": lambda data: zipfile.ZipFile(BytesIO(data)).read("a.db"),
+}
+
+
+def test_each_kind_is_made_and_read_by_every_command(node):
+    as_a_program(node, TABLE)
+    assert dqshell(node, "backup", "library", "plain.db").code == 0
+    expected = everything_in(Path("plain.db"))
+    for name, unpack in UNPACK.items():
+        assert dqshell(node, "backup", "library", name).code == 0
+        data = Path(name).read_bytes()
+        Path("unpacked.db").write_bytes(unpack(data))
+        assert everything_in(Path("unpacked.db")) == expected
+        assert json.loads(Path(f"{name}.json").read_bytes())["sha256"] == sha256(data).hexdigest()
+        assert Path(name).stat().st_mode & 0o077 == 0
+        assert within("backup", "--verify", name).code == 0
+        assert within(f"./{name}", "SELECT length(a) FROM t").stdout == "60000\n"
+        assert within("size", "--directory", name).code == 0
+        for source in name, "-":
+            as_a_program(node, "DELETE FROM t")
+            assert within("-s", node.addresses[0], *FORCE, source, "library", stdin=data).code == 0
+            assert dqshell(node, "backup", "library", f"{name}{source}.after").code == 0
+            assert everything_in(Path(f"{name}{source}.after")) == expected
+
+
+def test_a_backup_from_a_directory_is_compressed_too(node):
+    as_a_program(node, TABLE)
+    assert within("backup", "library", "a.gz", "--directory", str(Path(node.directory, "node1"))).code == 0
+    assert gzip.decompress(Path("a.gz").read_bytes()).startswith(b"SQLite")
+    assert dqshell(node, "-q", "backup", "library", "a.zst").stderr == Facts("not compressed")
+
+
+def test_a_plain_backup_opens_under_a_name_that_promises_more(node):
+    as_a_program(node, TABLE)
+    assert dqshell(node, "backup", "library", "a.db").code == 0
+    Path("a.db").rename("a.db.gz")
+    Path("a.db.json").rename("a.db.gz.json")
+    assert within("backup", "--verify", "a.db.gz").code == 0
+    assert dqshell(node, *FORCE, "a.db.gz", "library").code == 0
+
+
+@pytest.mark.parametrize("pack", [gzip.compress, bz2.compress, lzma.compress])
+@pytest.mark.parametrize("fault", ["cut", "last byte", "changed", "text"])
+def test_a_damaged_file_restores_nothing(tmp_path, pack, fault):
+    data = pack(make(tmp_path / "a.db", TABLE).read_bytes())
+    changed = data[:9000] + bytes([data[9000] ^ 1]) + data[9001:]
+    file = tmp_path / "backup"
+    file.write_bytes({"cut": data[:9000], "last byte": data[:-1], "changed": changed, "text": pack(b"a,b")}[fault])
+    done = within("-s", NOBODY, *FORCE, str(file), "library")
+    assert (done.code, done.first) == (1, Facts(str(file))), done
+
+
+def test_a_backup_is_examined_without_being_unpacked(node, monkeypatch):
+    as_a_program(node, f"CREATE TABLE wide({', '.join(f'c{number}' for number in range(2000))})")
+    monkeypatch.setattr("dqshell.system.compression.unpacking", None)
+    done = dqshell(node, "backup", "library", "a.db.gz")
+    assert (done.code, done.stderr) == (0, Facts("a.db.gz was made, but cannot be restored", "too many columns"))
+
+
+def test_unpacking_stops_before_the_disk_is_full(tmp_path, monkeypatch):
+    file = tmp_path / "a.gz"
+    file.write_bytes(gzip.compress(b"SQLite format 3\0" + bytes(20 << 20), 1))
+    with small_disk(tmp_path / "disk", 8 << 20) as disk:
+        monkeypatch.setattr("tempfile.tempdir", str(disk))
+        monkeypatch.setenv("TMPDIR", str(disk))
+        free = [8 << 20]
+        with (
+            pytest.raises(Error, match="no space left"),
+            unpacked(str(file), lambda _: free.append(shutil.disk_usage(disk).free)),
+        ):
+            pass
+        assert (min(free) > 1 << 19, list(disk.iterdir())) == (True, [])

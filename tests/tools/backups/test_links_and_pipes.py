@@ -1,0 +1,103 @@
+"""A file is restored with all its rows, whether it comes by its name, through a link, or through a pipe."""
+
+from __future__ import annotations
+
+import shlex
+import sqlite3
+import subprocess
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from tests.addresses import NOBODY
+from tests.cli.program import command, surroundings, within
+from tests.facts import Facts
+from tests.limits import LIMIT
+from tests.repl.terminal import Terminal
+from tests.tools.backups.awkward import everything_in
+from tests.tools.backups.test_every_backup import as_a_program, dqshell, node
+from tests.tools.backups.test_restore import fetch, make
+
+__all__ = ["node"]
+
+FORCE = ("restore", "--force", "--yes")
+
+
+def test_the_wal_is_found_through_links_or_its_absence_is_said(node):
+    Path("data/inner").mkdir(parents=True)
+    with closing(sqlite3.connect("data/app.db", isolation_level=None)) as program:
+        program.executescript("PRAGMA journal_mode=WAL; CREATE TABLE t(a); PRAGMA wal_checkpoint")
+        Path("link.db").symlink_to("data/app.db")
+        Path("twice.db").symlink_to("link.db")
+        Path("folder").symlink_to("data/inner")
+        for count, path in enumerate(["link.db", "twice.db", "folder/../app.db"], 1):
+            program.execute("INSERT INTO t VALUES (1)")
+            assert dqshell(node, *FORCE, path, "library").code == 0
+            assert fetch(node, "library", "SELECT count(*) FROM t") == [(count,)]
+            assert within("--directory", path, "SELECT count(*) FROM t").stdout == f"{count}\n"
+
+        Path("hard.db").hardlink_to("data/app.db")
+        assert dqshell(node, "-q", *FORCE, "--dry-run", "hard.db", "library").stderr == Facts("warning", "no WAL")
+        Path("stored.db").symlink_to("hard.db")
+        Path("stored.db-wal").symlink_to("data/app.db-wal")
+        done = dqshell(node, *FORCE, "stored.db", "library")
+        assert (done.code, done.stderr) == (1, Facts("would ignore", "stored.db-wal"))
+
+
+def test_the_manifest_is_found_through_a_link(node):
+    as_a_program(node, "CREATE TABLE t(a); INSERT INTO t VALUES ('intact')")
+    assert dqshell(node, "backup", "library", "monday.db").code == 0
+    Path("latest.db").symlink_to("monday.db")
+    assert within("backup", "--verify", "latest.db").code == 0
+    Path("monday.db").write_bytes(Path("monday.db").read_bytes().replace(b"intact", b"INTACT"))
+    assert dqshell(node, *FORCE, "latest.db", "library").stderr == Facts("not the original", "monday.db.json")
+    Path("monday.db.json").rename("latest.db.json")
+    assert dqshell(node, *FORCE, "latest.db", "library").stderr == Facts("not the original", "latest.db.json")
+
+
+def test_no_backup_is_made_or_passed_beside_a_foreign_wal(node):
+    as_a_program(node, "CREATE TABLE t(a)")
+    assert dqshell(node, "backup", "library", "a.db").code == 0
+    for name in "a.db-wal", "b.db-wal":
+        Path(name).write_bytes(b"changes")
+    assert within("backup", "--verify", "a.db").stderr == Facts("error", "a.db-wal")
+    for at in (), ("--at", "2"):
+        done = within("backup", "library", "b.db", "--directory", str(Path(node.directory, "node1")), *at)
+        assert (done.code, done.stderr) == (7, Facts("b.db-wal"))
+
+
+def test_a_backup_goes_through_a_pipe_and_back(node, tmp_path):
+    as_a_program(node, "CREATE TABLE t(a, ok BOOLEAN); INSERT INTO t VALUES (randomblob(300000), 'true')")
+    assert dqshell(node, "backup", "library", "before.db").code == 0
+    Path("scratch").mkdir()
+    program = shlex.join(command("-s", node.addresses[0]))
+    script = f"""set -eo pipefail
+        {program} backup library - | gzip > piped.gz
+        zcat piped.gz | {program} restore --force --yes - library
+        {program} --yes library 'DROP TABLE t'
+        {program} restore <(zcat piped.gz) library
+        ! {program} backup library - > /dev/full"""
+    variables = surroundings(TMPDIR=str(tmp_path / "scratch"))
+    done = subprocess.run(
+        ["bash", "-c", script], env=variables, capture_output=True, text=True, timeout=LIMIT, check=False
+    )
+    assert (done.returncode, done.stderr) == (0, Facts("sha256", "standard output", "no space")), done
+    assert dqshell(node, "backup", "library", "after.db").code == 0
+    assert everything_in(Path("after.db")) == everything_in(Path("before.db"))
+    assert not Path("-").exists()
+    assert not list(Path("scratch").iterdir())
+
+
+@pytest.mark.parametrize("end", [0, 10, 50, 4096, -4096, -1])
+def test_a_pipe_that_ends_early_restores_nothing(tmp_path, end):
+    file = make(tmp_path / "a.db", "CREATE TABLE t(a); INSERT INTO t VALUES (randomblob(20000))")
+    done = within("-s", NOBODY, *FORCE, "-", "library", stdin=file.read_bytes()[:end])
+    assert (done.code, done.first) == (1, Facts("standard input")), done
+
+
+@pytest.mark.parametrize("words", [("backup", "library", "-"), ("restore", "-", "library")])
+def test_a_terminal_is_no_place_for_a_backup(tmp_path, words):
+    with Terminal("-s", NOBODY, *words, home=tmp_path) as terminal:
+        terminal.expect("- means standard")
+        assert terminal.wait_for_end() == 2

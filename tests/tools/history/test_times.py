@@ -1,0 +1,89 @@
+"""Times as people type them, and as they copy them from logs."""
+
+from __future__ import annotations
+
+import time
+from datetime import datetime, timezone
+from typing import TYPE_CHECKING
+
+import pytest
+
+from dqshell.tools.history.times import read_time
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+NOW = datetime(2026, 12, 24, 11, 50, tzinfo=timezone.utc).timestamp()
+
+
+@pytest.fixture(autouse=True)
+def _in_berlin() -> Iterator[None]:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("TZ", "CET-1")
+        time.tzset()
+        yield
+    time.tzset()
+
+
+@pytest.mark.parametrize(
+    ("typed", "meant"),
+    [
+        ("2026-12-24 02:13", "2026-12-24 01:13:00"),
+        ("2026-12-24T02:13:05Z", "2026-12-24 02:13:05"),
+        ("2026-12-24T02:13:05.25+01:00", "2026-12-24 01:13:05"),
+        ("2026-12-24 02:13:05 -0500", "2026-12-24 07:13:05"),
+        ("2026-12-24 02:13 UTC", "2026-12-24 02:13:00"),
+        ("2026-07-01 02:13 Europe/Berlin", "2026-07-01 00:13:00"),
+        ("02:13", "2026-12-24 01:13:00"),
+        ("23:59", "2026-12-23 22:59:00"),
+        ("2:13 pm", "2026-12-23 13:13:00"),
+        ("12:05 a.m.", "2026-12-23 23:05:00"),
+        ("yesterday 02:13", "2026-12-23 01:13:00"),
+        ("today", "2026-12-23 23:00:00"),
+        ("2026-12-24", "2026-12-23 23:00:00"),
+        ("24.12.2026 02:13", "2026-12-24 01:13:00"),
+        ("24/12/2026 02:13", "2026-12-24 01:13:00"),
+        ("12/24/2026 02:13", "2026-12-24 01:13:00"),
+        ("Dec 24 02:13:05", "2026-12-24 01:13:05"),
+        ("Dec 31 02:13:05", "2025-12-31 01:13:05"),
+        ("24 Oct 02:13", "2026-10-24 01:13:00"),
+        ("Thu, 24 Dec 2026 02:13:05 +0100", "2026-12-24 01:13:05"),
+        ("Thu Dec 24 02:13:05 2026", "2026-12-24 01:13:05"),
+        ("24/Dec/2026:02:13:05 +0100", "2026-12-24 01:13:05"),
+        ("Thu Dec 24 02:13:05 UTC 2026", "2026-12-24 02:13:05"),
+        ("Thu Dec 24 02:13:05 AM +04 2026", "2026-12-23 22:13:05"),
+        ("2026-12-24 02:13:05.123456789 +0530 IST", "2026-12-23 20:43:05"),
+        ("2026-12-24 02:13 UTC+2", "2026-12-24 00:13:00"),
+        ("~2026-12-24 02:13:05", "2026-12-24 01:13:05"),
+        ("tuesday 02:13", "2026-12-22 01:13:00"),
+        ("2 hours ago", "2026-12-24 09:50:00"),
+        ("-90min", "2026-12-24 10:20:00"),
+        ("now", "2026-12-24 11:50:00"),
+        ("@1798077185", "2026-12-24 01:53:05"),
+    ],
+)
+def test_times_are_understood(typed: str, meant: str) -> None:
+    found = datetime.fromtimestamp(int(read_time(typed, NOW)[0]), timezone.utc)
+    assert f"{found:%Y-%m-%d %H:%M:%S}" == meant
+
+
+@pytest.mark.parametrize(
+    "typed", ["", "soon", "25:00", "2026-13-01", "03/04/2026", "02:13 Mars/Base", "12", "next week", "1M"]
+)
+def test_what_is_no_time_is_refused(typed: str) -> None:
+    with pytest.raises(ValueError, match=r"."):
+        read_time(typed, NOW)
+
+
+def test_a_minute_and_a_day_are_as_long_as_people_mean() -> None:
+    for typed, seconds in ("02:13", 60), ("2026-12-24", 86400), ("02:13:05", 1):
+        begin, end = read_time(typed, NOW)
+        assert round(end - begin) == seconds
+
+
+def test_the_local_zone_may_be_named_as_logs_do(monkeypatch: pytest.MonkeyPatch) -> None:
+    with monkeypatch.context() as patch:
+        patch.setenv("TZ", "PST8PDT,M3.2.0,M11.1.0")
+        time.tzset()
+        for name, utc in ("PDT", "08:30"), ("PST", "09:30"):  # this hour is there twice
+            assert read_time(f"2026-11-01 01:30 {name}", NOW) == read_time(f"2026-11-01 {utc} UTC", NOW)

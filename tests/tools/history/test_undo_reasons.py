@@ -1,0 +1,226 @@
+"""The script of an undo says what it does, and names the true obstacles and no others."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.facts import Facts
+from tests.tools.history import test_undo_references as references
+from tests.tools.history.test_undo_references import BOB, COUNT, CY, DEMOTE, GUEST, RENAME, REVOKE, USERS
+from tests.tools.history.test_undo_script import (
+    DELETE,
+    FTS,
+    GONE,
+    INDEX,
+    INDEXING,
+    INSERT,
+    LOOSE,
+    NEW,
+    OTHER,
+    ROWS,
+    TABLE,
+    UPDATE,
+    UPDATED,
+    trigger,
+)
+from tests.tools.history.undoing import History, refused, undo_of, undone
+
+NAMES = "abcdefg"
+
+# The text.
+
+
+@pytest.mark.parametrize(
+    ("back", "partial", "facts"),
+    [
+        ([2], False, ["entry 2", "all or nothing"]),
+        ([2, 4], True, ["2 entries", "from 2 to 4", "skipping"]),
+        ([2, 3, 4], False, ["3 entries", "from 2 to 4", "all or nothing"]),
+    ],
+)
+def test_the_script_begins_with_what_it_undoes(tmp_path, back, partial, facts):
+    lines = History(tmp_path, ROWS, INSERT, UPDATE, DELETE, INDEX).script(*back, partial=partial)
+    assert lines[:2] == [Facts("--", "library", *facts), Facts("--", "entry 5")]
+    assert [line[:5] for line in lines[2:] if line.startswith("--")] == ["-- 1.", "-- 2.", "-- 3.", "-- 4."]
+
+
+def test_a_comment_says_what_to_do_with_the_lines_that_are_in_doubt(tmp_path):
+    lines = History(tmp_path, USERS, REVOKE, RENAME).script(2)
+    [at] = [number for number, line in enumerate(lines) if line.endswith("in doubt")]
+    assert lines[at - 1] == Facts("--", "remove")
+
+
+def test_the_checks_of_many_rows_are_spread_over_statements_of_moderate_size(tmp_path):
+    rows = [f"INSERT INTO t VALUES ({id}, {id}, hex(zeroblob(500)))" for id in range(40)]
+    statements = "\n".join(History(tmp_path, TABLE, rows).script(2)).split(";")
+    sizes = [len(one) for one in statements if "changed or deleted" in one]
+    assert (len(sizes), max(sizes) < 20_000) == (3, True)
+
+
+def test_the_values_of_a_parent_are_in_the_script_once(tmp_path):
+    lines = History(tmp_path, (*USERS, GUEST), REVOKE, "DELETE FROM grants").script(2, 3)
+    assert "".join(lines).count("'bob'") == 1
+
+
+# The reasons.
+
+
+@pytest.mark.parametrize("partial", [False, True])
+def test_a_conflict_says_whether_only_its_row_stays(tmp_path, partial):
+    [line] = undo_of(tmp_path, ROWS, UPDATE, since=["UPDATE t SET v = 5"], partial=partial).said
+    assert (line, "stays" in line) == (Facts("t 1", "changed"), partial)
+
+
+def test_a_row_that_is_certainly_another_one_is_named_without_its_parent(tmp_path):
+    other = "INSERT INTO grants VALUES (7, 2, 'other')"
+    assert undo_of(tmp_path, USERS, DEMOTE, REVOKE, other, since=[COUNT]) == refused("grants 7")
+
+
+@pytest.mark.parametrize("partial", [False, True])
+@pytest.mark.parametrize(
+    ("change", "facts"), [(FTS, ["fts", "is new"]), ("ALTER TABLE t ADD COLUMN more", ["t", "definition was changed"])]
+)
+def test_a_definition_that_stays_is_called_new_or_changed(tmp_path, change, facts, partial):
+    said = undo_of(tmp_path, ROWS, change, partial=partial).said
+    assert (said[0], [line for line in said if "fts_" in line]) == (Facts(*facts), [])
+
+
+def test_a_new_table_is_named_with_the_old_one_that_now_refers_to_it(tmp_path):
+    assert undo_of(tmp_path, ROWS, (*NEW, "ALTER TABLE t ADD COLUMN more REFERENCES new")) == refused("t", "new")
+
+
+def test_a_virtual_table_is_named_although_the_table_behind_it_is_gone(tmp_path):
+    again = "DROP TABLE fts", FTS.replace("(x)", "(x, content='')")
+    assert undo_of(tmp_path, FTS, "INSERT INTO fts VALUES ('x')", again).said[0] == Facts("fts", "virtual")
+
+
+def test_no_trigger_runs_if_a_whole_undo_has_a_conflict(tmp_path):
+    guard = trigger("BEFORE DELETE", "SELECT RAISE(ABORT, 'no')")
+    end = undo_of(tmp_path, (*ROWS, guard), (INSERT, UPDATE), since=["UPDATE t SET v = 5 WHERE id = 1"])
+    assert end == refused("t 1")
+
+
+def test_a_parent_whose_key_a_trigger_has_taken_is_named_and_not_inserted(tmp_path):
+    first = *ROWS, *OTHER, "CREATE TABLE c(id REFERENCES t)"
+    taking = trigger("AFTER INSERT", "INSERT INTO t VALUES (2, 'z', 0)", "other")
+    guard = trigger("BEFORE INSERT", "SELECT RAISE(ABORT, 'twice') FROM t WHERE id = new.id", name="single")
+    assert undo_of(tmp_path, first, (DELETE, "DELETE FROM other"), (taking, guard)) == refused("t 2")
+
+
+def test_an_updated_row_that_a_unique_expression_keeps_from_its_old_value_is_named(tmp_path):
+    first = *ROWS, "CREATE UNIQUE INDEX i ON t(lower(u))"
+    end = undo_of(tmp_path, first, "UPDATE t SET u = 'z' WHERE id = 2", "INSERT INTO t VALUES (3, 'B', 0)")
+    assert end == refused("t 2")
+
+
+def test_rows_that_have_exchanged_a_generated_unique_value_are_named(tmp_path):
+    first = "CREATE TABLE t(id INTEGER PRIMARY KEY, a, g AS (a) STORED UNIQUE)", "INSERT INTO t VALUES (1, 1), (2, 2)"
+    swap = [f"UPDATE t SET a = {new} WHERE a = {old}" for old, new in ("13", "21", "32")]
+    assert sorted(undo_of(tmp_path, first, swap).said) == [Facts("t 1"), Facts("t 2")]
+
+
+def test_an_equal_row_does_not_count_for_one_that_a_trigger_keeps_away(tmp_path):
+    guard = trigger("BEFORE INSERT", "SELECT RAISE(IGNORE)")
+    first = *LOOSE, "INSERT INTO t VALUES ('b')"
+    assert undo_of(tmp_path, first, "DELETE FROM t WHERE rowid = 2", guard) == refused("t 2")
+
+
+@pytest.mark.parametrize("is_changed", [False, True], ids=["by the undo", "by the transaction"])
+def test_virtual_tables_are_named_in_alphabetical_order(tmp_path, is_changed):
+    tables = [f"CREATE VIRTUAL TABLE fts_{name} USING fts5(x)" for name in NAMES]
+    writes = [f"INSERT INTO fts_{name} VALUES (1)" for name in NAMES]
+    change = writes if is_changed else INSERT
+    end = undo_of(tmp_path, (*ROWS, *tables, trigger("AFTER DELETE", "; ".join(writes))), change)
+    assert end == refused(*[f"fts_{name}" for name in NAMES])
+
+
+def test_tables_in_which_a_trigger_replaces_rows_are_named_in_alphabetical_order(tmp_path):
+    tables = [f"CREATE TABLE t_{name}(id INTEGER PRIMARY KEY)" for name in NAMES]
+    writes = [f"REPLACE INTO t_{name} VALUES (1)" for name in NAMES]
+    end = undo_of(tmp_path, (*ROWS, *tables, *writes, trigger("AFTER DELETE", "; ".join(writes))), INSERT)
+    assert end == refused(*[f"t_{name}" for name in NAMES])
+
+
+def test_logs_that_keep_their_rows_are_named_in_alphabetical_order(tmp_path):
+    logs = [f"log_{name}" for name in NAMES]
+    first = [*ROWS, *[f"CREATE TABLE {log}(a)" for log in logs]]
+    first += [trigger("BEFORE DELETE", "SELECT RAISE(ABORT, 'no')", log, log) for log in logs]
+    first += [trigger("AFTER INSERT", "; ".join(f"INSERT INTO {log} VALUES (1)" for log in logs))]
+    assert undo_of(tmp_path, first, INSERT) == undone(*GONE, naming=logs)
+
+
+# What is no obstacle.
+
+
+def test_a_row_that_was_renamed_and_then_deleted_comes_back(tmp_path):
+    assert undo_of(tmp_path, (*USERS, REVOKE), RENAME, BOB, back=[2, 3]) == undone("+users(2, 'bob', 0)")
+
+
+def test_a_child_is_taken_back_while_its_value_returns_to_a_deleted_parent(tmp_path):
+    first = *references.by_name(), references.NOTE, "ALTER TABLE notes ADD COLUMN n"
+    end = undo_of(tmp_path, first, (BOB, CY.replace("cy", "bob"), "UPDATE notes SET n = 1"))
+    assert end == undone("+users(2, 'bob', 0)", "-users(3, 'bob', 0)", "+notes(5, 'bob', None)", "-notes(5, 'bob', 1)")
+
+
+@pytest.mark.parametrize(
+    ("change", "changes"),
+    [
+        ("UPDATE t SET v = 1", ["+t('a', 0)", "-t('a', 1)"]),
+        (("DELETE FROM t WHERE k = 'a'", "UPDATE t SET v = 1"), ["+t('a', 0)"]),
+    ],
+)
+def test_a_row_does_not_depend_on_one_whose_key_differs_only_in_case(tmp_path, change, changes):
+    first = "CREATE TABLE t(k TEXT PRIMARY KEY, v)", "INSERT INTO t VALUES ('a', 0), ('A', 0)"
+    end = undo_of(tmp_path, first, change, since=["UPDATE t SET v = 5 WHERE k = 'A'"], partial=True)
+    assert end == undone(*changes, naming=["t 'A'"])
+
+
+def test_a_row_does_not_depend_on_one_whose_unchanged_unique_value_differs_only_in_case(tmp_path):
+    first = TABLE, "INSERT INTO t VALUES (1, 'a', 0), (2, 'A', 0)"
+    end = undo_of(tmp_path, first, "UPDATE t SET v = 1", since=["UPDATE t SET v = 5 WHERE id = 2"], partial=True)
+    assert end == undone(*UPDATED, naming=["t 2"])
+
+
+def test_a_trigger_with_the_name_of_a_child_table_is_no_change_of_the_schema(tmp_path):
+    first = *USERS, *OTHER, trigger("AFTER INSERT", "SELECT 1", "other", "grants")
+    assert undo_of(tmp_path, first, COUNT) == undone("+users(2, 'bob', 0)", "-users(2, 'bob', 1)")
+
+
+def test_a_trigger_that_stays_does_not_hold_back_the_table_of_the_same_name(tmp_path):
+    namesake = trigger("AFTER INSERT", "SELECT 1", name="t")
+    end = undo_of(tmp_path, (*ROWS, namesake), ("DROP TRIGGER t", UPDATE), namesake, partial=True)
+    assert end == undone(*UPDATED, naming=["trigger"])
+
+
+def test_a_trigger_may_take_a_row_back_by_replacing_it(tmp_path):
+    first = *ROWS, *OTHER, trigger("AFTER UPDATE", "REPLACE INTO other VALUES (new.id, new.v)")
+    assert undo_of(tmp_path, first, UPDATE, partial=True) == undone(*UPDATED, "+other(1, 0)", "-other(1, 1)")
+
+
+@pytest.mark.parametrize(
+    ("change", "event", "end"),
+    [
+        (DELETE, "UPDATE", undone("+t(2, 'b', 0, 0)")),
+        (DELETE, "DELETE", undone("+t(2, 'b', 0, 0)")),
+        (UPDATE, "INSERT", undone("+t(1, 'a', 0, 0)", "-t(1, 'a', 1, 1)")),
+        (UPDATE, "UPDATE OF u", undone("+t(1, 'a', 0, 0)", "-t(1, 'a', 1, 1)")),
+        (UPDATE, "UPDATE OF v", refused("fts")),
+    ],
+)
+def test_only_a_trigger_that_the_undo_fires_can_change_a_virtual_table(tmp_path, change, event, end):
+    first = TABLE.replace(" v)", " v, g AS (v) STORED)"), ROWS[1], FTS
+    assert undo_of(tmp_path, first, change, trigger(f"AFTER {event}", "INSERT INTO fts VALUES (1)")) == end
+
+
+def test_a_full_text_index_is_taken_back_beside_a_trigger_with_a_function_of_the_node(tmp_path):
+    forgetting = trigger("AFTER DELETE", "DELETE FROM fts WHERE rowid = old.id", name="d")
+    first = *ROWS, FTS, INDEXING, forgetting
+    history = History(tmp_path, first, (INSERT, UPDATE), trigger("AFTER UPDATE", "SELECT own()"))
+    history.connection.create_function("own", 0, int)
+    assert history.run(history.script(2)) == undone(*GONE, *UPDATED, "-fts('c')")
+
+
+def test_a_key_that_was_taken_in_another_spelling_is_named(tmp_path):
+    table = "CREATE TABLE t(k PRIMARY KEY COLLATE NOCASE)", "INSERT INTO t VALUES ('a'), ('b')"
+    end = undo_of(tmp_path, table, "DELETE FROM t", "INSERT INTO t VALUES ('A')", partial=True)
+    assert end == undone("+t('b')", naming=["another row has its k"])

@@ -1,0 +1,132 @@
+"""A trigger that keeps a log does not prevent an undo. One that would change or double the rows does."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import pytest
+
+from tests.cli.program import within
+from tests.facts import Facts
+from tests.tools.history.test_undo import taken_back, values
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from tests.conftest import ClusterFactory
+
+
+def logging(event: str, kind: int, row: str, when: str = "") -> str:
+    insert = f"INSERT INTO changes(kind, what, at) VALUES ({kind}, {row}.uuid, datetime('now'))"
+    return f"CREATE TRIGGER log_{kind} AFTER {event} ON machines {when} BEGIN {insert}; END"
+
+
+def schema(counter: str = "AUTOINCREMENT") -> tuple[str, ...]:
+    """As in Juju: each change of a row adds one to a table that the program reads, and soon empties."""
+    return (
+        "CREATE TABLE kinds(id INT PRIMARY KEY)",
+        "INSERT INTO kinds VALUES (1), (2), (4)",
+        f"CREATE TABLE changes(id INTEGER PRIMARY KEY {counter}, kind INT REFERENCES kinds, what, at DATETIME)",
+        "CREATE TABLE machines(uuid TEXT PRIMARY KEY, name)",
+        logging("INSERT", 1, "new"),
+        logging("UPDATE", 2, "old", "WHEN new.name != old.name"),
+        logging("DELETE", 4, "old"),
+        "INSERT INTO machines VALUES ('a', 'one'), ('b', 'two')",
+    )
+
+
+CHANGE = (
+    "DELETE FROM machines WHERE uuid = 'a'",
+    "UPDATE machines SET name = 'other'",
+    "INSERT INTO machines VALUES ('c', 'three')",
+)
+PRUNE = "DELETE FROM changes"
+MACHINES = ["machines('a','one')", "machines('b','two')"]
+
+
+def rows_in(table: str, dump: list[str]) -> list[str]:
+    return [row for row in values(dump) if row.startswith(table)]
+
+
+@pytest.mark.parametrize("partial", [False, True])
+@pytest.mark.parametrize(
+    ("counter", "later", "since", "count"),
+    [
+        ("AUTOINCREMENT", (), (), 5),
+        ("AUTOINCREMENT", (PRUNE,), (), 3),
+        ("AUTOINCREMENT", (), (PRUNE,), 3),
+        ("", (), (), 5),
+        ("", (PRUNE, "INSERT INTO changes(kind) VALUES (1), (1), (1)"), (), 6),  # other rows have got the ids
+    ],
+)
+def test_rows_that_triggers_add_to_a_log_are_a_notice(
+    tmp_path: Path, counter: str, later: tuple[str, ...], since: tuple[str, ...], count: int, partial: bool
+) -> None:
+    said, dump = taken_back(tmp_path, schema(counter), CHANGE, *later, back=[2], since=since, partial=partial)
+    assert said == [Facts("notice", "3 rows", "changes")]
+    assert (rows_in("machines", dump), len(rows_in("changes", dump))) == (MACHINES, count)
+
+
+def test_a_log_that_forbids_deleting_keeps_its_rows(tmp_path: Path) -> None:
+    guard = "CREATE TRIGGER guard BEFORE DELETE ON changes BEGIN SELECT RAISE(ABORT, 'never'); END"
+    said, dump = taken_back(tmp_path, (*schema(), guard), CHANGE)
+    assert said == [Facts("notice", "changes", "stay"), Facts("notice", "3 rows")]
+    assert (rows_in("machines", dump), len(rows_in("changes", dump))) == (MACHINES, 8)
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "INSERT INTO t VALUES (new.a + 10)",
+        "UPDATE other SET n = n + 1",
+        "DELETE FROM other",
+        "INSERT INTO other(n) VALUES (7); DELETE FROM other WHERE id = 1",
+        "INSERT INTO other VALUES (1, 7) ON CONFLICT DO UPDATE SET n = 7",
+    ],
+)
+def test_a_trigger_that_does_more_than_add_rows_elsewhere_is_refused(tmp_path: Path, body: str) -> None:
+    tables = "CREATE TABLE t AS SELECT 1 a", "CREATE TABLE other(id INTEGER PRIMARY KEY, n)"
+    trigger = f"CREATE TRIGGER g AFTER INSERT ON t BEGIN {body}; END"
+    said, _ = taken_back(tmp_path, (*tables, "INSERT INTO other VALUES (1, 0)", trigger), "DELETE FROM t")
+    assert said == [Facts("trigger", "changes it")]
+
+
+def test_a_trigger_that_replaces_a_row_by_its_id_has_not_only_added_one(tmp_path: Path) -> None:
+    tables = "CREATE TABLE t(a)", "CREATE TABLE last(id INTEGER PRIMARY KEY, n)", "INSERT INTO last VALUES (1, 0)"
+    trigger = "CREATE TRIGGER g AFTER DELETE ON t BEGIN REPLACE INTO last VALUES (1, old.a); END"
+    said, _ = taken_back(tmp_path, (*tables, trigger), "INSERT INTO t VALUES (1)")
+    assert said == [Facts("last", "replaces")]
+
+
+@pytest.mark.parametrize("column", ["a", "b"])
+def test_a_trigger_is_noticed_whichever_row_gets_its_column_back(tmp_path: Path, column: str) -> None:
+    tables = "CREATE TABLE t(a, b)", "INSERT INTO t VALUES (1, 1), (2, 2)", "CREATE TABLE other AS SELECT 0 n"
+    change = "UPDATE t SET a = 0 WHERE a = 1", "UPDATE t SET b = 0 WHERE a = 2"
+    trigger = f"CREATE TRIGGER g AFTER UPDATE OF {column} ON t BEGIN DELETE FROM other; END"
+    said, _ = taken_back(tmp_path, tables, change, trigger, back=[2])
+    assert said == [Facts("other 1", "changes it")]
+
+
+def test_a_trigger_that_moves_a_digit_to_the_next_column_has_changed_the_row(tmp_path: Path) -> None:
+    tables = "CREATE TABLE t(a)", "CREATE TABLE other AS SELECT 1 a, 23 b"
+    trigger = "CREATE TRIGGER g AFTER DELETE ON t BEGIN UPDATE other SET a = 12, b = 3; END"
+    said, _ = taken_back(tmp_path, (*tables, trigger), "INSERT INTO t VALUES (1)")
+    assert said == [Facts("other 1", "changes it")]
+
+
+def test_a_row_of_a_log_is_not_gone_if_a_second_entry_has_used_its_id_again(tmp_path: Path) -> None:
+    first, second = (f"INSERT INTO machines VALUES ('{uuid}', 0)" for uuid in "cd")
+    said, _ = taken_back(tmp_path, (*schema(""), PRUNE), first, PRUNE, second, back=[2, 4])
+    assert said == [Facts("changes 1", "not undone")]
+
+
+@pytest.mark.slow
+def test_a_node_takes_rows_back_whose_log_it_has_emptied(fresh_cluster: ClusterFactory) -> None:
+    [node] = fresh_cluster(1).nodes
+    on_node = "-q", "--yes", "-f", "list", "-s", node.address, "library"
+    history = "history", "library", "--directory", str(node.home)
+    assert within(*on_node, stdin=";".join([*schema(), "BEGIN", *CHANGE, "COMMIT", PRUNE, ""])).code == 0
+    entry = within(*history, "--table", "machines", "--last", "1", "-f", "list").stdout.partition("|")[0]
+    done = within(*on_node, stdin=within(*history, "--undo", entry).stdout)
+    assert (done.code, done.stdout) == (0, Facts("notice", "3 rows", "changes"))
+    assert within(*on_node, "SELECT * FROM machines ORDER BY 1").stdout == "a|one\nb|two\n"

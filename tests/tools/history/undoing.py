@@ -1,0 +1,121 @@
+"""Takes transactions back in SQLite, and tells what became of the database, whatever the words of the script are."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import NamedTuple
+
+from dqshell.data_directory.configuration import encode_configuration
+from dqshell.data_directory.segments import BARRIER, COMMAND, CONFIGURATION
+from dqshell.tools.history.log import open_log
+from dqshell.tools.recovery.data_places import DataPlace
+from tests.data_directory.build import ONE, SIZE, Home, command, compress, segment, snapshot_data
+from tests.facts import Facts
+from tests.tools.history.recorded import Recorded
+from tests.tools.history.test_undo import run, script
+
+ELECTION = bytes(8)  # in place of a transaction: the entry of a new leader
+MEMBERS = encode_configuration(ONE)  # in place of a transaction: a change of the members
+RECOVERY = MEMBERS + bytes(8)  # the same as the first entry of a term, as it is written to stopped nodes
+UNREADABLE = object()  # in place of a transaction: two entries that wipe the first table's page, and put it back
+
+
+class End(NamedTuple):
+    """How an undo has ended."""
+
+    verdict: str
+    said: list  # the lines that the script has printed
+    changes: list  # what has gone and come, such as "-users(2, 'eve')" and "+index one"
+
+
+def undone(*changes, naming=()):
+    """The script has committed these changes. It has printed a line for each of the names."""
+    return End("undone", [Facts(name) for name in naming], sorted(changes))
+
+
+def refused(*names):
+    """The script has changed nothing, also without its lines that are in doubt."""
+    return End("refused", [Facts(name) for name in names], [])
+
+
+def in_doubt(*names):
+    """The script has changed nothing, but succeeds without its lines that are in doubt."""
+    return End("in doubt", [Facts(name) for name in names], [])
+
+
+class History:
+    """A database and its log. A transaction is a statement, or a tuple of them. The first one is entry 1."""
+
+    def __init__(self, path, *transactions):
+        (path / "home").mkdir()
+        self.home, self.database = Home(path / "home"), Recorded(path / "library")
+        self.connection = self.database.connection
+        self.commands = [entry for transaction in transactions for entry in self._entries(transaction)]
+        kinds = {ELECTION: BARRIER, MEMBERS: CONFIGURATION, RECOVERY: CONFIGURATION}
+        term, entries = 1, []
+        for data in self.commands:
+            term += data in (ELECTION, RECOVERY)
+            entries.append((term, kinds.get(data, COMMAND), data))
+        self.home.write(1, self.commands).write_bytes(segment(entries))
+
+    def _entries(self, transaction):
+        if isinstance(transaction, bytes):
+            return [transaction]
+        if transaction is UNREADABLE:
+            page = self.database.content()[SIZE : 2 * SIZE]
+            return [command("library", [2], [bytes(SIZE)]), command("library", [2], [page])]
+        return [self.database.run(*([transaction] if isinstance(transaction, str) else transaction))]
+
+    def script(self, *entries, partial=False):
+        with open_log(DataPlace(str(self.home), "home")) as log:
+            return script(log, *entries, partial=partial)
+
+    def commit(self, *statements):
+        """Add an entry to the log, with these statements and all that was committed since the last one."""
+        self.commands.append(self.database.run(*statements))
+        self.home.write(len(self.commands), self.commands[-1:])
+
+    def compact(self):
+        """Replace the log by a snapshot."""
+        for path in self.home.path.glob("0*"):
+            path.unlink()
+        data = snapshot_data(library=(self.database.content(), b""))
+        self.home.snapshot(len(self.commands)).write_bytes(compress(data))
+
+    def undo(self, *entries, partial=False):
+        """Run an undo, and add it to the log if it has succeeded, even if only without its doubts."""
+        end = self.run(self.script(*entries, partial=partial))
+        if end.verdict != "refused":
+            self.commit()
+        return end
+
+    def contents(self):
+        objects = self.connection.execute("SELECT type, name FROM sqlite_master WHERE sql NOT NULL").fetchall()
+        found = Counter(f"{kind} {name}" for kind, name in objects)
+        for kind, name in objects:
+            if kind == "table" and not name.startswith(("sqlite_", "fts_")):
+                rows = self.connection.execute(f'SELECT * FROM "{name}"')
+                found.update(f"{name}({', '.join(map(repr, row))})" for row in rows)
+        return found
+
+    def run(self, lines, *, keep_going=False):
+        before = self.contents()
+        said, succeeded = run(self.connection, lines, keep_going)
+        after = self.contents()
+        changes = [f"-{one}" for one in (before - after).elements()]
+        changes += [f"+{one}" for one in (after - before).elements()]
+        assert self.connection.execute("SELECT name FROM temp.sqlite_master").fetchall() == []
+        if succeeded:
+            return End("undone", said, sorted(changes))
+        sure = [line for line in lines if not line.endswith("in doubt")]
+        is_doubt = sure != lines and run(self.connection, sure)[1]
+        return End("in doubt" if is_doubt else "refused", said, sorted(changes))
+
+
+def undo_of(path, *transactions, back=(2,), since=(), partial=False):
+    """Take the entries `back` back. The statements `since` run after the end of the log."""
+    history = History(path, *transactions)
+    lines = history.script(*back, partial=partial)
+    for statement in since:
+        history.connection.execute(statement)
+    return history.run(lines)

@@ -1,0 +1,109 @@
+"""Kubernetes' table in SQLite's memory, for the code that plans and writes changes."""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+from types import SimpleNamespace
+
+from dqshell.applications import PLAIN
+from dqshell.tools.kube.kine import Kine
+from dqshell.tools.kube.values import decode
+from dqshell.tools.kube.writing import plans
+from dqshell.tools.kube.writing.declared import ObjectState
+from dqshell.tools.kube.writing.draft import Draft
+from dqshell.tools.kube.writing.statements import Written, write
+from tests.tools.kube.table import OLD_PAIR, Table, encode, key_of, thing
+
+CAT = "example.com/v1/Cat"
+CATS = thing(
+    "apiextensions.k8s.io/v1beta1/CustomResourceDefinition",
+    "cats.example.com",
+    spec={"group": "example.com", "names": {"plural": "cats", "kind": "Cat"}},
+)
+
+
+class Memory(Table):
+    """The methods of `Table` write as Kubernetes does. `kine` is our own way to the table."""
+
+    def __init__(self):
+        self.connection = sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False)  # for __del__
+        super().__init__(lambda sql, params: self.connection.execute(sql, params).fetchall(), OLD_PAIR)
+        self.statements = []  # for each of ours that has written something, its keys
+        self.before_statement = lambda: None
+        network = SimpleNamespace(application=PLAIN)
+        self.kine = Kine(SimpleNamespace(run=self._answer, is_missing=lambda: False, network=network))
+
+    def __del__(self):
+        self.connection.close()
+
+    def _answer(self, sql, params=()):
+        assert len(params) <= 255  # the limit of old servers
+        is_write = sql.split()[0] == "INSERT"
+        if is_write:
+            self.before_statement()
+        last = self.revision()
+        cursor = self.connection.execute(sql, params)
+        rows = cursor.fetchall()
+        if is_write and cursor.rowcount:
+            self.statements.append([name for (name,) in self.run("SELECT name FROM kine WHERE id > ?", (last,))])
+        return SimpleNamespace(fetchall=lambda: rows, rows_affected=cursor.rowcount, last_insert_id=cursor.lastrowid)
+
+    def stored(self, obj):
+        """The object that has the key of this one now, or None."""
+        value = self.current().get(key_of(obj))
+        return value and decode(value).object
+
+    def draft(self, *, create=(), change=(), delete=(), cancel=()):
+        """A draft with these steps. An object that is created replaces the one that has its key."""
+        draft = Draft(self.kine)
+        for obj in create:
+            draft.create(state(obj), draft.present(key_of(obj)))
+        for obj in change:
+            draft.change(draft.present(key_of(obj)), state(obj), lambda _, obj=obj: encode(obj))
+        for obj in delete:
+            draft.delete(draft.present(key_of(obj)))
+        for obj in cancel:
+            draft.cancel(draft.present(key_of(obj)))
+        return draft
+
+    def plan(self, *, may_erase=False, **steps):
+        return plans.plan(self.draft(**steps), may_erase)
+
+    def carry_out(self, plan, written=None):
+        written = written or Written()
+        write(self.kine, plan.groups, written, lambda _: None)
+        return written
+
+
+def table_with(*objects):
+    table = Memory()
+    for obj in objects:
+        table.put(obj)
+    return table
+
+
+def state(obj):
+    return ObjectState(key_of(obj), encode(obj))
+
+
+def as_json(obj):
+    """The value of an object in JSON, as the API server writes it."""
+    return json.dumps(obj, ensure_ascii=False, separators=(",", ":")).encode()
+
+
+def keys(*objects):
+    return [key_of(obj) for obj in objects]
+
+
+def config(name, metadata=None, **data):
+    return thing("ConfigMap", f"shop/{name}", metadata, data=data)
+
+
+def with_metadata(obj, **fields):
+    return obj | {"metadata": obj["metadata"] | fields}
+
+
+def made_again(obj):
+    """Another object of the same name."""
+    return with_metadata(obj, uid="another")

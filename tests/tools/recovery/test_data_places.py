@@ -1,0 +1,143 @@
+"""Where data directories are found: at a path, below it, in an archive."""
+
+from __future__ import annotations
+
+import os
+import tarfile
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import pytest
+
+from dqshell.data_directory.directory import read_directory
+from dqshell.errors import Error
+from dqshell.tools.recovery.data_places import find_data
+from tests.config.machines import as_another_user
+from tests.data_directory.build import Home
+
+
+def home(path: Path) -> Home:
+    path.mkdir(parents=True)
+    made = Home(path)
+    made.closed(1, 3)
+    return made
+
+
+def shown(*paths: Path) -> list[str]:
+    with find_data([str(path) for path in paths]) as places:
+        return [place.shown for place in places]
+
+
+def test_a_directory_and_those_below_a_parent(tmp_path: Path) -> None:
+    one = home(tmp_path / "lxd" / "database" / "global").path
+    other = home(tmp_path / "node2").path
+    assert shown(one) == [str(one)]
+    assert shown(tmp_path) == [str(other), str(one)]
+    assert shown(tmp_path, one) == [str(other), str(one)]
+
+
+def test_what_has_no_data_is_an_error(tmp_path: Path) -> None:
+    (tmp_path / "empty").mkdir()
+    with pytest.raises(Error, match="contains no dqlite data"):
+        shown(tmp_path)
+    with pytest.raises(Error, match="no such file"):
+        shown(tmp_path / "absent")
+
+
+def test_an_archive_is_unpacked_for_as_long_as_it_is_needed(tmp_path: Path) -> None:
+    home(tmp_path / "state" / "database")
+    (tmp_path / "state" / "secret.key").write_text("not unpacked")
+    archive = tmp_path / "backup.tar.gz"
+    with tarfile.open(archive, "w:gz") as tar:
+        tar.add(tmp_path / "state", "state")
+    with find_data([str(archive)]) as [place]:
+        assert place.shown == f"{archive}/state/database"
+        assert read_directory(place.files).last.index == 3
+        with pytest.raises(FileNotFoundError):
+            place.files.open("../secret.key")
+
+
+def test_files_with_two_names_are_links_in_an_archive(tmp_path: Path) -> None:
+    """`recover` makes them: the old directory and the new one share their segments."""
+    old = home(tmp_path / "global.before-20261224-101112").path
+    (tmp_path / "global").mkdir()
+    for path in old.iterdir():
+        (tmp_path / "global" / path.name).hardlink_to(path)
+    for name, mode in ("plain.tar", "w"), ("packed.tar.gz", "w:gz"):
+        with tarfile.open(tmp_path / name, mode) as tar:
+            tar.add(old, old.name)
+            tar.add(tmp_path / "global", "global")
+            assert tar.getmember("global/metadata1").islnk()
+        with find_data([str(tmp_path / name)]) as [place]:
+            assert place.shown == f"{tmp_path / name}/global"
+            found = read_directory(place.files)
+            assert (found.last.index, found.damage) == (3, [])
+
+
+def test_a_directory_in_an_archive_can_be_named(tmp_path: Path) -> None:
+    archive = tmp_path / "all.tar"
+    with tarfile.open(archive, "w") as tar:
+        for name in "node1", "node10":
+            tar.add(home(tmp_path / name).path, name)
+    assert shown(archive) == [f"{archive}/node1", f"{archive}/node10"]
+    assert shown(archive / "node1") == [f"{archive}/node1"]
+    with pytest.raises(Error, match="contains no dqlite data"):
+        shown(archive / "node2")
+
+
+def test_an_archive_that_does_not_fit_on_the_disk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with tarfile.open(tmp_path / "plain.tar", "w") as plain, tarfile.open(tmp_path / "packed.tar.gz", "w:gz") as packed:
+        for tar in plain, packed:
+            tar.add(home(tmp_path / str(tar.name).rpartition("/")[2][:5]).path, "node")
+    monkeypatch.setattr("dqshell.tools.recovery.data_places.free_space", lambda _: 0)
+    assert len(shown(tmp_path / "plain.tar")) == 1
+    with pytest.raises(Error, match="too little space") as caught:
+        shown(tmp_path / "packed.tar.gz")
+    assert "TMPDIR" in caught.value.advice
+
+
+def test_an_archive_writes_nowhere_else(tmp_path: Path) -> None:
+    outside = tmp_path / "metadata1"
+    archive = tmp_path / "evil.tar"
+    with tarfile.open(archive, "w") as tar:
+        tar.add(home(tmp_path / "good").path / "metadata1", "/dqshell-archive/metadata1")
+        tar.add(tmp_path / "good" / "metadata1", f"../../../../../../../..{outside}")
+    assert len(shown(archive)) == 1
+    assert not outside.exists()
+    assert not Path("/dqshell-archive").exists()
+
+
+@pytest.mark.parametrize("content", [b"", b"no archive", b"\x1f\x8b\x08\0broken"])
+def test_a_file_that_is_no_archive_is_an_error(tmp_path: Path, content: bytes) -> None:
+    (tmp_path / "file").write_bytes(content)
+    with pytest.raises(Error, match="cannot unpack"):
+        shown(tmp_path / "file")
+
+
+def test_an_archive_that_is_cut_off_is_an_error(tmp_path: Path) -> None:
+    archive = tmp_path / "backup.tar.gz"
+    with tarfile.open(archive, "w:gz") as tar:
+        tar.add(home(tmp_path / "node").path, "node")
+    archive.write_bytes(archive.read_bytes()[:-200])
+    with pytest.raises(Error, match="cannot unpack"):
+        shown(archive)
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs to become another user")
+@pytest.mark.parametrize("name", ["node", "node.tar"])
+def test_who_may_not_read_is_told_to_use_sudo(name: str) -> None:
+    with TemporaryDirectory() as directory:  # which that user may enter
+        os.chmod(directory, 0o755)
+        with tarfile.open(Path(directory, "node.tar"), "w") as tar:
+            tar.add(home(Path(directory, "node")).path, "node")
+        os.chmod(Path(directory, name), 0o700)
+        with as_another_user(), pytest.raises(Error, match="permission denied") as caught:
+            shown(Path(directory, name))
+    assert "sudo" in caught.value.advice
+
+
+@pytest.mark.parametrize(("content", "cause"), [(b"", "it is empty"), (b"some text\n", "it is not a tar file")])
+def test_a_file_that_is_no_tar_file_is_called_so(tmp_path, content, cause):
+    (tmp_path / "file").write_bytes(content)
+    with pytest.raises(Error, match=cause), find_data([str(tmp_path / "file")]):
+        pass
