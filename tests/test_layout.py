@@ -9,6 +9,7 @@ from __future__ import annotations
 import ast
 import graphlib
 import re
+from collections import Counter
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
@@ -286,7 +287,7 @@ def test_only_known_modules_stop_a_look_before_all_nodes_have_answered() -> None
     """After such a look, healthy nodes seem to be offline. Use a function of cluster/status/lookup.py instead."""
     early = [one for one in imports(ROOT) if one.name in ("once_led", "once_heard")]
     assert {one.importer.removeprefix(f"{PACKAGE}.") for one in early} <= {
-        "cluster.status.observer",  # it gives the other voters 8 s more
+        "cluster.status.poller",  # it gives the other voters 8 s more
         "cluster.status.lookup",
         "cluster.leadership.handover",  # it asks only who leads
         "sandbox.local",  # the processes tell it which nodes run
@@ -297,6 +298,17 @@ def test_only_known_modules_stop_a_look_before_all_nodes_have_answered() -> None
 def test_modules_are_named_for_what_they_hold() -> None:
     modules = [*python_files(ROOT).values(), *(ROOT / "tests").rglob("*.py")]
     demand_none(path.relative_to(ROOT) for path in modules if path.stem in SAYS_NOTHING)
+
+
+def test_no_two_public_classes_have_the_same_name() -> None:
+    names = Counter(
+        node.name
+        for path in python_files(ROOT).values()
+        for node in ast.parse(path.read_bytes()).body
+        if isinstance(node, ast.ClassDef) and not is_private(node.name)
+    )
+    # The library has released both classes of each of these names, as a name of its own or as the type of a result.
+    assert {name for name, count in names.items() if count > 1} == {"Connection", "Result", "Rows"}
 
 
 def text_files(root: Path) -> Iterator[tuple[Path, str]]:

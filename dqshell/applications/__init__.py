@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 from collections.abc import Collection, Mapping
 
-from ..config.profiles import SANDBOX, Absent, Denied, Profile
+from ..config.profiles import SANDBOX, AccessDenied, NotInstalled, Profile
 from ..data_directory.files import Folder
 from ..errors import ConfigurationError, Error
 from .application import PLAIN, Application
@@ -75,16 +75,16 @@ def by_path(family: Application, path: str, compresses: bool = True) -> Applicat
     return family
 
 
-def survey(variables: Mapping[str, str]) -> tuple[list[Profile], list[tuple[Profile, Denied]]]:
+def find_installed(variables: Mapping[str, str]) -> tuple[list[Profile], list[tuple[Profile, AccessDenied]]]:
     """The applications whose clusters can be reached here, and those whose files we may not read, with the reason."""
     here = []
     denied = []
     for profile in PROFILES:
         try:
             profile.find(variables)
-        except Absent:
+        except NotInstalled:
             continue
-        except Denied as error:
+        except AccessDenied as error:
             denied.append((profile, error))
         else:
             here.append(profile)
@@ -104,7 +104,7 @@ def data_directories(variables: Mapping[str, str], name: str | None) -> list[str
         raise ConfigurationError(f"cannot tell where the data of {name!r} is", advice=_NAME_IT)
     try:
         return profile.data_directories(variables)
-    except Absent as error:
+    except NotInstalled as error:
         raise Error(f"{profile.description}: {error}") from None
-    except Denied as error:
+    except AccessDenied as error:
         raise Error(f"{profile.description}: cannot read {error}", advice="Try sudo.") from None

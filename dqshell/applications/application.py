@@ -10,13 +10,13 @@ from fnmatch import fnmatchcase
 from typing import Any, ClassVar
 
 from ..config import servers
-from ..config.profiles import Absent, Denied, exists, root
+from ..config.profiles import AccessDenied, NotInstalled, exists, root
 from ..config.schema import Setting
 from ..data_directory.files import Folder
 from ..errors import ConfigurationError
 from ..system.next_step import NextStep
 from ..system.shell_command import shell_command
-from .facts import Identities, Listed, Patch, Recovered, Tables, UpgradeRequest
+from .facts import IdentityColumns, ListedMember, Patch, RecoveryFacts, Tables, UpgradeRequest
 from .member_files import MemberFiles, app_files, lasting_app_files
 from .services import Service
 
@@ -66,7 +66,7 @@ class Application:
 
     member_tables: ClassVar[tuple[str, ...]] = ()  # whose columns `members_sql` needs to know
     model_tables: ClassVar[tuple[str, ...]] = ()  # the same for `models_sql`
-    identities: ClassVar[Identities | None] = None  # None if a restore cannot put other members into a backup
+    identities: ClassVar[IdentityColumns | None] = None  # None if a restore cannot put other members into a backup
     local_list: ClassVar[str] = ""  # what `local_members` reads
     manages: ClassVar[bool] = False  # it takes back or is broken by changes of the members that others make
     takes_in_again: ClassVar[bool] = False  # it adds the members of its own list to dqlite's
@@ -74,10 +74,10 @@ class Application:
         False  # each member keeps a copy of its role in dqlite, which only the application updates
     )
     default_failure_domain: ClassVar[int] = 0  # that of a node for which nobody has set one
-    has_heartbeats: ClassVar[bool] = False  # `member` fills in `Listed.silence`
-    versions_that_may_differ: ClassVar[tuple[str, ...]] = ()  # of `Listed.version`: a member starts all the same
+    has_heartbeats: ClassVar[bool] = False  # `member` fills in `ListedMember.silence`
+    versions_that_may_differ: ClassVar[tuple[str, ...]] = ()  # of `ListedMember.version`: a member starts all the same
     has_roles: ClassVar[bool] = False  # of its own, which decide who may vote
-    has_member_states: ClassVar[bool] = False  # `member` fills in `Listed.state`
+    has_member_states: ClassVar[bool] = False  # `member` fills in `ListedMember.state`
     keeps_lost: ClassVar[bool] = False  # it can remove only members that dqlite still lists
     missing_effect: ClassVar[str] = "will list it as offline"  # about a member that dqlite lacks; follows `title`
     about_several_removals: ClassVar[str] = ""  # a sentence about what to expect if more than one member is lost
@@ -96,7 +96,7 @@ class Application:
 
     @property
     def transport(self) -> str:
-        """The name of the transport that reaches its nodes; "" if `look` reads that from its files."""
+        """The name of the transport that reaches its nodes; "" if `find_settings` reads that from its files."""
         return ""
 
     @property
@@ -111,36 +111,42 @@ class Application:
             return {"database": self.database}
         return {"transport": self.transport, "database": self.database}
 
-    def look(self, directory: str) -> dict[str, Setting]:
+    def find_settings(self, directory: str) -> dict[str, Setting]:
         """Read the settings that are not `static`, such as the servers, from the application's files in `directory`.
 
-        Raises Absent, Denied.
+        Raises NotInstalled, AccessDenied.
         """
         raise NotImplementedError
 
     def find(self, variables: Mapping[str, str]) -> dict[str, Setting]:
-        """The settings of its cluster on this machine. Raises Absent, Denied."""
+        """The settings of its cluster on this machine. Raises NotInstalled, AccessDenied."""
         return self._find(variables)[1]
 
     def here(self, variables: Mapping[str, str]) -> Application:
-        """Return a copy whose `home` is the application's directory on this machine. Raises Absent, Denied."""
+        """Return a copy whose `home` is the application's directory on this machine.
+
+        Raises NotInstalled, AccessDenied.
+        """
         places = self._places(variables)
         home = places[0] if len(places) == 1 else self._find(variables)[0]
         is_below_root = bool(root(variables)) and not variables.get(self.variable)
         return replace(self, home=home, is_below_root=is_below_root)
 
     def _find(self, variables: Mapping[str, str]) -> tuple[str, dict[str, Setting]]:
-        """The first of its directories in which `look` succeeds, and the settings from there. Raises Absent, Denied."""
+        """The first of its directories in which `find_settings` succeeds, and the settings from there.
+
+        Raises NotInstalled, AccessDenied.
+        """
         directories = self._places(variables)
-        failure: Exception = Absent(f"no {' or '.join(directories)}")
+        failure: Exception = NotInstalled(f"no {' or '.join(directories)}")
         for directory in directories:
             try:
                 if exists(directory):
-                    return directory, {**self.static, **self.look(directory)}
-            except Denied as error:
+                    return directory, {**self.static, **self.find_settings(directory)}
+            except AccessDenied as error:
                 failure = error
-            except Absent as error:
-                if not isinstance(failure, Denied):  # that tells more: the application may be there
+            except NotInstalled as error:
+                if not isinstance(failure, AccessDenied):  # that tells more: the application may be there
                     failure = error
         raise failure
 
@@ -155,11 +161,14 @@ class Application:
         return os.path.join(home, self.data).rstrip("/")
 
     def data_directories(self, variables: Mapping[str, str]) -> list[str]:
-        """The directories of dqlite's files on this machine, whether the node runs or not. Raises Absent, Denied."""
+        """The directories of dqlite's files on this machine, whether the node runs or not.
+
+        Raises NotInstalled, AccessDenied.
+        """
         places = [self.data_directory(place) for place in self._places(variables)]
         existing = [place for place in places if exists(place)]
         if not existing:
-            raise Absent(f"no {' or '.join(places)}")
+            raise NotInstalled(f"no {' or '.join(places)}")
         return existing
 
     def root_for(self, former: str, variables: Mapping[str, str]) -> str:
@@ -196,7 +205,7 @@ class Application:
         except ConfigurationError:
             return ""
 
-    def local_members(self, files: Folder) -> list[Listed]:
+    def local_members(self, files: Folder) -> list[ListedMember]:
         """The members according to the application's files beside a data directory. Raises OSError."""
         return []
 
@@ -204,7 +213,7 @@ class Application:
         """What in its files beside a data directory may keep it from starting, and the cure; both "" if nothing."""
         return "", ""
 
-    def certificates_here(self) -> list[Listed]:
+    def certificates_here(self) -> list[ListedMember]:
         """The members whom its files in `home` trust, each with a `certificate` or a `fingerprint`. Raises OSError."""
         return [member for member in self.local_members(Folder(self.data_directory(self.home))) if member.certificate]
 
@@ -275,7 +284,7 @@ class Application:
         """The query for its own list of members; "" if the `member_tables` are not as we know them."""
         return ""
 
-    def member(self, row: Sequence[Any]) -> Listed:
+    def member(self, row: Sequence[Any]) -> ListedMember:
         """Read a row of the query from `members_sql`. Raises ValueError, TypeError.
 
         Look a state up in a table of the known ones, so that any other becomes `Phase.UNKNOWN`.
@@ -349,19 +358,19 @@ class Application:
         """How to influence who votes, if it `manages` the members."""
         return ""
 
-    def demotes(self, members: Sequence[Listed], addresses: Sequence[str]) -> str:
+    def demotes(self, members: Sequence[ListedMember], addresses: Sequence[str]) -> str:
         """Why it would make spares of some of these members again; "" if it would not."""
         return ""
 
-    def cure_for_missing(self, member: Listed, nodes: int) -> str:
+    def cure_for_missing(self, member: ListedMember, nodes: int) -> str:
         """What to do about a member that only the application lists. `nodes`: the number of dqlite's members."""
         return f"{self.removal_effect} If it is gone for good, {self.how_to_remove_missing(member, nodes)}".lstrip()
 
-    def how_to_remove_missing(self, member: Listed, nodes: int) -> str:
+    def how_to_remove_missing(self, member: ListedMember, nodes: int) -> str:
         """Like `how_to_remove`, for such a member."""
         return self.how_to_remove(member.name, member.address, is_lost=True)
 
-    def how_to_forget(self, member: Listed, is_lost: bool) -> str:
+    def how_to_forget(self, member: ListedMember, is_lost: bool) -> str:
         """Like `how_to_remove`, for a member that has not finished joining."""
         return self.how_to_remove(member.name, member.address, is_lost)
 
@@ -369,7 +378,7 @@ class Application:
         """What to do about a member that only dqlite lists. `leader`: its name or address."""
         return f"Run:\n  {self.dqshell('remove', '--yes', address)}"
 
-    def upgrade_sql(self, tables: Tables, member: Listed, newest: Listed) -> str:
+    def upgrade_sql(self, tables: Tables, member: ListedMember, newest: ListedMember) -> str:
         """The statement after which it stops waiting for the upgrade of a member that is gone."""
         return ""
 
@@ -388,7 +397,7 @@ class Application:
         """Why a recovery cannot give its members new addresses, and what to do instead; both "" if it can."""
         return "", ""
 
-    def correct_files(self, recovery: Recovered, mark: str) -> list[str]:
+    def correct_files(self, recovery: RecoveryFacts, mark: str) -> list[str]:
         """Make its files beside the data directory agree with a recovery. Returns those that were changed.
 
         Keeps the old ones, with `mark` after their names. Raises OSError.
@@ -398,15 +407,15 @@ class Application:
     def restore_files(self, directory: str, mark: str) -> None:
         """Undo `correct_files`. Raises OSError."""
 
-    def steps_before_start(self, recovery: Recovered, is_corrected: bool) -> Iterator[NextStep]:
+    def steps_before_start(self, recovery: RecoveryFacts, is_corrected: bool) -> Iterator[NextStep]:
         """What to do after a recovery, before the leader starts. `is_corrected`: `correct_files` has succeeded."""
         yield from ()
 
-    def steps_for_others(self, recovery: Recovered) -> Iterator[NextStep]:
+    def steps_for_others(self, recovery: RecoveryFacts) -> Iterator[NextStep]:
         """What to do before the other remaining members start."""
         yield from ()
 
-    def steps_for_lost(self, recovery: Recovered) -> Iterator[NextStep]:
+    def steps_for_lost(self, recovery: RecoveryFacts) -> Iterator[NextStep]:
         """What to do when the cluster runs again, so that the application forgets the lost members."""
         for member in recovery.lost:
             if command := self.remove_command(recovery.names.get(member.id, ""), member.address, is_lost=True):

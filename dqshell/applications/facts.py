@@ -39,7 +39,7 @@ class FailureDomain:
     name: str
 
 
-class Phase(Enum):
+class MemberPhase(Enum):
     """What the application does with a member. Each value continues a sentence about the member."""
 
     IN_SERVICE = "is in service"
@@ -54,7 +54,7 @@ class Phase(Enum):
 class MemberState:
     """What an application knows about a member, and dqlite does not. None stands for what its tables do not tell."""
 
-    phase: Phase = Phase.IN_SERVICE
+    phase: MemberPhase = MemberPhase.IN_SERVICE
     heartbeat: Heartbeat | None = None
     failure_domain: FailureDomain | None = None
     stored_phase: object = None  # the value in the table that `phase` stands for
@@ -62,15 +62,15 @@ class MemberState:
     @property
     def is_evacuated(self) -> bool:
         """Whether its workloads are away, or on the move. Usually, its machine is about to go down, or just back."""
-        return self.phase in (Phase.EVACUATING, Phase.EVACUATED, Phase.RESTORING)
+        return self.phase in (MemberPhase.EVACUATING, MemberPhase.EVACUATED, MemberPhase.RESTORING)
 
     @property
     def absence(self) -> str:
         """Why it does not count as in service, as the end of a sentence about it; "" if it does."""
-        if self.phase is Phase.IN_SERVICE:
+        if self.phase is MemberPhase.IN_SERVICE:
             return ""
         text: str = self.phase.value
-        if self.phase is Phase.UNKNOWN and self.stored_phase is not None:
+        if self.phase is MemberPhase.UNKNOWN and self.stored_phase is not None:
             text += f" ({self.stored_phase!r})"
         return text
 
@@ -81,7 +81,7 @@ class MemberState:
 
 
 @dataclass(frozen=True)
-class Listed:
+class ListedMember:
     """A member in one of an application's own lists."""
 
     name: str
@@ -164,10 +164,10 @@ class TrustTable:
 
 
 @dataclass(frozen=True)
-class Identities:
+class IdentityColumns:
     """Where an application's database says who its members are. Their own files must agree with that."""
 
-    table: str  # with the columns id, name and address, and those of `Listed.version`
+    table: str  # with the columns id, name and address, and those of `ListedMember.version`
     trust: tuple[TrustTable, ...]  # the forms of its releases, the newest first
     dependents: frozenset[str]  # tables whose rows go when a trusted certificate goes, and that no member needs
     references: tuple[tuple[str, str, str], ...]  # to a member's id, without a foreign key: table, column, condition
@@ -191,7 +191,7 @@ class Patch:
 
 
 @dataclass(frozen=True)
-class Recovered:
+class RecoveryFacts:
     """A recovery, as far as an application must know it."""
 
     directory: str  # the data directory that is written

@@ -13,21 +13,21 @@ from collections.abc import Collection, Iterator, Sequence
 from typing import Any
 
 from ..config import servers
-from ..config.profiles import Absent, Denied, demand, exists
+from ..config.profiles import AccessDenied, NotInstalled, demand, exists
 from ..config.schema import Setting
 from ..errors import ConfigurationError, reason_of
 from ..system import small_files
 from ..system.next_step import NextStep
 from ..system.shell_command import shell_command
 from .application import Application, force_if, has_columns
-from .facts import Listed, MemberState, Phase, Recovered, Tables
+from .facts import ListedMember, MemberPhase, MemberState, RecoveryFacts, Tables
 from .member_files import MemberFiles, app_files, lasting_app_files
 
 _CLIENT = "the machine from which you manage Juju"
 _PREFIX = "controller-"  # of a member's name, before the controller's id
 _UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 _ALIVE, _DYING, _DEAD = 0, 1, 2  # in controller_node.life_id
-_PHASES = {_ALIVE: Phase.IN_SERVICE, _DYING: Phase.LEAVING}
+_PHASES = {_ALIVE: MemberPhase.IN_SERVICE, _DYING: MemberPhase.LEAVING}
 
 # The names of the certificate and of its key, by file.
 _PAIRS = {
@@ -74,7 +74,7 @@ class Juju(Application):
     def description(self) -> str:
         return "a Juju controller"
 
-    def look(self, directory: str) -> dict[str, Setting]:
+    def find_settings(self, directory: str) -> dict[str, Setting]:
         nodes = f"{directory}/dqlite/cluster.yaml"
         demand(nodes)
         listed = f"file://{nodes}"
@@ -82,7 +82,7 @@ class Juju(Application):
             if all(map(_is_loopback, servers.read(listed).addresses)):
                 return {"servers": listed, "transport": "tcp"}  # a single controller does not use TLS
         except ConfigurationError as error:
-            raise Absent(error.message) from None
+            raise NotInstalled(error.message) from None
         return {"servers": listed, "transport": "tls", **_find_key_pair(directory)}
 
     def uses(self, database: str) -> bool:
@@ -106,15 +106,15 @@ class Juju(Application):
             f"WHERE {life} IS NOT {_DEAD} ORDER BY controller_id"
         )
 
-    def member(self, row: Sequence[Any]) -> Listed:
+    def member(self, row: Sequence[Any]) -> ListedMember:
         """Read a row of controller_node. Its address has no port."""
         controller, host, id, life = row
         name = f"{_PREFIX}{controller}"
         address = str(host or "")
-        state = MemberState(_PHASES.get(life, Phase.UNKNOWN), stored_phase=life)
+        state = MemberState(_PHASES.get(life, MemberPhase.UNKNOWN), stored_phase=life)
         if not id:
-            return Listed(name, address, is_pending=life == _ALIVE, state=state)
-        return Listed(name, address, int(id) % 2**64, state=state)  # older releases wrote the id with a sign
+            return ListedMember(name, address, is_pending=life == _ALIVE, state=state)
+        return ListedMember(name, address, int(id) % 2**64, state=state)  # older releases wrote the id with a sign
 
     def models_sql(self, tables: Tables) -> str:
         if not has_columns(tables, "model", "uuid name"):
@@ -148,7 +148,7 @@ class Juju(Application):
     def how_to_restart_all(self, at_once: bool = False) -> str:
         return "restart jujud on all controllers, one at a time"
 
-    def steps_for_lost(self, recovery: Recovered) -> Iterator[NextStep]:
+    def steps_for_lost(self, recovery: RecoveryFacts) -> Iterator[NextStep]:
         for member in recovery.lost:
             remove = self.remove_command(recovery.names.get(member.id) or "MACHINE", member.address, is_lost=True)
             yield NextStep(f"To remove {recovery.named(member)} from Juju, go to {_CLIENT}, and run", remove)
@@ -163,25 +163,25 @@ def _is_loopback(address: str) -> bool:
 
 
 def _find_key_pair(directory: str) -> dict[str, Setting]:
-    """The controller's certificate and key, from the first file that has them. Raises Absent, Denied."""
+    """The controller's certificate and key, from the first file that has them. Raises NotInstalled, AccessDenied."""
     if pair := _key_pair_in(f"{directory}/runtime.conf"):
         return pair
     agents = f"{directory}/agents"
     try:
         names = sorted(name for name in os.listdir(agents) if name.startswith(("machine-", "controller-")))
     except FileNotFoundError:
-        raise Absent(f"{agents}: no such directory") from None
+        raise NotInstalled(f"{agents}: no such directory") from None
     except OSError as error:
-        raise Denied(f"{agents}: {reason_of(error)}") from None
+        raise AccessDenied(f"{agents}: {reason_of(error)}") from None
     for file in _PAIRS:
         for name in names:
             if pair := _key_pair_in(f"{agents}/{name}/{file}"):
                 return pair
-    raise Absent(f"{agents}: no controller among the agents")
+    raise NotInstalled(f"{agents}: no controller among the agents")
 
 
 def _key_pair_in(path: str) -> dict[str, Setting]:
-    """The settings for the certificate and the key in this file; empty if it does not have both. Raises Denied."""
+    """The settings for the certificate and the key in this file; empty unless it has both. Raises AccessDenied."""
     import yaml
 
     if not exists(path):

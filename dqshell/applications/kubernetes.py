@@ -13,7 +13,7 @@ from ..config.schema import Setting
 from ..system.next_step import NextStep
 from ..system.shell_command import shell_command, tool_command
 from .application import Application, force_if
-from .facts import Recovered
+from .facts import RecoveryFacts
 from .member_files import MemberFiles, app_files, lasting_app_files
 from .services import Service
 
@@ -31,7 +31,7 @@ class Kubernetes(Application):
     def transport(self) -> str:
         return "tls"
 
-    def look(self, directory: str) -> dict[str, Setting]:
+    def find_settings(self, directory: str) -> dict[str, Setting]:
         """The settings from the files in the data directory. Nodes and clients share one certificate."""
         nodes, cert, key = (f"{directory}/{name}" for name in ("cluster.yaml", "cluster.crt", "cluster.key"))
         demand(nodes, cert, key)
@@ -115,7 +115,7 @@ class _Canonical(Kubernetes):
         """Its command takes the member's name, which only its other cluster, k8sd, knows."""
         return self.how_to_run(tool_command("k8s", "remove-node", *force_if(is_lost), "NAME"), "another member")
 
-    def steps_before_start(self, recovery: Recovered, is_corrected: bool) -> Iterator[NextStep]:
+    def steps_before_start(self, recovery: RecoveryFacts, is_corrected: bool) -> Iterator[NextStep]:
         command = shell_command("dqshell", "-C", "k8sd", "inspect")
         yield NextStep("Canonical Kubernetes has a second cluster. For its command, run", command)
 

@@ -16,7 +16,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from time import time
 from typing import Any, ClassVar
 
-from ..config.profiles import Absent, demand, exists, member_pair
+from ..config.profiles import NotInstalled, demand, exists, member_pair
 from ..config.schema import Setting
 from ..data_directory.files import Folder
 from ..sqltext.quoting import text_literal
@@ -28,12 +28,12 @@ from .facts import (
     CertificateLink,
     FailureDomain,
     Heartbeat,
-    Identities,
-    Listed,
+    IdentityColumns,
+    ListedMember,
+    MemberPhase,
     MemberState,
     Patch,
-    Phase,
-    Recovered,
+    RecoveryFacts,
     Tables,
     TrustTable,
     UpgradeRequest,
@@ -44,7 +44,11 @@ from .services import Service, lxd_service
 _LOCAL = local_db.NAME
 _NOT_CLUSTERED = ("", "1")  # the address of such a server
 _PENDING_STATE = 1  # in nodes.state
-_PHASES = {0: Phase.IN_SERVICE, _PENDING_STATE: Phase.IN_SERVICE, 2: Phase.EVACUATED}  # by nodes.state
+_PHASES = {
+    0: MemberPhase.IN_SERVICE,
+    _PENDING_STATE: MemberPhase.IN_SERVICE,
+    2: MemberPhase.EVACUATED,
+}  # by nodes.state
 _MEMBER_IDENTITY_TYPE = 3  # in identities.type
 _OFFLINE_THRESHOLD_SECONDS = 20  # seconds, unless cluster.offline_threshold is set
 _SPECIAL_ROLE = 3  # in nodes_roles: LXD's control-plane, and Incus' database-client
@@ -53,7 +57,7 @@ _MIN_CONTROL_PLANE_MEMBERS = 3  # members that LXD needs with that role before i
 _INSTANCES_SQL = "SELECT n.name AS member, i.name FROM instances i JOIN nodes n ON n.id = i.node_id"
 
 _LINK = CertificateLink("identities_certificates", "identity_id", "certificate_id", certificates="certificates")
-_IDENTITIES = Identities(
+_IDENTITIES = IdentityColumns(
     table="nodes",
     trust=(
         # Since LXD 6.8.
@@ -118,26 +122,26 @@ class _Family(Application):
     cached_tables = ("config", "certificates*", "identities*", "identity_*", "auth_groups*", "secrets")
 
     admin: ClassVar[tuple[str, ...]]  # the command for the daemon's own files
-    phases: ClassVar[Mapping[int, Phase]] = _PHASES
+    phases: ClassVar[Mapping[int, MemberPhase]] = _PHASES
 
     @property
     def transport(self) -> str:
         return self.name
 
-    def look(self, directory: str) -> dict[str, Setting]:
+    def find_settings(self, directory: str) -> dict[str, Setting]:
         path = f"{directory}/database/{_LOCAL}"
         demand(path)
         try:
             members = [address for _, address, _, _ in local_db.raft_nodes(path) if address not in _NOT_CLUSTERED]
         except OSError as error:
-            raise Absent(f"{path}: {error}") from None
+            raise NotInstalled(f"{path}: {error}") from None
         if not members or not exists(f"{directory}/cluster.crt"):
             fault, cure = self.start_obstacle(Folder(self.data_directory(directory)))
             if fault:
-                raise Absent(f"{directory}: not clustered, but {fault}", advice=cure)
+                raise NotInstalled(f"{directory}: not clustered, but {fault}", advice=cure)
             read = shell_command("dqshell", "-C", self.name, "inspect")
             copy = shell_command("dqshell", "backup", "db.bin", "FILE", "--directory", self.data_directory(directory))
-            raise Absent(
+            raise NotInstalled(
                 f"{directory}: not clustered, so only `{tool_command(*self.admin, 'sql')}` reaches its database",
                 advice=f"To read its files:\n  {read}\nTo copy its database:\n  {copy}",
             )
@@ -151,9 +155,9 @@ class _Family(Application):
             return ""
         return str(rows[0][0]) if rows else ""
 
-    def local_members(self, files: Folder) -> list[Listed]:
+    def local_members(self, files: Folder) -> list[ListedMember]:
         with local_db.opened(files) as path:
-            return [Listed(name, address, id, role=role) for id, address, role, name in local_db.raft_nodes(path)]
+            return [ListedMember(name, address, id, role=role) for id, address, role, name in local_db.raft_nodes(path)]
 
     def start_obstacle(self, files: Folder) -> tuple[str, str]:
         """With a row in raft_nodes, LXD 5.21 and 6 refuse to start without a cluster, and 5.0 claims to have one."""
@@ -171,10 +175,10 @@ class _Family(Application):
         )
         return fault, f"Stop {self.title}, and run this before you start it again:\n  {command}"
 
-    def certificates_here(self) -> list[Listed]:
+    def certificates_here(self) -> list[ListedMember]:
         path = local_db.path_of(self.data_directory(self.home))
         rows = local_db.query(path, "SELECT name, fingerprint FROM certificates")  # local.db has only those of members
-        return [Listed(str(name), "", fingerprint=str(fingerprint)) for name, fingerprint in rows]
+        return [ListedMember(str(name), "", fingerprint=str(fingerprint)) for name, fingerprint in rows]
 
     def members_sql(self, tables: Tables) -> str:
         if not has_columns(tables, "nodes", "id name address"):
@@ -192,7 +196,7 @@ class _Family(Application):
         columns = (versions, state, roles, certificate, _failure_domain_sql(tables), _heartbeat_sql(tables))
         return f"SELECT id, name, address, {', '.join(columns)} FROM nodes AS n ORDER BY id"
 
-    def member(self, row: Sequence[Any]) -> Listed:
+    def member(self, row: Sequence[Any]) -> ListedMember:
         id, name, address, schema, extensions, state, roles, certificate, domain_id, domain_name, *heartbeat = row
         version = {}
         if schema is not None:
@@ -201,7 +205,7 @@ class _Family(Application):
         if domain_id is not None:
             domain = FailureDomain(int(domain_id), str(domain_name))
         last_heartbeat, leader_now, _ = heartbeat
-        return Listed(
+        return ListedMember(
             str(name),
             str(address),
             is_pending=state == _PENDING_STATE,
@@ -210,7 +214,7 @@ class _Family(Application):
             roles=frozenset(int(role) for role in (roles or "").split(",") if role),
             row=int(id),
             silence=None if last_heartbeat is None else leader_now - last_heartbeat,
-            state=MemberState(self.phases.get(state, Phase.UNKNOWN), _heartbeat(*heartbeat), domain, state),
+            state=MemberState(self.phases.get(state, MemberPhase.UNKNOWN), _heartbeat(*heartbeat), domain, state),
         )
 
     def service(self, directory: str) -> Service:
@@ -233,12 +237,12 @@ class _Family(Application):
         command = tool_command(self.tool, "config", "set", "cluster.max_voters=N")
         return f"To change their number, {self.how_to_run(command)}"
 
-    def cure_for_missing(self, member: Listed, nodes: int) -> str:
+    def cure_for_missing(self, member: ListedMember, nodes: int) -> str:
         if member.is_pending:
             return f"If it is not joining right now, {self.how_to_forget(member, is_lost=True)}"
         return f"{self.title} adds it again within seconds. {super().cure_for_missing(member, nodes)}"
 
-    def how_to_forget(self, member: Listed, is_lost: bool) -> str:
+    def how_to_forget(self, member: ListedMember, is_lost: bool) -> str:
         """`cluster remove` does not find a pending member, so that state is ended first.
 
         Deleting the row instead would leave the member's identity, with which LXD 6 never lets that name join again.
@@ -257,7 +261,7 @@ class _Family(Application):
         command = tool_command(*self.admin, "cluster", "remove-raft-node", "--quiet", address)
         return f"To remove it, {self.how_to_run(command, f'the leader {leader}')}"
 
-    def upgrade_sql(self, tables: Tables, member: Listed, newest: Listed) -> str:
+    def upgrade_sql(self, tables: Tables, member: ListedMember, newest: ListedMember) -> str:
         newer = f"(SELECT schema, api_extensions FROM nodes WHERE id = {newest.row})"
         return f"UPDATE nodes SET (schema, api_extensions) = {newer} WHERE id = {member.row}"
 
@@ -268,7 +272,7 @@ class _Family(Application):
             "new addresses. Unless it says to copy a file to the others, repeat it on each, with the same list.",
         )
 
-    def correct_files(self, recovery: Recovered, mark: str) -> list[str]:
+    def correct_files(self, recovery: RecoveryFacts, mark: str) -> list[str]:
         """Write the new members into local.db, as the application's own recovery does.
 
         After a recovery, a node leads that may have been a stand-by. With its old role in local.db, the application
@@ -290,7 +294,7 @@ class _Family(Application):
         if os.path.exists(path + mark):
             local_db.replace_raft_nodes(path, local_db.raft_nodes(path + mark))
 
-    def steps_before_start(self, recovery: Recovered, is_corrected: bool) -> Iterator[NextStep]:
+    def steps_before_start(self, recovery: RecoveryFacts, is_corrected: bool) -> Iterator[NextStep]:
         first = recovery.kept[0]
         homes = sorted(self.directories)
         if not any(f"{home}/" in os.path.realpath(recovery.directory) for home in homes):
@@ -303,7 +307,7 @@ class _Family(Application):
             command = shell_command("sqlite3", f"{homes[0]}/database/{_LOCAL}", sql)
             yield NextStep("Run there, while it is stopped", command)
 
-    def steps_for_lost(self, recovery: Recovered) -> Iterator[NextStep]:
+    def steps_for_lost(self, recovery: RecoveryFacts) -> Iterator[NextStep]:
         for member in recovery.lost:
             remove = self.remove_command(recovery.name(member), member.address, is_lost=True)
             yield NextStep(
@@ -349,7 +353,7 @@ class _Lxd(_Family):
         names = ", ".join(text_literal(patch.name) for patch in patches)
         return f'{tool_command(*self.admin, "sql", "local")} "DELETE FROM patches WHERE name IN ({names})"'
 
-    def demotes(self, members: Sequence[Listed], addresses: Sequence[str]) -> str:
+    def demotes(self, members: Sequence[ListedMember], addresses: Sequence[str]) -> str:
         voting = [member.address for member in members if _SPECIAL_ROLE in member.roles]
         losing = [address for address in addresses if address not in voting]
         if len(voting) < _MIN_CONTROL_PLANE_MEMBERS or not losing:
@@ -361,16 +365,20 @@ class _Incus(_Family):
     admin = ("incus", "admin")
     compresses = False
     versions_that_may_differ = ("api_extensions",)  # since 6.0.2 and 6.4
-    phases: ClassVar[Mapping[int, Phase]] = {**_PHASES, 3: Phase.EVACUATING, 4: Phase.RESTORING}  # since 6.0.6 and 6.22
+    phases: ClassVar[Mapping[int, MemberPhase]] = {
+        **_PHASES,
+        3: MemberPhase.EVACUATING,
+        4: MemberPhase.RESTORING,
+    }  # since 6.0.6 and 6.22
 
-    def demotes(self, members: Sequence[Listed], addresses: Sequence[str]) -> str:
+    def demotes(self, members: Sequence[ListedMember], addresses: Sequence[str]) -> str:
         losing = [member.address for member in members if _SPECIAL_ROLE in member.roles and member.address in addresses]
         if not losing:
             return ""
         return f"{' and '.join(losing)} cannot vote with the role database-client"
 
 
-def _is_unclustered(recovery: Recovered) -> bool:
+def _is_unclustered(recovery: RecoveryFacts) -> bool:
     return [member.address for member in recovery.kept] == ["1"]
 
 

@@ -16,7 +16,7 @@ import shutil
 from collections.abc import Collection, Iterator, Sequence
 from typing import Any
 
-from ..config.profiles import Absent, demand, exists, member_pair
+from ..config.profiles import NotInstalled, demand, exists, member_pair
 from ..config.schema import Setting
 from ..data_directory.files import Folder, neighbour
 from ..sqltext.quoting import text_literal
@@ -24,7 +24,7 @@ from ..system import small_files
 from ..system.next_step import NextStep
 from ..system.shell_command import tool_command
 from .application import Application, force_if, has_columns
-from .facts import Listed, MemberState, Phase, Recovered, Tables, UpgradeRequest
+from .facts import ListedMember, MemberPhase, MemberState, RecoveryFacts, Tables, UpgradeRequest
 from .kubernetes import K8S_DQLITE
 from .member_files import MemberFiles, app_files, lasting_app_files
 from .services import Service
@@ -68,10 +68,10 @@ class Microcluster(Application):
     def transport(self) -> str:
         return "microcluster"
 
-    def look(self, directory: str) -> dict[str, Setting]:
+    def find_settings(self, directory: str) -> dict[str, Setting]:
         nodes = f"{directory}/database/cluster.yaml"
         if not exists(nodes):
-            raise Absent(f"{nodes}: no such file: this member belongs to no cluster yet")
+            raise NotInstalled(f"{nodes}: no such file: this member belongs to no cluster yet")
         demand(nodes)
         return {"servers": f"file://{nodes}", **member_pair(directory)}
 
@@ -83,7 +83,7 @@ class Microcluster(Application):
         except OSError:
             return ""
 
-    def local_members(self, files: Folder) -> list[Listed]:
+    def local_members(self, files: Folder) -> list[ListedMember]:
         if not files.path:
             return []
         return [_read_member(path) for path in _truststore_files(files.path)]
@@ -97,13 +97,13 @@ class Microcluster(Application):
         silence = "(julianday('now') - julianday(heartbeat)) * 86400" if "heartbeat" in tables[table] else "NULL"
         return f"SELECT id, name, address, role, certificate, {versions}, {silence} FROM {table} ORDER BY id"
 
-    def member(self, row: Sequence[Any]) -> Listed:
+    def member(self, row: Sequence[Any]) -> ListedMember:
         id, name, address, role, certificate, internal, external, extensions, silence = row
         if extensions is not None:  # a list of names in JSON, which grows with each upgrade
             extensions = len(json.loads(extensions or "[]") or ())
         numbers = internal, external, extensions
         version = {column: int(number) for column, number in zip(_VERSIONS, numbers, strict=True) if number is not None}
-        return Listed(
+        return ListedMember(
             str(name),
             str(address),
             is_pending=role == "PENDING",
@@ -111,7 +111,7 @@ class Microcluster(Application):
             certificate=str(certificate),
             row=int(id),
             silence=silence,
-            state=MemberState(Phase.IN_SERVICE if role in _ROLES else Phase.UNKNOWN, stored_phase=role),
+            state=MemberState(MemberPhase.IN_SERVICE if role in _ROLES else MemberPhase.UNKNOWN, stored_phase=role),
         )
 
     def service(self, directory: str) -> Service:
@@ -136,17 +136,17 @@ class Microcluster(Application):
     def about_roles(self) -> str:
         return f"To take a member down for a while, run:\n  {self.dqshell('drain', 'NAME')}"
 
-    def cure_for_missing(self, member: Listed, nodes: int) -> str:
+    def cure_for_missing(self, member: ListedMember, nodes: int) -> str:
         return f"To let it join again, or if it is gone for good, {self.how_to_remove_missing(member, nodes)}"
 
-    def how_to_remove_missing(self, member: Listed, nodes: int) -> str:
+    def how_to_remove_missing(self, member: ListedMember, nodes: int) -> str:
         remove = self.remove_command(member.name, member.address, is_lost=True)
         if nodes == 1:  # it would answer "Cannot leave a cluster with 1 members"
             spare = self.dqshell("add", "--id", "2", "--force", "--yes", member.address)
             remove = f"{spare} && {remove}"
         return self.how_to_run(remove, "another member")
 
-    def upgrade_sql(self, tables: Tables, member: Listed, newest: Listed) -> str:
+    def upgrade_sql(self, tables: Tables, member: ListedMember, newest: ListedMember) -> str:
         table = _members_table(tables)
         columns = ", ".join(member.version)
         newer = f"(SELECT {columns} FROM {table} WHERE id = {newest.row})"
@@ -162,7 +162,7 @@ class Microcluster(Application):
             return "", ""
         return "this old release keeps addresses in its database, which is not changed", "Keep the old addresses."
 
-    def correct_files(self, recovery: Recovered, mark: str) -> list[str]:
+    def correct_files(self, recovery: RecoveryFacts, mark: str) -> list[str]:
         """Write new addresses wherever microcluster's own recovery does."""
         if not recovery.moved:
             return []
@@ -190,7 +190,7 @@ class Microcluster(Application):
             if not os.path.getsize(patch):
                 os.unlink(patch)
 
-    def steps_before_start(self, recovery: Recovered, is_corrected: bool) -> Iterator[NextStep]:
+    def steps_before_start(self, recovery: RecoveryFacts, is_corrected: bool) -> Iterator[NextStep]:
         first = recovery.kept[0]
         if recovery.moved and not is_corrected:
             where = f"in the state directory of {recovery.named(first)}"
@@ -208,7 +208,7 @@ class Microcluster(Application):
                 f"If this is a copy, put {copied} back into {self.directories[0]} on {recovery.named(first)}"
             )
 
-    def steps_for_others(self, recovery: Recovered) -> Iterator[NextStep]:
+    def steps_for_others(self, recovery: RecoveryFacts) -> Iterator[NextStep]:
         first, *others = recovery.kept
         if recovery.moved:
             truststore = _state_file(recovery.directory, _TRUSTSTORE)
@@ -217,7 +217,7 @@ class Microcluster(Application):
             if member != first:
                 yield NextStep(f"Write '{_address_line(member.address)}' into {_DAEMON} of {recovery.named(member)}")
 
-    def steps_for_lost(self, recovery: Recovered) -> Iterator[NextStep]:
+    def steps_for_lost(self, recovery: RecoveryFacts) -> Iterator[NextStep]:
         steps = list(super().steps_for_lost(recovery))
         if len(steps) > 1:
             steps[0] = NextStep(f"{self.about_several_removals} Run", steps[0].command)
@@ -278,7 +278,7 @@ def _members_table(tables: Collection[str]) -> str:
     return _MEMBERS if _MEMBERS in tables else _OLD_MEMBERS
 
 
-def _moving_sql(recovery: Recovered) -> str:
+def _moving_sql(recovery: RecoveryFacts) -> str:
     """The statements that write the new addresses into the table of members."""
     statements = []
     for member in recovery.moved:
@@ -299,14 +299,16 @@ def _truststore_files(directory: str) -> list[str]:
     return [f"{truststore}/{name}" for name in sorted(os.listdir(truststore)) if name.endswith(".yaml")]
 
 
-def _read_member(path: str) -> Listed:
+def _read_member(path: str) -> ListedMember:
     """The name and the address in daemon.yaml, or in a file of the truststore. Raises OSError."""
     import yaml
 
     try:
         # A name such as 007 is text.
         content = yaml.load(small_files.read(path, small_files.MAX_YAML_BYTES), yaml.BaseLoader)
-        return Listed(str(content["name"]), str(content["address"]), certificate=str(content.get("certificate", "")))
+        return ListedMember(
+            str(content["name"]), str(content["address"]), certificate=str(content.get("certificate", ""))
+        )
     except (yaml.YAMLError, KeyError, TypeError):
         raise OSError(errno.EINVAL, "it has no name and address", path) from None
 

@@ -27,7 +27,7 @@ _NOTICE_AFTER_SECONDS = 0.5
 _HARM = "a query that stays open can crash the node"
 
 
-class Suspending:
+class SuspendHandler:
     """The handler of SIGTSTP. `notice` shows a message."""
 
     def __init__(self, notice: Callable[[str], object]) -> None:

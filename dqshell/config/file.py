@@ -14,7 +14,7 @@ from ..system import small_files
 from ..system.interrupts import raise_if_interrupted
 from ..system.shell_command import shell_command
 from ..wording import similar
-from .schema import CLUSTER, SHELL, Key, Setting, from_directory
+from .schema import CLUSTER, SHELL, Setting, SettingKey, from_directory
 
 if sys.version_info >= (3, 11):
     import tomllib
@@ -185,7 +185,7 @@ def _key_paths(table: Mapping[str, Any], above: tuple[str, ...]) -> Iterator[tup
 
 
 def _parse_table(
-    table: Mapping[str, object], keys: Mapping[str, Key], place: tuple[str, ...], into: dict[str, Setting]
+    table: Mapping[str, object], keys: Mapping[str, SettingKey], place: tuple[str, ...], into: dict[str, Setting]
 ) -> Iterator[Problem]:
     """Put the valid settings of a table `into` a dictionary, and yield a problem for each other one."""
     for name, value in table.items():

@@ -15,7 +15,7 @@ from . import sandbox as record
 from .schema import Setting
 
 
-class Absent(Exception):
+class NotInstalled(Exception):
     """The application is not installed, or cannot be reached in this form. The message gives the reason."""
 
     def __init__(self, reason: str, advice: str = "") -> None:
@@ -23,7 +23,7 @@ class Absent(Exception):
         self.advice = advice  # what works instead
 
 
-class Denied(Exception):
+class AccessDenied(Exception):
     """We may not read the application's files. The message names the first one."""
 
 
@@ -45,10 +45,13 @@ class Profile(Protocol):
         """The settings that always apply."""
 
     def find(self, variables: Mapping[str, str]) -> dict[str, Setting]:
-        """The settings of the cluster on this machine. Raises Absent, Denied."""
+        """The settings of the cluster on this machine. Raises NotInstalled, AccessDenied."""
 
     def data_directories(self, variables: Mapping[str, str]) -> list[str]:
-        """The directories of dqlite's files on this machine, whether the node runs or not. Raises Absent, Denied."""
+        """The directories of dqlite's files on this machine, whether the node runs or not.
+
+        Raises NotInstalled, AccessDenied.
+        """
 
 
 class _Sandbox:
@@ -64,11 +67,11 @@ class _Sandbox:
 
     def find(self, variables: Mapping[str, str]) -> dict[str, Setting]:
         if other_root := root(variables):
-            raise Absent(f"not looked for below {other_root}")
+            raise NotInstalled(f"not looked for below {other_root}")
         try:
             sandbox = record.read(record.default_directory())
         except SandboxError as error:
-            raise Absent(error.message) from None
+            raise NotInstalled(error.message) from None
         settings = {**self.static, "create": True, "servers": ",".join(sandbox.addresses), "transport": "tcp"}
         if sandbox.tls:
             settings |= {"transport": "tls", "cert": sandbox.cert, "key": sandbox.key}
@@ -88,29 +91,29 @@ def root(variables: Mapping[str, str]) -> str:
 
 
 def exists(path: str) -> bool:
-    """Whether the file exists. Raises Denied if we may not check."""
+    """Whether the file exists. Raises AccessDenied if we may not check."""
     try:
         os.stat(path)
     except (FileNotFoundError, NotADirectoryError):
         return False
     except OSError as error:
-        raise Denied(f"{path}: {reason_of(error)}") from None
+        raise AccessDenied(f"{path}: {reason_of(error)}") from None
     return True
 
 
 def demand(*paths: str) -> None:
-    """Raise Absent or Denied unless all of these files can be read."""
+    """Raise NotInstalled or AccessDenied unless all of these files can be read."""
     for path in paths:
         try:
             descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK)  # do not wait for a pipe
             is_file = stat.S_ISREG(os.fstat(descriptor).st_mode)
             os.close(descriptor)
         except (FileNotFoundError, NotADirectoryError):
-            raise Absent(f"{path}: no such file") from None
+            raise NotInstalled(f"{path}: no such file") from None
         except OSError as error:
-            raise Denied(f"{path}: {reason_of(error)}") from None
+            raise AccessDenied(f"{path}: {reason_of(error)}") from None
         if not is_file:
-            raise Absent(f"{path}: not a file")
+            raise NotInstalled(f"{path}: not a file")
 
 
 def member_pair(directory: str) -> dict[str, Setting]:

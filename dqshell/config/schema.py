@@ -1,7 +1,7 @@
 """Define everything that can be configured, in one table for the file, `dqshell config` and the manual page.
 
-To add a setting, add a `Key`. Keys in `CLUSTER` can also be given as an option (`option`), in an environment variable
-(`variable`), or as a parameter of a DSN.
+To add a setting, add a `SettingKey`. Keys in `CLUSTER` can also be given as an option (`option`), in an environment
+variable (`variable`), or as a parameter of a DSN.
 """
 
 from __future__ import annotations
@@ -161,7 +161,7 @@ def is_fingerprint(text: str) -> bool:
 
 
 @dataclass(eq=False)
-class Key:
+class SettingKey:
     """One setting. `default` applies if nothing else sets it.
 
     `option`: the name of its option, if different. `off`: the option that sets a flag to false.
@@ -180,7 +180,7 @@ class Key:
         self.option = self.option or self.name
 
 
-def _table(*keys: Key) -> Mapping[str, Key]:
+def _table(*keys: SettingKey) -> Mapping[str, SettingKey]:
     return {key.name: key for key in keys}
 
 
@@ -188,44 +188,50 @@ TRANSPORTS = ("tcp", "tls", "lxd", "incus", "microcluster")
 
 # [clusters.NAME]
 CLUSTER = _table(
-    Key(
+    SettingKey(
         "servers",
         SERVERS,
         "host:port,..., the path of a cluster.yaml, or dqlite://host:port,.../database?cert=...",
         variable="DQSHELL_SERVERS",
     ),
-    Key("database", TEXT, "the default database", variable="DQSHELL_DATABASE"),
-    Key("via", ROUTES, "the address to dial for each member that is only reachable through a tunnel or a NAT"),
-    Key(
+    SettingKey("database", TEXT, "the default database", variable="DQSHELL_DATABASE"),
+    SettingKey("via", ROUTES, "the address to dial for each member that is only reachable through a tunnel or a NAT"),
+    SettingKey(
         "transport",
         choice(*TRANSPORTS),
         "how nodes are reached: tcp, tls, or through the HTTPS server of lxd, incus or microcluster (tls if a "
         "certificate is given, else tcp)",
     ),
-    Key("cert", PATH, "TLS: the client's certificate, PEM", variable="DQSHELL_CERT"),
-    Key("key", PATH, "TLS: its private key, PEM", variable="DQSHELL_KEY"),
-    Key("ca", PATH, "TLS: trust this certificate or authority (PEM). The default is the client's own certificate"),
-    Key("pin", PIN, "TLS: accept only this certificate, regardless of names and dates: PEM, or its SHA-256"),
-    Key("server_name", TEXT, "TLS: the name in the nodes' certificates, if it is not that of their host"),
-    Key("insecure", FLAG, "TLS: trust any server", False),
-    Key("http_host", TEXT, "the Host header, if nodes are reached through HTTPS by another address than their own"),
-    Key("timeout", SECONDS, "seconds to wait for one node at each step, before the others are asked", 5.0),
-    Key("wait", SECONDS, "seconds to wait for a leader while any node answers, and for a change to take effect", 15.0),
-    Key(
+    SettingKey("cert", PATH, "TLS: the client's certificate, PEM", variable="DQSHELL_CERT"),
+    SettingKey("key", PATH, "TLS: its private key, PEM", variable="DQSHELL_KEY"),
+    SettingKey(
+        "ca", PATH, "TLS: trust this certificate or authority (PEM). The default is the client's own certificate"
+    ),
+    SettingKey("pin", PIN, "TLS: accept only this certificate, regardless of names and dates: PEM, or its SHA-256"),
+    SettingKey("server_name", TEXT, "TLS: the name in the nodes' certificates, if it is not that of their host"),
+    SettingKey("insecure", FLAG, "TLS: trust any server", False),
+    SettingKey(
+        "http_host", TEXT, "the Host header, if nodes are reached through HTTPS by another address than their own"
+    ),
+    SettingKey("timeout", SECONDS, "seconds to wait for one node at each step, before the others are asked", 5.0),
+    SettingKey(
+        "wait", SECONDS, "seconds to wait for a leader while any node answers, and for a change to take effect", 15.0
+    ),
+    SettingKey(
         "busy_timeout",
         SECONDS,
         "seconds to retry while another writer holds the database. dqshell's own writes, such as a test write or a "
         "restore, wait at least 5 s, unless that command is given the option",
         5.0,
     ),
-    Key(
+    SettingKey(
         "create",
         FLAG,
         "whether to create missing databases; by default, ask on a terminal, and otherwise report it",
         variable="DQSHELL_CREATE",
         off="no_create",
     ),
-    Key(
+    SettingKey(
         "read_only",
         FLAG,
         "refuse anything that may change the cluster or its data",
@@ -234,27 +240,29 @@ CLUSTER = _table(
         option="readonly",
         off="no_readonly",
     ),
-    Key("fresh", FLAG, "detect stale reads: exit with 4 unless a majority confirms the results within --wait", False),
-    Key(
+    SettingKey(
+        "fresh", FLAG, "detect stale reads: exit with 4 unless a majority confirms the results within --wait", False
+    ),
+    SettingKey(
         "exactly_once",
         FLAG,
         "if a commit gets no answer, find out whether it was applied; this keeps a table in the database",
         False,
     ),
-    Key(
+    SettingKey(
         "begin",
         choice("deferred", "immediate", "sqlite3"),
         "how transactions of Python programs begin: deferred, with any statement; immediate, which also waits for "
         "other writers; or sqlite3, only with a change of rows",
         "deferred",
     ),
-    Key(
+    SettingKey(
         "prompt_color",
         choice("none", "red", "green", "yellow", "blue", "magenta", "cyan"),
         "the background colour of the prompt, such as red for production; with NO_COLOR, it is in reverse video",
         "none",
     ),
-    Key(
+    SettingKey(
         "idle_timeout",
         SECONDS,
         "roll back a transaction that runs no statement and fetches no rows for this many seconds; 0 for never. By "
@@ -262,28 +270,34 @@ CLUSTER = _table(
         "after 30 s, and in scripts and programs if other clients write a lot. dqshell's own writes ignore a value "
         "below 30",
     ),
-    Key("preferred_leaders", NODES, "the nodes that get the leadership when dqshell moves it, the best one first"),
-    Key("never_lead", NODES, "the nodes that dqshell makes the leader only if the leader must go and no other is left"),
-    Key("startup", COMMANDS, "statements and dot-commands to run when the prompt opens, after those of [shell]"),
+    SettingKey(
+        "preferred_leaders", NODES, "the nodes that get the leadership when dqshell moves it, the best one first"
+    ),
+    SettingKey(
+        "never_lead", NODES, "the nodes that dqshell makes the leader only if the leader must go and no other is left"
+    ),
+    SettingKey("startup", COMMANDS, "statements and dot-commands to run when the prompt opens, after those of [shell]"),
 )
 # These can run programs, so only a configuration file may set them, and no DSN.
 ONLY_IN_FILE = ("startup",)
 
 # [shell]: the prompt, and what people see on a terminal. Nothing here changes the output of scripts.
 SHELL = _table(
-    Key("mode", TEXT, "the format of results on a terminal, as with -f"),
-    Key("confirm", FLAG, "ask before a statement that destroys data, or may run for long", True),
-    Key("pager", TEXT, "the program that shows long results, instead of $PAGER; empty for none"),
-    Key("keys", choice("emacs", "vi"), "the key bindings, like those of emacs or of vi", "emacs"),
-    Key("theme", TEXT, "the colours of the input: the name of a Pygments style", "default"),
-    Key("toolbar", FLAG, "show the nodes below the prompt", True),
-    Key("history", FLAG, "keep the input history in a file", True),
-    Key(
+    SettingKey("mode", TEXT, "the format of results on a terminal, as with -f"),
+    SettingKey("confirm", FLAG, "ask before a statement that destroys data, or may run for long", True),
+    SettingKey("pager", TEXT, "the program that shows long results, instead of $PAGER; empty for none"),
+    SettingKey("keys", choice("emacs", "vi"), "the key bindings, like those of emacs or of vi", "emacs"),
+    SettingKey("theme", TEXT, "the colours of the input: the name of a Pygments style", "default"),
+    SettingKey("toolbar", FLAG, "show the nodes below the prompt", True),
+    SettingKey("history", FLAG, "keep the input history in a file", True),
+    SettingKey(
         "prompt",
         PROMPT,
         "your own prompt, in which {cluster}, {database}, {node} and {state} are filled in. {state} is the indicator "
         "of the transaction, and is added if you leave it out",
     ),
-    Key("startup", COMMANDS, "statements and dot-commands to run once, when the prompt opens (only in the file)"),
-    Key("warn_long", FLAG, "ask before a statement that may run for long, unless confirm is off", True),
+    SettingKey(
+        "startup", COMMANDS, "statements and dot-commands to run once, when the prompt opens (only in the file)"
+    ),
+    SettingKey("warn_long", FLAG, "ask before a statement that may run for long, unless confirm is off", True),
 )

@@ -20,7 +20,7 @@ from ..system.interrupts import raise_if_interrupted
 from ..system.shell_command import exact_command
 from ..wording import did_you_mean, similar
 from . import servers
-from .schema import CLUSTER, SHELL, Key, Setting, commands_in, from_directory
+from .schema import CLUSTER, SHELL, Setting, SettingKey, commands_in, from_directory
 from .servers import GivenServers
 
 if TYPE_CHECKING:
@@ -39,7 +39,7 @@ _TRUST = {"ca", "pin", "insecure"}  # the settings that decide which servers are
 class ChosenSettings:
     """The settings that apply, by key. They are collected from several sources, of which the first one wins."""
 
-    def __init__(self, keys: Mapping[str, Key], name: str | None = None) -> None:
+    def __init__(self, keys: Mapping[str, SettingKey], name: str | None = None) -> None:
         self.name = name  # of the cluster, if it was chosen by name
         self.notices: list[str] = []  # about settings that were left out
         self.typed: dict[str, Setting] = {}  # those that the user has given as options, or later at the prompt
@@ -305,14 +305,14 @@ def _add_named(
 
 def _of_profile(profile: Profile, variables: Mapping[str, str], has_servers: bool) -> dict[str, Setting]:
     """The settings of an application. If the user has given servers, its cluster need not be on this machine."""
-    from .profiles import Absent, Denied
+    from .profiles import AccessDenied, NotInstalled
 
     try:
         return profile.find(variables)
-    except (Absent, Denied) as error:
+    except (NotInstalled, AccessDenied) as error:
         if has_servers:
             return profile.static
-        if isinstance(error, Denied):
+        if isinstance(error, AccessDenied):
             advice = "Try sudo."
         else:
             advice = error.advice or f"`{exact_command('dqshell', 'profiles')}` shows what is on this machine."

@@ -12,7 +12,7 @@ from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
-from .contents import Item, read_contents
+from .contents import ReadEntry, read_contents
 from .damage import Damaged
 from .files import Folder
 from .names import ClosedSegment, closed_name, closed_segments, complete_snapshots, open_segments, runs
@@ -99,13 +99,13 @@ class _Path:
     """
 
     segment: ClosedSegment  # the last segment of the series
-    items: Sequence[Item | None]  # all entries of that segment; None for a damaged one
+    items: Sequence[ReadEntry | None]  # all entries of that segment; None for a damaged one
     is_sound: bool  # that segment has no damage
     first: int  # the index of the first entry of the whole series
     last: int  # the index of its last entry
     before: _Path | None = None  # the series without this segment
 
-    def item(self, index: int) -> Item | None:
+    def item(self, index: int) -> ReadEntry | None:
         """The entry with this index in the last segment; None if it is damaged, or not there."""
         position = index - self.segment.first
         if 0 <= position < len(self.items):

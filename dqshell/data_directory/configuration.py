@@ -36,7 +36,7 @@ class StoredMember:
 
 
 @dataclass(frozen=True)
-class Configuration:
+class RaftConfiguration:
     """The members of the cluster at one point of the log."""
 
     members: tuple[StoredMember, ...]
@@ -48,7 +48,7 @@ class Configuration:
         return {member.id for member in self.members if member.role == 0}
 
 
-def decode_configuration(data: bytes, index: int = 0) -> Configuration:
+def decode_configuration(data: bytes, index: int = 0) -> RaftConfiguration:
     """Decode the members. Raises Damaged."""
     if len(data) < 9:
         raise CutOff("the list of members is cut off", len(data))
@@ -69,10 +69,10 @@ def decode_configuration(data: bytes, index: int = 0) -> Configuration:
             raise Damaged("the list of members makes no sense", offset)
         members[id] = StoredMember(id, data[offset + 8 : nul].decode("utf-8", "surrogateescape"), _ROLES[role])
         offset = nul + 2
-    return Configuration(tuple(members.values()), index)
+    return RaftConfiguration(tuple(members.values()), index)
 
 
-def decode_snapshot_meta(data: bytes) -> Configuration:
+def decode_snapshot_meta(data: bytes) -> RaftConfiguration:
     """The members at the time of the snapshot. Raises Damaged."""
     if len(data) < _SNAPSHOT.size:
         raise CutOff(f"{len(data)} bytes instead of {_SNAPSHOT.size} and more", len(data))
@@ -92,7 +92,7 @@ def decode_snapshot_meta(data: bytes) -> Configuration:
         raise error.shifted(_SNAPSHOT.size) from None
 
 
-def encode_configuration(configuration: Configuration) -> bytes:
+def encode_configuration(configuration: RaftConfiguration) -> bytes:
     """Encode the members, padded with zeros to whole words."""
     data = bytearray([FORMAT])
     data += len(configuration.members).to_bytes(8, "little")

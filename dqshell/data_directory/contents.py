@@ -24,7 +24,7 @@ class Fingerprint(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Item:
+class ReadEntry:
     """A sound entry of a file, with what is needed to compare it with others."""
 
     entry: Entry
@@ -34,16 +34,16 @@ class Item:
 
 
 @dataclass
-class Contents:
+class SegmentContents:
     """What can be read of one file if it is taken for a segment."""
 
-    items: list[Item | None] = field(default_factory=list)  # its entries in order; None for each damaged one
+    items: list[ReadEntry | None] = field(default_factory=list)  # its entries in order; None for each damaged one
     error: Damaged | OSError | None = None  # the first one; the zeros that end an open segment count, too
     size: int = 0  # in bytes
     is_blank: bool = False  # the file has only zeros, or nothing
 
     @property
-    def sound(self) -> list[Item]:
+    def sound(self) -> list[ReadEntry]:
         """The entries before the first damaged one."""
         return [item for item in takewhile(bool, self.items) if item]
 
@@ -53,9 +53,9 @@ def fingerprint(source: ByteSource, entry: Entry) -> Fingerprint:
     return Fingerprint(entry.term, source.quick_sum(entry.at, entry.at + entry.size))
 
 
-def read_contents(files: Folder, name: str) -> Contents:
+def read_contents(files: Folder, name: str) -> SegmentContents:
     """Read a file as a segment. Raises OSError only if that says nothing about the file."""
-    contents = Contents()
+    contents = SegmentContents()
     try:
         with files.source(name) as source:
             contents.size = source.size
@@ -69,7 +69,7 @@ def read_contents(files: Folder, name: str) -> Contents:
     return contents
 
 
-def _read_batches(source: ByteSource, contents: Contents) -> None:
+def _read_batches(source: ByteSource, contents: SegmentContents) -> None:
     offset = FIRST_BATCH_OFFSET
     damaged = 0
     while damaged <= MAX_DAMAGED_BATCHES:
@@ -87,10 +87,10 @@ def _read_batches(source: ByteSource, contents: Contents) -> None:
             break
 
 
-def _read_item(source: ByteSource, entry: Entry) -> Item:
+def _read_item(source: ByteSource, entry: Entry) -> ReadEntry:
     database, header = None, b""
     if entry.type == COMMAND:
         with suppress(Damaged):
             if frames := read_command(source, entry):
                 database, header = frames.database, frames.header(source)
-    return Item(entry, fingerprint(source, entry), database, header)
+    return ReadEntry(entry, fingerprint(source, entry), database, header)

@@ -19,7 +19,7 @@ class Damaged(Exception):
         super().__init__(what)
         self.what = what  # the problem, in words
         self.at = at  # its offset in the file
-        self.kind = kind  # one of the kinds of Finding
+        self.kind = kind  # one of the kinds of FileFinding
 
     def shifted(self, offset: int) -> Damaged:
         """The same damage, which was found in a part of a file that begins at this offset."""
@@ -38,7 +38,7 @@ class CutOff(Damaged):
 
 
 @dataclass(frozen=True)
-class Finding:
+class FileFinding:
     """A fact about one file that its owner should know: `what`, at the byte `at`.
 
         kind        meaning
@@ -78,7 +78,7 @@ class Finding:
 
 
 @dataclass(frozen=True)
-class Loss:
+class LostEntries:
     """A range of entries that exist, but cannot be read, or come after one that cannot."""
 
     first: int  # the index of the first one
@@ -137,12 +137,12 @@ def is_about_this_process(error: Exception) -> bool:
     return is_exhausted or isinstance(error, PermissionError)
 
 
-def finding(file: str, error: Damaged | OSError, first: int = 0, last: int = 0) -> Finding:
+def finding(file: str, error: Damaged | OSError, first: int = 0, last: int = 0) -> FileFinding:
     """The finding for an error in a file. One that says nothing about the file is raised again."""
     if is_about_this_process(error):
         raise error
     if isinstance(error, CutOff):
-        return Finding(file, error.kind, error.what, error.at, first, last, missing_bytes=error.missing_bytes)
+        return FileFinding(file, error.kind, error.what, error.at, first, last, missing_bytes=error.missing_bytes)
     if isinstance(error, Damaged):
-        return Finding(file, error.kind, error.what, error.at, first, last)
-    return Finding(file, "unreadable", error.strerror or str(error), None, first, last)
+        return FileFinding(file, error.kind, error.what, error.at, first, last)
+    return FileFinding(file, "unreadable", error.strerror or str(error), None, first, last)

@@ -5,23 +5,23 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from .configuration import Configuration, StoredMember
+from .configuration import RaftConfiguration, StoredMember
 from .contents import Fingerprint
-from .damage import Finding, LeftOut, Loss
+from .damage import FileFinding, LeftOut, LostEntries
 from .files import Folder
 from .log import Segment
 from .metadata import RaftMetadata
 
 
 @dataclass(frozen=True, order=True)
-class Position:
+class LogPosition:
     """The position of an entry in the log. The log with the greater last position is the newer one."""
 
     term: int
     index: int
 
 
-NOTHING = Position(0, 0)
+NOTHING = LogPosition(0, 0)
 """The last entry of an empty log."""
 
 
@@ -33,7 +33,7 @@ class Snapshot:
     size: int  # of `file`, in bytes
     term: int
     index: int
-    configuration: Configuration | None = None  # the members; None if they cannot be read
+    configuration: RaftConfiguration | None = None  # the members; None if they cannot be read
     compressed: bool = False  # with LZ4
     wal: bool = False  # a database in it has a WAL, as before dqlite 1.17
     sound: bool = False  # neither file is damaged
@@ -51,17 +51,17 @@ class DataDirectory:
     metadata: RaftMetadata | None = None
     snapshots: list[Snapshot] = field(default_factory=list)  # the newest last
     segments: list[Segment] = field(default_factory=list)
-    terms: list[Position] = field(default_factory=list)  # the index at which each term begins
+    terms: list[LogPosition] = field(default_factory=list)  # the index at which each term begins
     entries: dict[int, Fingerprint] = field(default_factory=dict)  # the term and a checksum of each, by index
-    configuration: Configuration | None = None
+    configuration: RaftConfiguration | None = None
     recovered_at: int = 0  # the index of the last entry that seems to be from a recovery; 0 if there is none
-    last: Position = NOTHING  # the last entry that can be read
-    lost: Loss | None = None  # the entries that damage makes unreadable, and all after them
+    last: LogPosition = NOTHING  # the last entry that can be read
+    lost: LostEntries | None = None  # the entries that damage makes unreadable, and all after them
     left_out: list[LeftOut] = field(default_factory=list)  # transactions that the log lacks, apart from `lost`
     foreign: list[str] = field(default_factory=list)  # the files that are not dqlite's
     # Problems that lose data, keep the node from starting, or show that the disk fails.
-    damage: list[Finding] = field(default_factory=list)
-    notes: list[Finding] = field(default_factory=list)  # facts that are no damage
+    damage: list[FileFinding] = field(default_factory=list)
+    notes: list[FileFinding] = field(default_factory=list)  # facts that are no damage
     holed: set[str] = field(default_factory=set)  # the databases with pages that no transaction has written
     deleted: list[str] = field(default_factory=list)  # the databases that are deleted after the last entry
     is_whole: bool = False  # the log has everything from the first entry on, so a damaged snapshot is not needed

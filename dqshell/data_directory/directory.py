@@ -9,15 +9,15 @@ from dataclasses import replace
 from .chain import chain
 from .configuration import MAX_MEMBER_LIST_BYTES, decode_configuration, decode_snapshot_meta
 from .contents import fingerprint
-from .damage import DELETED, CutOff, Damaged, Finding, finding
-from .description import DataDirectory, Position, Snapshot
+from .damage import DELETED, CutOff, Damaged, FileFinding, finding
+from .description import DataDirectory, LogPosition, Snapshot
 from .files import Folder, HeldFolder
 from .header import HEADER_SIZE, is_older, page_count
 from .left_out import LogComparison
 from .log import LogReader
 from .metadata import TERM_STEP, decode_metadata
 from .misnumbered import chain_without, find_misnumbered
-from .misplaced import Misplaced
+from .misplaced import MisplacedFiles
 from .names import (
     INCOMPLETE,
     LOCK,
@@ -136,7 +136,7 @@ class _DirectoryReader:
         self.directory.damage.append(finding(file, error))
 
     def note(self, file: str, kind: str, what: str, at: int | None = None) -> None:
-        self.directory.notes.append(Finding(file, kind, what, at))
+        self.directory.notes.append(FileFinding(file, kind, what, at))
 
     def read_metadata(self) -> None:
         copies = []
@@ -194,7 +194,7 @@ class _DirectoryReader:
     def has_whole_log(self, index: int) -> bool:
         """Whether undamaged segments have all entries from the first one up to `index`."""
         chosen = replace(chain(self.files, 0), opened=())
-        problems: list[Finding] = []
+        problems: list[FileFinding] = []
         LogReader(self.files, chosen, problems.append, lambda _source, _entry: None).read()
         if problems or not chosen.used:
             return False
@@ -242,7 +242,7 @@ class _DirectoryReader:
         sound = snapshot.sound
         if self.to_start and sound and half_deleted and not snapshot.wal:
             what = f"it has the pages of the deleted database {half_deleted[0]!r}"
-            self.directory.damage.append(Finding(snapshot.file, DELETED, what))
+            self.directory.damage.append(FileFinding(snapshot.file, DELETED, what))
             sound = False
         headers = dict(self.collector.pages)
         return replace(snapshot, sound=sound, headers=headers, deleted=deleted, half_deleted=half_deleted)
@@ -252,7 +252,7 @@ class _DirectoryReader:
         snapshot = self.directory.snapshot
         if snapshot:
             self.covered = snapshot.index
-            self.directory.last = Position(snapshot.term, snapshot.index)
+            self.directory.last = LogPosition(snapshot.term, snapshot.index)
             self.directory.configuration = snapshot.configuration
         chosen = chain(self.files, self.covered)
         if snapshot and (misnumbered := find_misnumbered(self.files, chosen, snapshot)):
@@ -261,7 +261,7 @@ class _DirectoryReader:
         chosen = replace(chosen, opened=[name for name in chosen.opened if name not in self.stale])
         self.reader = LogReader(self.files, chosen, self.directory.damage.append, self.take)
         self.reader.read()
-        self.directory.damage += [Finding(name, "misplaced", why) for name, why in self.stale.items()]
+        self.directory.damage += [FileFinding(name, "misplaced", why) for name, why in self.stale.items()]
         self.directory.segments = self.reader.segments
         return chosen.strays
 
@@ -275,7 +275,7 @@ class _DirectoryReader:
             newest = max(parts, key=lambda part: part.index, default=None)
         if newest and newest.index > max(end, self.reader.next - 1):
             what = f"the snapshot is incomplete, and the log does not reach its entry {newest.index}"
-            directory.damage.append(Finding(newest.file, "missing", what))
+            directory.damage.append(FileFinding(newest.file, "missing", what))
             directory.notes = [note for note in directory.notes if note.file != newest.file]
             end = newest.index
         directory.lost = self.reader.loss(directory.last.index, end)
@@ -304,7 +304,7 @@ class _DirectoryReader:
     def check_misplaced(self) -> None:
         """Look for the end of the log in subfolders, and under other names."""
         directory = self.directory
-        misplaced = Misplaced(directory, self.collector.pages, read_directory)
+        misplaced = MisplacedFiles(directory, self.collector.pages, read_directory)
         misplaced.check()
         directory.lost = self.reader.loss(directory.last.index, max(misplaced.end, directory.end))
 
@@ -340,9 +340,9 @@ class _DirectoryReader:
                 raise _Stale(self.reader.file, "it has older pages than the entries before it")
         directory.entries[entry.index] = fingerprint(source, entry)
         if not directory.terms or directory.terms[-1].term != entry.term:
-            directory.terms.append(Position(entry.term, entry.index))
+            directory.terms.append(LogPosition(entry.term, entry.index))
         if entry.index >= self.covered:
-            directory.last = Position(entry.term, entry.index)
+            directory.last = LogPosition(entry.term, entry.index)
 
     def take_members(self, source: ByteSource, entry: Entry) -> None:
         """Take in an entry with members, and note if it looks like that of a recovery. Raises Damaged."""
@@ -373,15 +373,15 @@ class _DirectoryReader:
         read_frames(source, frames, self.collector)
 
 
-def _stray_finding(segment: ClosedSegment, directory: DataDirectory, *, differs: bool) -> Finding:
+def _stray_finding(segment: ClosedSegment, directory: DataDirectory, *, differs: bool) -> FileFinding:
     """The finding for a file that is named like a segment, but is no part of the log, or not as a whole."""
     others = (part for part in directory.segments if part.file != segment.file)
     other = next((part.file for part in others if part.first <= segment.last and segment.first <= part.last), "")
     if not other and not differs:
-        return Finding(segment.file, "overlap", "it is named like a segment, but the log does not need it")
+        return FileFinding(segment.file, "overlap", "it is named like a segment, but the log does not need it")
     which = f"the segment {other}" if other else "another segment"
     what = "other entries" if differs else "entries"
-    return Finding(segment.file, "overlap", f"{which} has {what} with the same numbers")
+    return FileFinding(segment.file, "overlap", f"{which} has {what} with the same numbers")
 
 
 def _is_segment(name: str) -> bool:

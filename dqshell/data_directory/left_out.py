@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping, Sequence
 
-from .contents import Fingerprint, Item, read_contents
+from .contents import Fingerprint, ReadEntry, read_contents
 from .damage import LeftOut
 from .description import Snapshot
 from .files import Folder
@@ -44,7 +44,7 @@ class LogComparison:
         # Without their indexes, nothing tells whether these entries are among those of the snapshot.
         return LeftOut(name, lacking, is_certain=bool(first) or not self._covered)
 
-    def _ends_before_snapshot(self, items: Sequence[Item]) -> bool:
+    def _ends_before_snapshot(self, items: Sequence[ReadEntry]) -> bool:
         """Whether entries are from an older copy: a later term has begun since, or a database has grown."""
         snapshot = self._snapshot
         if not (snapshot and items):

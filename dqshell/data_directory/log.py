@@ -10,16 +10,16 @@ from dataclasses import dataclass
 
 from .chain import Chain
 from .contents import MAX_DAMAGED_BATCHES
-from .damage import CutOff, Damaged, Finding, Loss, entries, finding
+from .damage import CutOff, Damaged, FileFinding, LostEntries, entries, finding
 from .files import Folder
 from .names import ClosedSegment
-from .repeats import Repeats
+from .repeats import RepeatFinder
 from .segments import (
     COMMAND,
     FIRST_BATCH_OFFSET,
-    Batch,
     DamagedBatch,
     Entry,
+    EntryBatch,
     find_batch,
     read_batch,
     read_batches,
@@ -49,7 +49,7 @@ class LogReader:
     Damage to entries that a snapshot covers does not end the log.
     """
 
-    def __init__(self, files: Folder, chain: Chain, report: Callable[[Finding], None], take: Take) -> None:
+    def __init__(self, files: Folder, chain: Chain, report: Callable[[FileFinding], None], take: Take) -> None:
         self.files = files
         self.chain = chain
         self.covered = chain.covered
@@ -61,12 +61,12 @@ class LogReader:
         self.segments: list[Segment] = []
         self.before: list[Segment] = []  # older ones, before a gap
         self.file = ""  # the segment that is being read
-        self.repeats = Repeats(files)
+        self.repeats = RepeatFinder(files)
         self.lost: Counter[str] = Counter()  # transactions after the end of the readable log, by database
         self.recognised = 0  # entries there of which we know what they are
         self.may_go_on = False  # whether an open segment has an unknown number of further entries
 
-    def loss(self, last: int, end: int) -> Loss | None:
+    def loss(self, last: int, end: int) -> LostEntries | None:
         """The entries after `last`, the last readable one; None if there are none.
 
         `end` is the last index that is known from elsewhere, such as the name of a snapshot.
@@ -74,7 +74,7 @@ class LogReader:
         end = max(end, self.next - 1)
         if end <= last:
             return None
-        return Loss(last + 1, end, self.lost, unknown=end - last - self.recognised, may_go_on=self.may_go_on)
+        return LostEntries(last + 1, end, self.lost, unknown=end - last - self.recognised, may_go_on=self.may_go_on)
 
     def read(self) -> None:
         """Read all segments of the chain in their order, and report their damage."""
@@ -96,7 +96,9 @@ class LogReader:
         for file in chain.opened:
             self.read_open(file)
         for file in chain.adrift:
-            self.report(Finding(file, "behind", "a closed segment before it is missing, or it is from an older copy"))
+            self.report(
+                FileFinding(file, "behind", "a closed segment before it is missing, or it is from an older copy")
+            )
 
     def damaged(self, file: str, error: Damaged | OSError, first: int, last: int) -> None:
         """Report damage that makes the entries from `first` to `last` unreadable."""
@@ -143,7 +145,7 @@ class LogReader:
         self.segments.append(Segment(segment.file, True, segment.first, last, offset, segment.skipped))
         self.next = max(last, segment.last) + 1
 
-    def take_all(self, source: ByteSource, batch: Batch, first: int = 0, last: int = sys.maxsize) -> None:
+    def take_all(self, source: ByteSource, batch: EntryBatch, first: int = 0, last: int = sys.maxsize) -> None:
         """Pass on the entries of a batch, if they are between `first` and `last`."""
         self.repeats.add(self.file, batch)
         for entry in batch.entries(self.next):
@@ -190,7 +192,7 @@ class LogReader:
                 log = [segment.file for segment in (*self.before, *self.segments) if segment.last >= segment.first]
                 if repeat := self.repeats.find(file, source, log):
                     what = f"it repeats {repeat.count} of the entries from {repeat.file} on"
-                    self.report(Finding(file, "overlap", what, FIRST_BATCH_OFFSET))
+                    self.report(FileFinding(file, "overlap", what, FIRST_BATCH_OFFSET))
                     if not repeat.goes_on:
                         return
                     skipped = repeat.count

@@ -12,8 +12,8 @@ from contextlib import suppress
 from dataclasses import replace
 
 from .chain import Chain, chain
-from .contents import Item, read_contents
-from .damage import Damaged, Finding
+from .contents import ReadEntry, read_contents
+from .damage import Damaged, FileFinding
 from .description import Snapshot
 from .files import Folder
 from .header import is_older
@@ -21,7 +21,7 @@ from .names import ClosedSegment, closed_name, runs
 from .segments import CONFIGURATION, FIRST_BATCH_OFFSET, Entry, read_batch
 
 
-def find_misnumbered(files: Folder, chosen: Chain, snapshot: Snapshot) -> list[Finding]:
+def find_misnumbered(files: Folder, chosen: Chain, snapshot: Snapshot) -> list[FileFinding]:
     """A finding for each segment that is named as if it came before the snapshot, but comes after it."""
     findings = []
     for run in runs([*chosen.older, *chosen.used]):
@@ -38,7 +38,7 @@ def find_misnumbered(files: Folder, chosen: Chain, snapshot: Snapshot) -> list[F
     return findings
 
 
-def is_misnumbered(items: Sequence[Item | None], first: int, snapshot: Snapshot) -> bool:
+def is_misnumbered(items: Sequence[ReadEntry | None], first: int, snapshot: Snapshot) -> bool:
     """Whether entries that are numbered from `first` on seem to be in the snapshot, but are not."""
     covered = items[: max(snapshot.index + 1 - first, 0)]
     if any(is_older(theirs, own) for own, theirs in _headers(covered, snapshot)):
@@ -46,7 +46,7 @@ def is_misnumbered(items: Sequence[Item | None], first: int, snapshot: Snapshot)
     return _has_false_start(covered, first) and not _has_older_pages(covered, snapshot)
 
 
-def chain_without(files: Folder, covered: int, misnumbered: Sequence[Finding]) -> Chain:
+def chain_without(files: Folder, covered: int, misnumbered: Sequence[FileFinding]) -> Chain:
     """Choose the segments of the log among the others."""
     chosen = chain(files, covered, without={finding.file for finding in misnumbered})
     if chosen.used or chosen.cut_off:
@@ -68,27 +68,27 @@ def _begins_a_log(files: Folder, segment: ClosedSegment) -> bool:
     return True
 
 
-def _has_false_start(items: Sequence[Item | None], first: int) -> bool:
+def _has_false_start(items: Sequence[ReadEntry | None], first: int) -> bool:
     return first == 1 and any(item and not _is_first_entry(item.entry) for item in items[:1])
 
 
-def _has_older_pages(items: Sequence[Item | None], snapshot: Snapshot) -> bool:
+def _has_older_pages(items: Sequence[ReadEntry | None], snapshot: Snapshot) -> bool:
     return any(is_older(own, theirs) for own, theirs in _headers(items, snapshot))
 
 
-def _headers(items: Sequence[Item | None], snapshot: Snapshot) -> list[tuple[bytes, bytes]]:
+def _headers(items: Sequence[ReadEntry | None], snapshot: Snapshot) -> list[tuple[bytes, bytes]]:
     """Each header that these entries write, with that of the same database in the snapshot."""
     return [(item.header, snapshot.headers.get(item.database or "", b"")) for item in items if item and item.header]
 
 
-def _items_of(files: Folder, segment: ClosedSegment) -> list[Item | None]:
+def _items_of(files: Folder, segment: ClosedSegment) -> list[ReadEntry | None]:
     return read_contents(files, segment.file).items[segment.skipped :][: segment.last + 1 - segment.first]
 
 
-def _finding(segment: ClosedSegment, snapshot: Snapshot, *, is_placed: bool) -> Finding:
+def _finding(segment: ClosedSegment, snapshot: Snapshot, *, is_placed: bool) -> FileFinding:
     """`is_placed`: the run of the segment begins right after the snapshot."""
     what = f"the numbers in its name are wrong: it has later changes than the snapshot up to entry {snapshot.index}"
     proper_name = ""
     if is_placed:
         proper_name = closed_name(snapshot.index + segment.first, snapshot.index + segment.last)
-    return Finding(segment.file, "misnumbered", what, proper_name=proper_name)
+    return FileFinding(segment.file, "misnumbered", what, proper_name=proper_name)

@@ -18,8 +18,8 @@ from dataclasses import replace
 from posixpath import basename, dirname
 
 from ..wording import counted
-from .contents import Item, read_contents
-from .damage import Damaged, Finding, LeftOut, entries
+from .contents import ReadEntry, read_contents
+from .damage import Damaged, FileFinding, LeftOut, entries
 from .description import DataDirectory
 from .files import Folder, HeldFolder, Subfolder
 from .header import is_older
@@ -34,7 +34,7 @@ ASIDE, NEWER = "aside", "newer"
 _PACKED = (".gz", ".bz2", ".xz", ".zst", ".lz4", ".zip", ".packed")
 
 
-class Misplaced:
+class MisplacedFiles:
     """Compares the files that no node reads with the log, and adds its findings to the `directory`.
 
     `headers`: that of each database at the end of the log. `read`: reads a subfolder as a data directory.
@@ -69,7 +69,7 @@ class Misplaced:
                     raise
 
     def _note(self, file: str, kind: str, what: str) -> None:
-        self._directory.notes.append(Finding(file, kind, what))
+        self._directory.notes.append(FileFinding(file, kind, what))
 
     def _loose_files(self) -> list[str]:
         """Note the subfolders with files of a log. Returns these files, except those of whole data directories."""
@@ -192,7 +192,7 @@ class Misplaced:
             self._report(segment.file, what, "")
             self.end = max(self.end, segment.last)
 
-    def _continues(self, segment: ClosedSegment, items: Mapping[int, Item | None]) -> bool:
+    def _continues(self, segment: ClosedSegment, items: Mapping[int, ReadEntry | None]) -> bool:
         """Whether a segment has the next entries. It has not if the node has gone on without it."""
         directory = self._directory
         index = min((index for index in self._wanted if segment.first <= index <= segment.last), default=0)
@@ -219,8 +219,8 @@ class Misplaced:
     def _report(self, name: str, what: str, proper_name: str) -> None:
         """Report a file that the log needs as damage."""
         if name.endswith(_PACKED):
-            finding = Finding(name, "packed", f"{what}, but no node reads a compressed file")
+            finding = FileFinding(name, "packed", f"{what}, but no node reads a compressed file")
         else:
             where = "in a subfolder" if "/" in name else "under this name"
-            finding = Finding(name, "renamed", f"{what}, but no node reads it {where}", proper_name=proper_name)
+            finding = FileFinding(name, "renamed", f"{what}, but no node reads it {where}", proper_name=proper_name)
         self._directory.damage.append(finding)

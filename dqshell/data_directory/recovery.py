@@ -15,9 +15,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import takewhile
 
-from .configuration import Configuration, StoredMember, encode_configuration
+from .configuration import RaftConfiguration, StoredMember, encode_configuration
 from .contents import read_contents
-from .description import DataDirectory, Position
+from .description import DataDirectory, LogPosition
 from .files import Folder
 from .left_out import LogComparison
 from .log import Segment
@@ -30,7 +30,7 @@ MAX_ENTRY_BYTES = 4096 - 40
 
 
 @dataclass(frozen=True)
-class Kept:
+class KeptFile:
     """A file of the new log that is copied from the old directory."""
 
     name: str  # in the new directory
@@ -42,9 +42,9 @@ class Kept:
 class RecoveredLog:
     """The plan for all files of the new log."""
 
-    kept: tuple[Kept, ...]  # the files that are copied
+    kept: tuple[KeptFile, ...]  # the files that are copied
     written: dict[str, bytes]  # the content of the others, by name
-    last: Position  # the position of the last new entry
+    last: LogPosition  # the position of the last new entry
     members: tuple[StoredMember, ...]  # those of the new cluster
     old: DataDirectory  # the directory that it is made of
 
@@ -56,7 +56,7 @@ def recover_log(directory: DataDirectory, members: Sequence[StoredMember], comma
     A damaged log ends before the damage, and needs an undamaged snapshot, or none. Raises ValueError if one entry
     cannot contain all members, and OSError.
     """
-    entry = encode_configuration(Configuration(tuple(members)))
+    entry = encode_configuration(RaftConfiguration(tuple(members)))
     if len(entry) > MAX_ENTRY_BYTES:
         raise ValueError(f"{len(members)} members do not fit into one entry")
     kept, written = _closed_log(directory)
@@ -66,20 +66,20 @@ def recover_log(directory: DataDirectory, members: Sequence[StoredMember], comma
     entries = [(term, CONFIGURATION, entry)]
     if command:
         entries.append((term, COMMAND, command))
-    last = Position(term, end + len(entries))
+    last = LogPosition(term, end + len(entries))
     metadata = RaftMetadata(old.version + 1, term, 0)
     written[metadata.file] = encode_metadata(metadata)
     written[closed_name(end + 1, last.index)] = encode_segment(entries)
     for snapshot in directory.snapshots:
         if snapshot.sound:
-            kept += [Kept(name, name) for name in (snapshot.file, snapshot.file + META)]
+            kept += [KeptFile(name, name) for name in (snapshot.file, snapshot.file + META)]
     return RecoveredLog(tuple(kept), written, last, tuple(members), directory)
 
 
-def _closed_log(directory: DataDirectory) -> tuple[list[Kept], dict[str, bytes]]:
+def _closed_log(directory: DataDirectory) -> tuple[list[KeptFile], dict[str, bytes]]:
     """The sound entries up to the last one, without a gap: segments to keep, and new ones made of parts of others."""
     damaged = {finding.file for finding in directory.damage}
-    kept: list[Kept] = []
+    kept: list[KeptFile] = []
     written: dict[str, bytes] = {}
     last = directory.last.index
     # Go backwards, and stop at the first gap. `last` is the entry with which the next segment must end.
@@ -96,7 +96,7 @@ def _closed_log(directory: DataDirectory) -> tuple[list[Kept], dict[str, bytes]]
                 written[closed_name(first, last)] = encode_segment(entries)
         else:
             size = None if segment.closed else segment.end  # a closed segment must not end with zeros
-            kept.append(Kept(closed_name(first, last), segment.file, size))
+            kept.append(KeptFile(closed_name(first, last), segment.file, size))
         if first > segment.first:  # its earlier entries are damaged
             break
         last = first - 1

@@ -17,7 +17,7 @@ from itertools import islice
 from .contents import Fingerprint, read_contents
 from .damage import Damaged
 from .files import Folder
-from .segments import Batch, read_batches
+from .segments import EntryBatch, read_batches
 from .source import ByteSource
 
 _MIN_PAGE_BYTES = 512  # a smaller batch has no transaction
@@ -26,7 +26,7 @@ _MIN_EQUAL_ENTRIES = 4  # equal entries, each of which the log has only once
 
 
 @dataclass(frozen=True)
-class Repeat:
+class RepeatedPart:
     """The beginning of an open segment that is in the log already."""
 
     file: str  # the segment of the log from which on these entries are there
@@ -34,18 +34,18 @@ class Repeat:
     goes_on: bool  # they are the last ones of the log, and the other entries of the open segment follow them
 
 
-class Repeats:
+class RepeatFinder:
     """Remembers the batches of a log by their checksums. Only if one occurs again, entries are compared."""
 
     def __init__(self, files: Folder) -> None:
         self._files = files
         self._seen: dict[int, str] = {}  # the last file with each batch
 
-    def add(self, file: str, batch: Batch) -> None:
+    def add(self, file: str, batch: EntryBatch) -> None:
         """Remember that this file of the log has this batch."""
         self._seen[batch.crc] = file
 
-    def find(self, name: str, source: ByteSource, log: Sequence[str]) -> Repeat | None:
+    def find(self, name: str, source: ByteSource, log: Sequence[str]) -> RepeatedPart | None:
         """Compare an open segment with the `log`: the segments before it."""
         file = self._similar_segment(source)
         if file not in log:
@@ -66,13 +66,13 @@ class Repeats:
 
         # A copy begins where a segment of the log begins, and has nothing else.
         if begin in starts and count == len(own):
-            return Repeat(starts[begin], count, goes_on=False)
+            return RepeatedPart(starts[begin], count, goes_on=False)
         if sum(occurrences[entry] == 1 for entry in own[:count]) < _MIN_EQUAL_ENTRIES:
             return None
         # In a cycle of transactions, the same entry comes before both.
         if begin and known[begin - 1] == self._fingerprints(log[-1])[-1]:
             return None
-        return Repeat(file, count, goes_on=count < len(own) and begin + count == len(known))
+        return RepeatedPart(file, count, goes_on=count < len(own) and begin + count == len(known))
 
     def _entries_around(self, file: str, log: Sequence[str], count: int) -> tuple[list[Fingerprint], dict[int, str]]:
         """The entries of the log from the segment before `file` on, until more than `count` follow that file.

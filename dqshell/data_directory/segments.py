@@ -54,7 +54,7 @@ class Entry:
     size: int  # of its data, in bytes
 
 
-class Batch:
+class EntryBatch:
     """Entries that were written together, and share their checksums."""
 
     __slots__ = ("_headers", "at", "count", "crc", "end")
@@ -77,7 +77,7 @@ class Batch:
 class DamagedBatch(Damaged):
     """The data of a `batch` is damaged; its header is not."""
 
-    def __init__(self, what: str, batch: Batch) -> None:
+    def __init__(self, what: str, batch: EntryBatch) -> None:
         super().__init__(what, batch.at)
         self.batch = batch
 
@@ -97,7 +97,7 @@ def may_be_segment(head: bytes) -> bool:
     return bool(0 < count <= MAX_BATCH_ENTRIES)
 
 
-def read_batch(source: ByteSource, offset: int) -> Batch:
+def read_batch(source: ByteSource, offset: int) -> EntryBatch:
     """Read the batch at this offset. Raises Damaged: CutOff if the file ends too early, DamagedBatch if only its data
     is damaged."""
     batch = read_batch_header(source, offset)
@@ -106,7 +106,7 @@ def read_batch(source: ByteSource, offset: int) -> Batch:
     return batch
 
 
-def read_batch_header(source: ByteSource, offset: int) -> Batch:
+def read_batch_header(source: ByteSource, offset: int) -> EntryBatch:
     """As `read_batch`, but the data is neither read nor checked."""
     header_crc, data_crc, count = _PREAMBLE.unpack(source.read(offset, _PREAMBLE.size))
     if not 0 < count <= MAX_BATCH_ENTRIES:
@@ -119,7 +119,7 @@ def read_batch_header(source: ByteSource, offset: int) -> Batch:
     if end > source.size:
         missing = end - source.size
         raise CutOff(f"the file ends {missing} bytes before the end of the batch that begins here", offset, missing)
-    return Batch(offset, headers, end, data_crc)
+    return EntryBatch(offset, headers, end, data_crc)
 
 
 def goes_on(source: ByteSource, offset: int) -> bool:
@@ -127,7 +127,7 @@ def goes_on(source: ByteSource, offset: int) -> bool:
     return offset < source.size and any(source.read(offset, min(_PREAMBLE.size, source.size - offset)))
 
 
-def read_batches(source: ByteSource, offset: int = FIRST_BATCH_OFFSET) -> Iterator[Batch]:
+def read_batches(source: ByteSource, offset: int = FIRST_BATCH_OFFSET) -> Iterator[EntryBatch]:
     """Yield the batches of a segment from this offset on. Raises Damaged."""
     while goes_on(source, offset):
         batch = read_batch(source, offset)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import suppress
 
-from .damage import Damaged, Finding
+from .damage import Damaged, FileFinding
 from .directory import read_directory
 from .files import Folder
 from .header import is_older
@@ -46,7 +46,7 @@ class StaleWatch:
                 self._is_suspect |= is_older(header, before)
             self._headers[frames.database] = header
 
-    def stale(self) -> list[Finding]:
+    def stale(self) -> list[FileFinding]:
         """The open segments that are no part of the log. Raises OSError."""
         if not self._is_suspect:
             return []

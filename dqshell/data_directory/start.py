@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 
-from .contents import Contents, Fingerprint, Item, read_contents
+from .contents import Fingerprint, ReadEntry, SegmentContents, read_contents
 from .damage import CutOff
 from .description import DataDirectory
 from .names import METADATA, ClosedSegment, closed_name, closed_segments, open_segments
@@ -22,7 +22,7 @@ _OPEN = ClosedSegment(1 << 64, 1 << 64, "")  # stands for an open segment in a l
 
 
 @dataclass(frozen=True)
-class Start:
+class PredictedStart:
     """The predicted outcome of a node's start."""
 
     fails_at: str = ""  # the file because of which it does not start, or ""
@@ -44,20 +44,20 @@ class _Fails(Exception):
 
 def predict_start(
     directory: DataDirectory, id: int, without: Collection[str] = (), extended: Collection[str] = ()
-) -> Start:
+) -> PredictedStart:
     """Predict the start of the node `id`, which is 0 if unknown. Raises OSError.
 
     `without`: files that are moved away before. `extended`: open segments that get zeros at their end.
     """
     for finding in directory.damage:
         if finding.file in METADATA and finding.kind != "behind" and finding.file not in without:
-            return Start(finding.file)
+            return PredictedStart(finding.file)
     names = [name for name in directory.files.names() if name not in without]
     if not directory.metadata and id in FIRST_IDS and closed_name(1, 1) in names:
-        return Start(METADATA[0])  # it begins a new cluster, whose first segment is in the way
+        return PredictedStart(METADATA[0])  # it begins a new cluster, whose first segment is in the way
     snapshots = [snapshot for snapshot in directory.snapshots if snapshot.file not in without and snapshot.has_meta]
     if snapshots and not snapshots[-1].sound:
-        return Start(snapshots[-1].file)
+        return PredictedStart(snapshots[-1].file)
     covered = snapshots[-1].index if snapshots else 0
     node = _Node(directory, covered, closed_segments(names), open_segments(names), extended)
     try:
@@ -68,8 +68,8 @@ def predict_start(
                 raise
             loaded = node.load()  # the first attempt may have put the corrupt file aside
     except _Fails as error:
-        return Start(error.file)
-    return Start("", max([node.snapshot, *loaded]), _first_wrong(loaded, node.snapshot, directory))
+        return PredictedStart(error.file)
+    return PredictedStart("", max([node.snapshot, *loaded]), _first_wrong(loaded, node.snapshot, directory))
 
 
 def _first_wrong(loaded: Mapping[int, Fingerprint], snapshot: int, directory: DataDirectory) -> int:
@@ -93,13 +93,13 @@ class _Node:
     closed: list[ClosedSegment]
     opened: list[str]
     extended: Collection[str]  # the open segments that get zeros at their end
-    renamed: dict[str, list[Item]] = field(default_factory=dict)  # the open segments that it has closed
+    renamed: dict[str, list[ReadEntry]] = field(default_factory=dict)  # the open segments that it has closed
 
     def load(self) -> dict[int, Fingerprint]:
         """Load the segments once. Returns the entries by their index. Raises _Fails."""
         closed = self.select(sort_as_a_node(self.closed, len(self.opened)))
         first = closed[0].first if closed and self.snapshot else self.snapshot + 1
-        items: list[Item] = []
+        items: list[ReadEntry] = []
         file = ""
         for segment in closed:
             file = segment.file
@@ -129,7 +129,7 @@ class _Node:
             raise _Fails(closed[begin].file, corrupt=True)
         return closed[begin:]
 
-    def load_closed(self, segment: ClosedSegment, *, is_last: bool) -> list[Item]:
+    def load_closed(self, segment: ClosedSegment, *, is_last: bool) -> list[ReadEntry]:
         """Load the entries of a closed segment. Raises _Fails."""
         if segment.file in self.renamed:
             return self.renamed[segment.file]
@@ -143,7 +143,7 @@ class _Node:
             raise _Fails(segment.file, corrupt=True)
         return contents.sound
 
-    def load_open(self, file: str, first: int) -> list[Item]:
+    def load_open(self, file: str, first: int) -> list[ReadEntry]:
         """Load the entries of an open segment, the first of which gets this index, and close it. Raises _Fails."""
         contents = read_contents(self.directory.files, file)
         is_unused = contents.is_blank and contents.size >= FIRST_BATCH_OFFSET
@@ -164,7 +164,7 @@ class _Node:
         return items
 
 
-def _is_short(contents: Contents) -> bool:
+def _is_short(contents: SegmentContents) -> bool:
     """Whether reading fails, which a node does not call corrupt."""
     return isinstance(contents.error, OSError) or (isinstance(contents.error, CutOff) and contents.size > 0)
 

@@ -22,11 +22,11 @@ from typing import BinaryIO, NamedTuple
 from .damage import Damaged
 from .files import Folder
 from .names import closed_segments, complete_snapshots, open_segments
-from .segments import COMMAND, FIRST_BATCH_OFFSET, Batch, goes_on, read_batch_header, read_batches, read_command
+from .segments import COMMAND, FIRST_BATCH_OFFSET, EntryBatch, goes_on, read_batch_header, read_batches, read_command
 from .source import ByteSource
 
 
-class Transaction(NamedTuple):
+class StoredTransaction(NamedTuple):
     """`pages`: the numbers of those that it writes. `header`: that of the database; empty without the first page."""
 
     pages: set[int]
@@ -63,7 +63,7 @@ class LogTail:
         while self._followed:
             self._followed.popitem()[1].file.close()
 
-    def read(self) -> list[Transaction]:
+    def read(self) -> list[StoredTransaction]:
         """Those that have arrived since the last call."""
         before, self._names = self._names, set(self._files.names())
         self._follow_open_segments()
@@ -92,18 +92,18 @@ class LogTail:
             return False
         return True
 
-    def _read_on(self, segment: _Followed) -> Iterator[Transaction]:
+    def _read_on(self, segment: _Followed) -> Iterator[StoredTransaction]:
         source = ByteSource(segment.file)
         with suppress(Damaged):  # the node is still writing this batch
             for batch in read_batches(source, segment.offset):
                 segment.offset = batch.end
                 yield from self._transactions_in(source, batch)
 
-    def _transactions_in(self, source: ByteSource, batch: Batch) -> Iterator[Transaction]:
+    def _transactions_in(self, source: ByteSource, batch: EntryBatch) -> Iterator[StoredTransaction]:
         for entry in batch.entries(0):
             frames = read_command(source, entry) if entry.type == COMMAND else None
             if frames and frames.database == self._database:
-                yield Transaction(set(frames.numbers), frames.header(source))
+                yield StoredTransaction(set(frames.numbers), frames.header(source))
 
 
 def _skip_to_end(segment: _Followed) -> None:

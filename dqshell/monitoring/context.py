@@ -11,7 +11,7 @@ from ..driver.routing.cluster_cache import Databases
 from ..output.console import Console
 
 
-class Context(Protocol):
+class CommandContext(Protocol):
     """The part of a command's `Call` that is used here; see there for the meanings.
 
     Each value is made on first use, and may raise Error then. That lets a report describe a data directory even if no

@@ -23,11 +23,13 @@ from ..driver.routing.database_names import names_at, which_databases
 from ..errors import ConfigurationError, DatabaseError, EndangersServer, Interrupted
 from ..system.shell_command import shell_command
 from ..tools.backups import unfinished
-from .context import Context
-from .scope import Scope
+from .context import CommandContext
+from .scope import CheckScope
 
 
-def read_database(context: Context, view: View, scope: Scope, network: Network) -> tuple[Membership, HealthFindings]:
+def read_database(
+    context: CommandContext, view: View, scope: CheckScope, network: Network
+) -> tuple[Membership, HealthFindings]:
     """The application's list of members, and what is wrong with the content.
 
     Raises Interrupted, and ConfigurationError if the user has named a database that does not exist.
@@ -53,7 +55,7 @@ def read_database(context: Context, view: View, scope: Scope, network: Network) 
 
 
 def _read(
-    database: str, context: Context, view: View, scope: Scope, network: Network, found: HealthFindings
+    database: str, context: CommandContext, view: View, scope: CheckScope, network: Network, found: HealthFindings
 ) -> Membership:
     """Add the findings about the content to `found`."""
     assert view.leader is not None
@@ -82,7 +84,9 @@ def _read(
     return membership
 
 
-def why_not_open(database: str, context: Context, view: View, is_named: bool = False, is_needed: bool = True) -> str:
+def why_not_open(
+    database: str, context: CommandContext, view: View, is_named: bool = False, is_needed: bool = True
+) -> str:
     """Why the database must not be opened, which would create a missing one; "" if it may. Raises DatabaseError.
 
     The check may cost a copy. Unless the database `is_named` in the command, that must not happen at each probe.

@@ -19,12 +19,12 @@ from ..cluster.status.node import View
 from ..cluster.status.quorum_check_result import QuorumCheckResult
 from ..driver import Network
 from ..wording import on_one_line
-from .context import Context
+from .context import CommandContext
 from .database_content import read_database
 from .local_causes import add_local_causes
 from .local_certificates import add_certificate_faults
 from .local_node import add_local_faults
-from .scope import Scope
+from .scope import CheckScope
 
 _NOT_PROVEN = "whether the voters reach each other and keep up (--prove)"
 _NOT_WRITTEN = "whether a database accepts writes (--write)"
@@ -32,15 +32,15 @@ _OPTIONAL_TESTS = {_NOT_PROVEN: "replication (--prove)", _NOT_WRITTEN: "writes (
 
 
 @dataclass
-class Gathered:
+class ExtraFindings:
     """What was found beyond the answers of the nodes. `findings` has it all, including those about the `members`."""
 
-    scope: Scope
+    scope: CheckScope
     findings: HealthFindings
     members: MemberFindings
 
 
-def gather(context: Context, view: View, scope: Scope, network: Network | None = None) -> Gathered:
+def gather(context: CommandContext, view: View, scope: CheckScope, network: Network | None = None) -> ExtraFindings:
     """Run all checks. One that fails is listed as not checked.
 
     If `network` still has its connection to the leader, a healthy application takes two round trips. Raises
@@ -62,7 +62,7 @@ def gather(context: Context, view: View, scope: Scope, network: Network | None =
         add_local_causes(findings, context, view, scope.directory)
     add_local_faults(findings, context, view, scope)
     findings.warnings += unfinished_maintenance(view.members())
-    return Gathered(scope, findings, members)
+    return ExtraFindings(scope, findings, members)
 
 
 class Examination:
@@ -73,9 +73,9 @@ class Examination:
 
     def __init__(
         self,
-        context: Context,
+        context: CommandContext,
         view: View,
-        gathered: Gathered,
+        gathered: ExtraFindings,
         *,
         max_latency: float | None = None,
         leaderless: float = 0.0,
@@ -116,7 +116,7 @@ class Examination:
         return line
 
 
-def _tests_not_made(view: View, scope: Scope, proof: QuorumCheckResult | None) -> Iterator[str]:
+def _tests_not_made(view: View, scope: CheckScope, proof: QuorumCheckResult | None) -> Iterator[str]:
     """What may be wrong although nobody sees it, with the option of `health` that checks it."""
     if view.leader is None:
         return

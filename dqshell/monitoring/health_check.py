@@ -17,24 +17,24 @@ from ..cluster.readiness.write_probe import prove_write
 from ..cluster.status.countdown import Countdown
 from ..cluster.status.health import GREEN, UNKNOWN, Health
 from ..cluster.status.kept_connections import reusing_connections
-from ..cluster.status.lookup import look_at_all
+from ..cluster.status.lookup import probe_all_nodes
 from ..cluster.status.node import View
-from ..cluster.status.observer import Observer
+from ..cluster.status.poller import ClusterPoller
 from ..cluster.status.quorum_check_result import QuorumCheckResult
 from ..cluster.status.target import Target
 from ..errors import ExitCode
 from ..output.console import Console
 from ..output.question import confirm_plan
-from .context import Context
+from .context import CommandContext
 from .examination import Examination, gather
 from .local_write import LocalWrite
-from .scope import Scope
+from .scope import CheckScope
 
 _LOCAL_WRITE_WAIT_SECONDS = 2.0
 
 
 @dataclass
-class Request:
+class HealthOptions:
     """What to check beside the answers of the nodes.
 
     prove               move the leadership to each voter
@@ -42,7 +42,7 @@ class Request:
     directory           the data of this machine's node; without it, that of the selected application
     is_probe            only the verdict is shown, so that directory is not searched for the causes of a failure
     has_advice          the verdict has the next step. Without a leader, that depends on the directory after all
-    application_database    the database with an application's tables; see Scope
+    application_database    the database with an application's tables; see CheckScope
     write_to            the database for a test write
     watches_log         see whether this machine's node stores that write
     log_wait            the seconds for that, if the user has given them
@@ -62,10 +62,10 @@ class Request:
 
 
 @dataclass
-class Checked:
+class HealthResult:
     """The result of a check. `write_time`: the milliseconds of the test write; None if none has succeeded."""
 
-    request: Request
+    request: HealthOptions
     examination: Examination
     proof: QuorumCheckResult | None
     write_time: float | None
@@ -82,7 +82,7 @@ class Checked:
         return ExitCode.OK if self.health.state == GREEN else ExitCode.NOT_HEALTHY
 
 
-def check(context: Context, target: Target, request: Request) -> Checked:
+def check(context: CommandContext, target: Target, request: HealthOptions) -> HealthResult:
     """Ask the nodes, read the application's tables, and make the tests that were requested. Raises Error."""
     console = context.console
     with reusing_connections(target) as reusing:
@@ -91,7 +91,7 @@ def check(context: Context, target: Target, request: Request) -> Checked:
         else:
             view, leaderless = _look_for_a_leader(console, reusing, target.wait)
         lacks_leader = bool(view.voters) and not view.leader_is_confirmed
-        scope = Scope(
+        scope = CheckScope(
             request.application_database,
             request.write_to,
             request.directory,
@@ -128,14 +128,14 @@ def check(context: Context, target: Target, request: Request) -> Checked:
         write_problem=write_problem,
         proof=proof,
     )
-    return Checked(request, examination, proof, write_time, local)
+    return HealthResult(request, examination, proof, write_time, local)
 
 
-def _look_until_green(context: Context, target: Target, request: Request) -> tuple[View, float]:
+def _look_until_green(context: CommandContext, target: Target, request: HealthOptions) -> tuple[View, float]:
     """Repeat `_look_for_a_leader` until the cluster is green, or the time is up."""
     console = context.console
     countdown = Countdown(target.wait, console)
-    scope = Scope(request.application_database, request.write_to, request.directory)
+    scope = CheckScope(request.application_database, request.write_to, request.directory)
     while True:
         view, leaderless = _look_for_a_leader(console, target, countdown.left)
         gathered = gather(context, view, scope, target.network)
@@ -149,19 +149,19 @@ def _look_for_a_leader(console: Console, target: Target, wait: float) -> tuple[V
 
     If a majority answers, wait for an election. Also wait if a leader is out of reach: it may just have failed.
     """
-    observer = Observer(target, console, with_releases=True, wait=wait)
-    view = observer.settled(look_at_all(console, target, needs_members=False), with_stand_bys=True)
+    poller = ClusterPoller(target, console, with_releases=True, wait=wait)
+    view = poller.settled(probe_all_nodes(console, target, needs_members=False), with_stand_bys=True)
     while view.leader is None and (view.majority_answers or view.unreached_leader):
         reason = "the leader does not answer" if view.unreached_leader else "there is no leader"
-        if not observer.countdown.keep_waiting(reason):
+        if not poller.countdown.keep_waiting(reason):
             break
-        view = observer.settled(observer.look(), with_stand_bys=True)
+        view = poller.settled(poller.probe(), with_stand_bys=True)
     console.waiting("")
-    leaderless = observer.countdown.elapsed if view.leader is None else 0.0
+    leaderless = poller.countdown.elapsed if view.leader is None else 0.0
     return view, leaderless
 
 
-def _prove(context: Context, view: View) -> QuorumCheckResult:
+def _prove(context: CommandContext, view: View) -> QuorumCheckResult:
     """Ask, then pass the leadership to each voter. Drained ones are left out, because they may go down."""
     assert view.leader is not None
     console, target = context.console, context.target
@@ -188,7 +188,7 @@ def _prove(context: Context, view: View) -> QuorumCheckResult:
     return proof
 
 
-def in_words(checked: Checked, on_terminal: bool, with_minor: bool) -> Iterator[str]:
+def in_words(checked: HealthResult, on_terminal: bool, with_minor: bool) -> Iterator[str]:
     health = checked.health
     yield health.summary
     for label, text in checked.examination.remarks(on_terminal=on_terminal, with_minor=with_minor):
@@ -202,10 +202,10 @@ def in_words(checked: Checked, on_terminal: bool, with_minor: bool) -> Iterator[
         yield text
 
 
-def as_row(checked: Checked) -> dict[str, object]:
+def as_row(checked: HealthResult) -> dict[str, object]:
     """Scripts depend on the keys and their order."""
     health = checked.health
-    numbers = health.standing.numbers
+    numbers = health.quorum_state.numbers
     answering = [node for node in checked.examination.view.nodes if node.is_online and node.role is not None]
     return {
         "state": health.state,

@@ -16,11 +16,11 @@ from ..errors import ConfigurationError, Error, Interrupted
 from ..sandbox.node import installed_version
 from ..system.atomic_file import explained
 from ..tools.recovery.disk import dropped_files
-from .context import Context
+from .context import CommandContext
 from .sizes import STEP_TIMEOUT_SECONDS
 
 
-def add_local_causes(findings: HealthFindings, context: Context, view: View, directory: str | None) -> None:
+def add_local_causes(findings: HealthFindings, context: CommandContext, view: View, directory: str | None) -> None:
     """Say why the node of this machine does not answer, or is a cluster of its own. Raises Interrupted.
 
     Its data is in `directory`, or else in that of the application which -C names.
@@ -40,7 +40,9 @@ def add_local_causes(findings: HealthFindings, context: Context, view: View, dir
         findings.unchecked.append(f"the node of this machine: {error.message}")
 
 
-def with_local_causes(error: ConfigurationError, context: Context, directory: str | None = None) -> ConfigurationError:
+def with_local_causes(
+    error: ConfigurationError, context: CommandContext, directory: str | None = None
+) -> ConfigurationError:
     """The error with more advice if not even the nodes are known, and the node's directory shows a fault."""
     application = applications.by_name(context.application)
     if application is None and directory is None:
@@ -55,13 +57,13 @@ def with_local_causes(error: ConfigurationError, context: Context, directory: st
     return error.amended(advice="\n".join(advice))
 
 
-def _ask(context: Context, addresses: Sequence[str]) -> Sequence[Node]:
+def _ask(context: CommandContext, addresses: Sequence[str]) -> Sequence[Node]:
     network = context.target.network
     return ask_nodes(addresses, network, network.brief(STEP_TIMEOUT_SECONDS), {}, None).nodes
 
 
 def _causes_in_directory(
-    context: Context, view: View | None, application: applications.Application | None, directory: str
+    context: CommandContext, view: View | None, application: applications.Application | None, directory: str
 ) -> list[Finding]:
     from ..tools.recovery.causes import causes  # a healthy cluster needs none of these
     from ..tools.recovery.data_places import find_data

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ..applications import Application
-from ..applications.facts import Listed
+from ..applications.facts import ListedMember
 from ..cluster.status.application_health import MemberFindings
 from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.node import View
@@ -19,12 +19,14 @@ from ..driver.routing.advice.finding import Finding
 from ..driver.transport import certificate
 from ..driver.transport.dial import HOW_TO_RENEW
 from ..errors import ConfigurationError, reason_of
-from .context import Context
+from .context import CommandContext
 
 _FINGERPRINT_DIGITS = 12  # as LXD and Incus show it
 
 
-def add_certificate_faults(findings: HealthFindings, context: Context, view: View, members: MemberFindings) -> None:
+def add_certificate_faults(
+    findings: HealthFindings, context: CommandContext, view: View, members: MemberFindings
+) -> None:
     application = view.application
     if application is None or not application.home:
         return
@@ -87,7 +89,7 @@ def _trusted(application: Application, members: MemberFindings, name: str) -> tu
     return application.local_list, _by_fingerprint(application.certificates_here())
 
 
-def _by_fingerprint(members: Sequence[Listed]) -> dict[str, str]:
+def _by_fingerprint(members: Sequence[ListedMember]) -> dict[str, str]:
     """Raises ConfigurationError if a certificate is damaged."""
     names = {member.fingerprint: member.name for member in members if member.fingerprint}
     for member in members:

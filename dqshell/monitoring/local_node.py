@@ -28,13 +28,13 @@ from ..tools.recovery.local_directories import (
     owner_at,
     why_left_behind_at,
 )
-from .context import Context
-from .scope import Scope
+from .context import CommandContext
+from .scope import CheckScope
 
 _MAX_JOIN_SECONDS = 60.0
 
 
-def add_local_faults(findings: HealthFindings, context: Context, view: View, scope: Scope) -> None:
+def add_local_faults(findings: HealthFindings, context: CommandContext, view: View, scope: CheckScope) -> None:
     """Check the node of the scope, or else that of the application, or else one that is found. Raises Interrupted."""
     try:
         named = _named_directories(view, scope.directory)
@@ -81,7 +81,7 @@ def _restart_command(view: View, directory: str) -> str:
     return application.service(directory).restart_advice("For the restart, on this machine run")
 
 
-def _check(findings: HealthFindings, view: View, directory: str, scope: Scope, is_named: bool) -> None:
+def _check(findings: HealthFindings, view: View, directory: str, scope: CheckScope, is_named: bool) -> None:
     owner = owner_at(directory)
     node = next((one for one in view.nodes if owner.address in (one.address, one.listed_as)), None)
     if not is_named and (node is None or view.via.routes):

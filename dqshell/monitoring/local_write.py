@@ -23,7 +23,7 @@ from ..errors import Abandoned, Error, Interrupted, reason_of
 from ..system import clock
 from ..system.deadline import Deadline
 from ..tools.recovery.running_directory import running_directory
-from .context import Context
+from .context import CommandContext
 from .local_node import own_node
 
 _PROMPT_ARRIVAL_SECONDS = 0.05  # after the commit
@@ -38,7 +38,7 @@ class LocalWrite:
     milliseconds  from the start of the write until it was seen in the log
     """
 
-    def __init__(self, context: Context, database: str) -> None:
+    def __init__(self, context: CommandContext, database: str) -> None:
         self._context = context
         self._database = database
         self._directory = ""

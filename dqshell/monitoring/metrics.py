@@ -9,15 +9,15 @@ from collections.abc import Iterator, Sequence
 from time import time
 from typing import NamedTuple
 
-from ..applications.facts import Phase
+from ..applications.facts import MemberPhase
 from ..cluster.status.application_health import MemberFindings
 from ..cluster.status.health import GREEN, UNKNOWN, Health
 from ..cluster.status.node import View
 from ..errors import Error, Interrupted, Refused
 from ..tools.history.log import elections
 from ..tools.recovery.data_places import find_data
-from .context import Context
-from .health_check import Checked
+from .context import CommandContext
+from .health_check import HealthResult
 from .sizes import open_database, pages_of
 
 Labels = dict[str, str]
@@ -34,7 +34,7 @@ class Gauge(NamedTuple):
     samples: Samples
 
 
-def show_metrics(context: Context, checked: Checked, cluster: str | None) -> None:
+def show_metrics(context: CommandContext, checked: HealthResult, cluster: str | None) -> None:
     """Write all metrics.
 
     `cluster` is a label for all samples, unless it is "". If it is None, the name of the selected cluster is used.
@@ -85,20 +85,20 @@ def _timestamp(days_from_now: float) -> int:
 
 
 def _cluster_gauges(health: Health) -> Iterator[Gauge]:
-    standing = health.standing
+    quorum_state = health.quorum_state
     yield _plain_gauge("healthy", "Whether dqshell health is green.", health.state == GREEN)
     yield _plain_gauge(
         "has_leader", "Whether a majority of the voters names the leader.", health.named_leader is not None
     )
     is_known = health.state != UNKNOWN
     if is_known:
-        yield _plain_gauge("voters", "Members that vote.", standing.voters)
+        yield _plain_gauge("voters", "Members that vote.", quorum_state.voters)
     yield _plain_gauge(
-        "voters_online", "Voters that name the leader; without a quorum, those that answer.", standing.online
+        "voters_online", "Voters that name the leader; without a quorum, those that answer.", quorum_state.online
     )
     if is_known:
         yield _plain_gauge(
-            "failures_tolerated", "Voters that may still fail; negative without a majority.", standing.tolerates
+            "failures_tolerated", "Voters that may still fail; negative without a majority.", quorum_state.tolerates
         )
 
 
@@ -151,13 +151,13 @@ def _application_gauges(findings: MemberFindings) -> Iterator[Gauge]:
         yield _plain_gauge(
             "product_members_offline", "Members that the application counts as offline.", len(findings.offline)
         )
-    if findings.application.has_member_states and all(one.state.phase is not Phase.UNKNOWN for one in members):
+    if findings.application.has_member_states and all(one.state.phase is not MemberPhase.UNKNOWN for one in members):
         yield _plain_gauge(
             "product_members_evacuated", "Members that are evacuated, even in part.", len(findings.evacuated)
         )
 
 
-def _database_sizes(context: Context, view: View) -> Samples:
+def _database_sizes(context: CommandContext, view: View) -> Samples:
     if view.leader is None:
         return []
     samples = []
@@ -176,7 +176,7 @@ def _database_sizes(context: Context, view: View) -> Samples:
     return samples
 
 
-def _last_election(context: Context, directory: str | None) -> Samples:
+def _last_election(context: CommandContext, directory: str | None) -> Samples:
     """When the node with this data directory, or else that of the selected application, voted last."""
     if directory is None and context.application is None:
         return []

@@ -8,7 +8,7 @@ from contextlib import suppress
 
 from ..cluster.status.absences import briefly_about
 from ..cluster.status.agreement import disagreements, outdated
-from ..cluster.status.lookup import connect_to_leader, look_at_all, look_briefly, why_no_leader
+from ..cluster.status.lookup import connect_to_leader, probe_all_nodes, probe_majority, why_no_leader
 from ..cluster.status.node import Node, View
 from ..cluster.status.target import Target
 from ..driver import SPARE, role_name
@@ -55,17 +55,17 @@ def show_nodes(console: Console, target: Target) -> None:
 
 def _look_past_a_failover(console: Console, target: Target) -> View:
     """Look at all nodes. An election is awaited only if a voter has died while it was asked, and nobody leads."""
-    view = look_at_all(console, target, needs_members=False)
+    view = probe_all_nodes(console, target, needs_members=False)
     cut = [node.address for node in view.voters if _has_closed_connection(node)]
     if view.leader is not None or not (cut and view.majority_answers):
         return view
     target = target.reached_through(node.address for node in view.nodes)
-    view = look_at_all(console, target, needs_members=False)
+    view = probe_all_nodes(console, target, needs_members=False)
     if not any(node.refuses_connections for node in view.voters if node.address in cut):
         return view  # a tunnel, or a node that expects TLS, closes every connection
     with suppress(NoLeader):
         connect_to_leader(console, target).close()
-    return look_at_all(console, target, needs_members=False)
+    return probe_all_nodes(console, target, needs_members=False)
 
 
 def _has_closed_connection(node: Node) -> bool:
@@ -220,7 +220,7 @@ def show_like_go_dqlite(console: Console, target: Target) -> None:
     if console.is_for_a_person or console.settings.mode not in ("list", "json"):
         show_nodes(console, target)
         return
-    members = look_briefly(console, target).members()
+    members = probe_majority(console, target).members()
     if console.settings.mode == "json":
         objects = [{"ID": member.id, "Address": member.address, "Role": member.role} for member in members]
         console.line(json.dumps(objects, indent="\t"))

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from hashlib import sha256
 from time import gmtime, strftime
 
-from ..cluster.status.events import LOST, ClusterEvent, Watch
+from ..cluster.status.events import LOST, ClusterEvent, ClusterWatch
 from ..cluster.status.node import View
 from ..errors import Refused, reason_of
 from ..render.values import sanitize
@@ -37,7 +37,7 @@ class OnEvent:
         self._command = command
         self._notice = notice
         self._output = subprocess.DEVNULL if output is None else output
-        self._watch = Watch()
+        self._watch = ClusterWatch()
         self._waiting: list[dict[str, str]] = []  # the variables of events whose command has not started
         self._running: list[tuple[subprocess.Popen[bytes], str]] = []  # each with the text of its event
         self._descriptor = -1  # of the state file, unless it cannot be opened
@@ -110,7 +110,7 @@ class OnEvent:
                     self._save()
         except OSError as error:
             self._notice(f"{state_file.unreadable(earlier, error)}, so events since the last watch are not known")
-        except state_file.Damaged:
+        except state_file.DamagedState:
             self._notice(f"{earlier} is damaged, so events since the last watch are not known")
 
     def _save(self) -> None:

@@ -11,7 +11,7 @@ from time import gmtime, strftime
 
 from .. import __version__
 from ..cluster.status.node import Node, View
-from ..cluster.status.probe import look, once_led
+from ..cluster.status.probe import once_led, probe_nodes
 from ..config.schema import CLUSTER as KEYS
 from ..config.schema import COMMANDS, TEXT
 from ..driver import role_name
@@ -29,9 +29,9 @@ from ..tools.recovery.inspect import inspect
 from ..version import commit
 from ..wording import readable_size
 from .anonymous import anonymized
-from .context import Context
+from .context import CommandContext
 from .examination import Examination, gather
-from .scope import Scope
+from .scope import CheckScope
 from .sizes import STEP_TIMEOUT_SECONDS, open_database, pages_of
 
 Lines = Iterator[str]
@@ -52,7 +52,7 @@ _OPTIONS_OF_A_RESTART = re.compile(r"(?<= rolling-restart) -.*", re.DOTALL)
 class Report:
     """A report on one cluster, in Markdown. No part contains a user's row, or a setting that could be secret."""
 
-    def __init__(self, context: Context, directory: str | None) -> None:
+    def __init__(self, context: CommandContext, directory: str | None) -> None:
         self._context = context
         self._directory = directory
         self._deadline = Deadline(_TIME_LIMIT_SECONDS)
@@ -111,7 +111,7 @@ class Report:
     def _view(self) -> View:
         target = self._context.target
         timeout = target.network.brief(STEP_TIMEOUT_SECONDS)
-        return look(
+        return probe_nodes(
             target.addresses,
             target.network,
             timeout,
@@ -124,7 +124,7 @@ class Report:
     @cached_property
     def _examination(self) -> Examination:
         timeout = self._context.target.network.brief(STEP_TIMEOUT_SECONDS)
-        scope = Scope(directory=self._directory, reads_stopped_node=self._is_quick_to_read(), timeout=timeout)
+        scope = CheckScope(directory=self._directory, reads_stopped_node=self._is_quick_to_read(), timeout=timeout)
         return Examination(self._context, self._view, gather(self._context, self._view, scope))
 
     def _is_quick_to_read(self) -> bool:

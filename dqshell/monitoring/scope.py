@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 
 @dataclass(frozen=True)
-class Scope:
+class CheckScope:
     """The defaults suit a probe that runs every few seconds.
 
     database            the one that the user has named; without it, that of the application, or the configured one

@@ -5,14 +5,14 @@ from __future__ import annotations
 from ..cluster.status.node import View
 from ..driver import Limits, Listener, Session
 from ..errors import Refused
-from .context import Context
+from .context import CommandContext
 from .database_content import why_not_open
 
 STEP_TIMEOUT_SECONDS = 2.0
 """Seconds for each step with a node, for commands that must end soon."""
 
 
-def open_database(context: Context, view: View, name: str) -> Session:
+def open_database(context: CommandContext, view: View, name: str) -> Session:
     """Open a session that only reads, and gives up after a short time.
 
     It never creates the database, but raises Refused, now or at the first statement. Raises DatabaseError.

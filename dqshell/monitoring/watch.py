@@ -12,10 +12,10 @@ from math import inf
 from time import gmtime, localtime, strftime, time
 from typing import TypeVar
 
-from ..cluster.status.events import ClusterEvent, Watch
+from ..cluster.status.events import ClusterEvent, ClusterWatch
 from ..cluster.status.kept_connections import reusing_connections
 from ..cluster.status.node import Node, View
-from ..cluster.status.observer import Observer
+from ..cluster.status.poller import ClusterPoller
 from ..cluster.status.target import Target
 from ..driver import VOTER, Listener
 from ..driver.routing.cluster_identity import FIRST_IDS, going_on_with, same_cluster
@@ -25,10 +25,10 @@ from ..output.wrapping import wrapped
 from ..system import clock
 from ..system.deadline import Deadline
 from ..wording import counted
-from .context import Context
-from .examination import Examination, Gathered, gather
+from .context import CommandContext
+from .examination import Examination, ExtraFindings, gather
 from .on_event import OnEvent
-from .scope import Scope
+from .scope import CheckScope
 from .screen import Screen, sparkline
 from .sizes import STEP_TIMEOUT_SECONDS
 
@@ -47,7 +47,7 @@ _ERROR_COLUMNS = 40  # the reason why a node does not answer
 _MIN_GRAPH_COLUMNS = 10
 
 
-def watch(context: Context, interval: float, command: str | None, cluster: str) -> None:
+def watch(context: CommandContext, interval: float, command: str | None, cluster: str) -> None:
     """Show the cluster as it changes, with a look every `interval` seconds, until the user stops.
 
     A terminal without cursor control gets a line of text for each change. If there is a `command`, it is run for each
@@ -56,7 +56,7 @@ def watch(context: Context, interval: float, command: str | None, cluster: str) 
     console, target = context.console, context.target
     environment = console.environment
     is_screen = console.is_for_a_person and not environment.is_dumb
-    seen = Watch()
+    seen = ClusterWatch()
     examiner = _Examiner(context)
     notices: list[str] = []  # for the screen, where they appear among the events
 
@@ -79,7 +79,7 @@ def watch(context: Context, interval: float, command: str | None, cluster: str) 
         while True:
             begun = clock.monotonic()
             next_look = Deadline(interval)
-            view = watcher.glance(max(interval, 1.0))
+            view = watcher.probe_quickly(max(interval, 1.0))
             if on_event is not None:
                 on_event.see(view, begun)
             events = list(seen.see(view, begun))
@@ -105,16 +105,16 @@ class _Watcher:
         self._target.cluster.witness = None  # that one belongs to the session
         self._console = console
         self._notice = notice
-        self._observer = Observer(self._target, console, with_releases=True)  # asked once for a connection
+        self._poller = ClusterPoller(self._target, console, with_releases=True)  # asked once for a connection
 
-    def glance(self, seconds: float) -> View:
+    def probe_quickly(self, seconds: float) -> View:
         cluster = self._target.cluster
         seconds = self._target.network.for_watching(seconds)
-        view = self._observer.glance(seconds)
+        view = self._poller.probe_quickly(seconds)
         before = cluster.members  # it has followed the members, unless the view is that of a successor
         # After a recovery, a first node that was kept alone looks like a new cluster. A watch must outlast that.
         if view.authority is None and any(node.is_stranger and node.address in cluster.servers for node in view.nodes):
-            named = Observer(self._target.anew(), self._console).glance(seconds)
+            named = ClusterPoller(self._target.anew(), self._console).probe_quickly(seconds)
             view = named if named.leader_is_confirmed else view
         leader = view.leader
         if before and leader is not None and view.leader_is_confirmed and not same_cluster(before, leader.members):
@@ -142,20 +142,20 @@ class _Watcher:
 class _Examiner:
     """Judges each view. What lies beyond it costs a new connection to the leader, so that is gathered less often."""
 
-    def __init__(self, context: Context) -> None:
+    def __init__(self, context: CommandContext) -> None:
         self._context = context
-        self._gathered: Gathered | None = None
+        self._gathered: ExtraFindings | None = None
         self._gathered_for: object = None  # the state of the nodes at that time
         self._expiry = Deadline(0.0)
 
     def examine(self, view: View, leaderless: float) -> Examination:
         network = self._context.target.network
-        view.application, view.via = network.application, network.via  # a glance has only the answers
+        view.application, view.via = network.application, network.via  # a probe_quickly has only the answers
         # Findings and their advice depend on who leads, votes and answers.
         nodes = {(node.address, node.role, node.is_online, node.is_leader) for node in view.nodes}
         state = nodes, view.leader_is_confirmed
         if self._gathered is None or state != self._gathered_for or self._expiry.has_passed:
-            self._gathered = gather(self._context, view, Scope(timeout=network.for_watching(STEP_TIMEOUT_SECONDS)))
+            self._gathered = gather(self._context, view, CheckScope(timeout=network.for_watching(STEP_TIMEOUT_SECONDS)))
             self._gathered_for = state
             self._expiry = Deadline(_GATHER_EVERY_SECONDS)
         return Examination(self._context, view, self._gathered, leaderless=leaderless)

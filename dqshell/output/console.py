@@ -24,7 +24,7 @@ from ..system.interrupts import note, raise_if_interrupted
 from ..system.keyboard import END_OF_INPUT
 from ..system.shell_command import GIVEN
 from .fitting import fitted, table_width
-from .report import Place, explain, explain_as_json, json_line, shortened, without_keys
+from .report import InputPlace, explain, explain_as_json, json_line, shortened, without_keys
 from .wrapping import between_words
 
 if TYPE_CHECKING:
@@ -355,7 +355,7 @@ class Console(Listener):
         elif shown:
             self.say(f"{level}: {message}")
 
-    def error(self, error: Error, place: Place | None = None) -> None:
+    def error(self, error: Error, place: InputPlace | None = None) -> None:
         """Report an error: what happened, to which node, what became of the statement, and what to do next."""
         self._log_line("\n".join(explain(error, place)))
         wraps = self.environment.stderr_is_terminal and not self.environment.is_dumb

@@ -11,7 +11,7 @@ from typing import IO, TYPE_CHECKING
 from ..errors import Error, InterfaceError, reason_of
 from ..render.settings import Settings
 from ..system import compression
-from ..system.environment import Writer
+from ..system.environment import OutputStream
 from ..system.interrupts import wait_for_end
 
 if TYPE_CHECKING:
@@ -22,14 +22,14 @@ _BUFFER_BYTES = 1 << 16
 
 def start_command(
     command: str, variables: Mapping[str, str] | None = None, is_pressed: Callable[[], bool] = bool
-) -> tuple[Popen[bytes], Writer]:
-    """Run a command that the user has chosen. Returns its process, and the Writer for its input."""
+) -> tuple[Popen[bytes], OutputStream]:
+    """Run a command that the user has chosen. Returns its process, and the OutputStream for its input."""
     from subprocess import Popen
 
     reading, writing = os.pipe()
     process = Popen(command, shell=True, stdin=reading, env=variables)
     os.close(reading)
-    return process, Writer(writing, is_pressed=is_pressed)
+    return process, OutputStream(writing, is_pressed=is_pressed)
 
 
 class OutputFile:
@@ -45,7 +45,7 @@ class OutputFile:
         self.path = path
         self.lasts = lasts  # for how many more commands it is used; None for no limit
         self.settings = settings  # how results look in it, if not as on the console
-        self.is_pressed: Callable[[], bool] = bool  # see Writer
+        self.is_pressed: Callable[[], bool] = bool  # see OutputStream
         self.written = 0  # characters
         self._process: Popen[bytes] | None = None
         self._target: BufferedWriter | None = None  # what a compressed file is written into
@@ -61,7 +61,7 @@ class OutputFile:
         else:
             try:
                 mode = "a" if adds else "w"
-                self._writer = Writer(path, mode, is_pressed=self._is_pressed)
+                self._writer = OutputStream(path, mode, is_pressed=self._is_pressed)
                 self._target = BufferedWriter(self._writer, _BUFFER_BYTES)
                 file = packer(path, self._target)
             except OSError as error:

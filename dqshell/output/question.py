@@ -7,8 +7,8 @@ from contextlib import nullcontext
 
 from ..cluster.planning.approval import Approval, check_same_cluster
 from ..cluster.planning.policy import Policy
-from ..cluster.planning.second_look import look_after_answer, noticing_a_rebuild
-from ..cluster.status.lookup import look_at_answering
+from ..cluster.planning.second_look import noticing_a_rebuild, probe_after_answer
+from ..cluster.status.lookup import probe_answering_nodes
 from ..cluster.status.node import View
 from ..cluster.status.target import Target
 from ..driver import Session
@@ -35,7 +35,7 @@ def confirm_plan(
         else:
             for line in summary:
                 console.narrate(line)
-    return look_after_answer(approval, target, console, policy)
+    return probe_after_answer(approval, target, console, policy)
 
 
 def confirm_for_database(question: str, console: Console, session: Session) -> None:
@@ -47,8 +47,8 @@ def confirm_for_database(question: str, console: Console, session: Session) -> N
         console.confirm_change(question, session)
         return
     target = Target.of(session)
-    before = look_at_answering(target)
+    before = probe_answering_nodes(target)
     with noticing_a_rebuild(before, target.network):
         console.confirm_change(question, session)
-    if now := look_at_answering(target).members():
+    if now := probe_answering_nodes(target).members():
         check_same_cluster(before.members(), now)

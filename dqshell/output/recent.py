@@ -58,7 +58,7 @@ class RecentStatement:
         self.error = error.message
 
 
-class Recent:
+class RecentStatements:
     """The last statements of a session, oldest first, whether they ran, failed or were declined."""
 
     def __init__(self) -> None:

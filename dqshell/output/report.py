@@ -18,7 +18,7 @@ _PRIVATE_KEY = (
 )
 
 
-class Place(NamedTuple):
+class InputPlace(NamedTuple):
     """The position of a statement or command in the input."""
 
     file: str | None  # the script's path; "" for standard input, None if there is no script and lines have no meaning
@@ -33,7 +33,7 @@ class Place(NamedTuple):
         return f"line {self.line}"
 
 
-def explain(error: Error, place: Place | None = None, width: int = 0, wraps: bool = False) -> list[str]:
+def explain(error: Error, place: InputPlace | None = None, width: int = 0, wraps: bool = False) -> list[str]:
     """The lines of a message: what happened and what became of the statement; which statement; what to do next.
 
     With the `width` of a screen, a syntax error also gets its line and a caret. If it `wraps`, what the nodes have said
@@ -57,7 +57,7 @@ def explain(error: Error, place: Place | None = None, width: int = 0, wraps: boo
     return lines
 
 
-def _headline(error: Error, place: Place | None) -> str:
+def _headline(error: Error, place: InputPlace | None) -> str:
     """The first line of a message: where and what happened, the code and the node, and the outcome."""
     line = "error: "
     if place is not None and place.file is not None:
@@ -103,7 +103,7 @@ def _is_query(sql: str) -> bool:
     return statement.reads and statement.yields_rows
 
 
-def _needs_statement(error: Error, place: Place | None) -> bool:
+def _needs_statement(error: Error, place: InputPlace | None) -> bool:
     """Whether to show the SQL. Somebody who has just typed it does not need that, unless it must be run again."""
     if isinstance(error, Unavailable):
         return False
@@ -112,7 +112,7 @@ def _needs_statement(error: Error, place: Place | None) -> bool:
     return not error.survives and not isinstance(error, Interrupted) and not _is_about_transaction(error)
 
 
-def _how_to_resume(error: Error, place: Place) -> str:
+def _how_to_resume(error: Error, place: InputPlace) -> str:
     if error.outcome is Outcome.UNKNOWN:
         return (
             f"To resume, run the same input with `--resume-from {place.number + 1}` if it was applied, "
@@ -128,14 +128,14 @@ def json_line(fields: Mapping[str, object]) -> str:
     return json.dumps(fields)
 
 
-def explain_as_json(error: Error, place: Place | None = None) -> str:
+def explain_as_json(error: Error, place: InputPlace | None = None) -> str:
     """An object with fixed keys. Unknown values are null, as is the outcome if there was no statement."""
     has_no_statement = error.statement is None and error.outcome is Outcome.NOT_APPLIED
     outcome = None
     if not (has_no_statement or _is_partly_applied(error)):
         outcome = error.outcome.value
     sql = None if error.statement is None else shortened(error.statement, 1000)
-    place = place or Place(file=None, line=0, number=0)
+    place = place or InputPlace(file=None, line=0, number=0)
     line = None if place.file is None else place.line
     return json_line(
         {

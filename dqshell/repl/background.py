@@ -77,7 +77,7 @@ class Background:
             network = Network(usual.for_watching(_STEP_TIMEOUT_SECONDS), usual.dial, usual.transport)
             network.remembered = usual.remembered
             network.application = usual.application
-            view = probe.look(session.addresses, network, cluster=session.cluster)
+            view = probe.probe_nodes(session.addresses, network, cluster=session.cluster)
             if not self._is_ended:
                 self.console.view = view
                 self.console.refresh()

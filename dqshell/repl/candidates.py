@@ -10,7 +10,7 @@ from typing import NamedTuple
 from ..render.literals import identifier
 from ..sqltext.quoting import quoted
 from .catalog import Names, SchemaNames, matching
-from .context import Context, FromItem, expects_relation
+from .context import CursorContext, FromItem, expects_relation
 from .keywords import COLLATIONS, FUNCTIONS, KEYWORDS, PRAGMAS, TABLE_FUNCTIONS, VERBS, followers
 
 _MAX_CANDIDATES = 200
@@ -30,7 +30,7 @@ class Candidate(NamedTuple):
 
 def candidates(text: str, cursor: int, catalog: SchemaNames, requested: bool = True) -> list[Candidate]:
     """The completions for SQL, best first. Unless they were `requested`, only where the context is clear."""
-    context = Context(text, cursor)
+    context = CursorContext(text, cursor)
     if context.quiet:
         return []
     offers = _Offers(context.word, requested)
@@ -107,7 +107,7 @@ class _Offers:
             yield text, kind
 
 
-def _offer_qualified(offers: _Offers, context: Context, catalog: SchemaNames) -> None:
+def _offer_qualified(offers: _Offers, context: CursorContext, catalog: SchemaNames) -> None:
     """Offer what can follow `name.`: the columns of a relation, or the tables of a schema."""
     qualifier = context.qualifier.lower()
     for source in context.sources(catalog.columns_of):
@@ -123,7 +123,7 @@ def _offer_qualified(offers: _Offers, context: Context, catalog: SchemaNames) ->
             offers.sorted_names(catalog.columns, 1, "column", inside=False)
 
 
-def _offer_by_position(offers: _Offers, context: Context, catalog: SchemaNames) -> None:
+def _offer_by_position(offers: _Offers, context: CursorContext, catalog: SchemaNames) -> None:
     """Offer what can follow the words before the cursor."""
     before = context.before
     last = before[-1] if before else ""
@@ -177,7 +177,7 @@ def _column(source: FromItem, name: str) -> str:
     return f"{identifier(source.alias)}.{identifier(name)}"
 
 
-def _offer_joins(offers: _Offers, context: Context, catalog: SchemaNames) -> None:
+def _offer_joins(offers: _Offers, context: CursorContext, catalog: SchemaNames) -> None:
     """Offer what foreign keys suggest, before everything else: tables after JOIN, and conditions after its ON."""
     sources = context.joined(catalog.columns_of)
     if context.before[-1] == "JOIN":
@@ -203,7 +203,7 @@ def _kind_of_object(before: list[str]) -> str:
     return ""
 
 
-def _offer_relations(offers: _Offers, context: Context, catalog: SchemaNames) -> None:
+def _offer_relations(offers: _Offers, context: CursorContext, catalog: SchemaNames) -> None:
     before = context.before
     query_names = [name for name, word in pairwise(before) if word == "AS" and name != ")"]
     if "WITH" in before:
@@ -219,7 +219,7 @@ def _offer_columns(offers: _Offers, sources: list[FromItem]) -> None:
         offers.names(source.columns, 0, "column")
 
 
-def _offer_expression(offers: _Offers, context: Context, catalog: SchemaNames) -> None:
+def _offer_expression(offers: _Offers, context: CursorContext, catalog: SchemaNames) -> None:
     sources = context.sources(catalog.columns_of)
     if context.before[-2:] == ["USING", "("]:  # columns that the last two relations have in common
         if len(sources) > 1:

@@ -19,7 +19,7 @@ _SCHEMA_COLUMNS = ("type", "name", "tbl_name", "rootpage", "sql")
 Names = list[tuple[str, str]]  # sorted pairs: folded, and as written
 
 
-class Link(NamedTuple):
+class TableLink(NamedTuple):
     """A foreign key, seen from either of its tables: the other `table`, and pairs of an own column and one of that."""
 
     table: str
@@ -51,7 +51,7 @@ class SchemaNames:
         self.indexes = _sorted_names(indexes)
         self.triggers = _sorted_names(triggers)
         self.columns = _sorted_names({column for columns in self._columns.values() for column in columns})
-        self._links: dict[str, list[Link]] = {}
+        self._links: dict[str, list[TableLink]] = {}
         for key in keys:
             if key.fits_parent:
                 self._link(key.table, key.columns, key.parent, key.parent_columns)
@@ -60,9 +60,11 @@ class SchemaNames:
     def _link(self, table: str, columns: Sequence[str], other: str, its_columns: Sequence[str]) -> None:
         # REFERENCES may spell a table differently, or name one that is not there.
         for _, name in matching(self.relations, other.lower(), exact=True):
-            self._links.setdefault(table.lower(), []).append(Link(name, list(zip(columns, its_columns, strict=True))))
+            self._links.setdefault(table.lower(), []).append(
+                TableLink(name, list(zip(columns, its_columns, strict=True)))
+            )
 
-    def links_of(self, table: str) -> list[Link]:
+    def links_of(self, table: str) -> list[TableLink]:
         """The foreign keys from and to a table."""
         return self._links.get(table.lower(), [])
 

@@ -18,7 +18,7 @@ from ..driver.sessions.further_rows import MeasuredDelete
 from ..errors import Abandoned, Error, Interrupted, ProgrammingError
 from ..output.console import NO, Console, SeenEnough, safe
 from ..output.recent import RecentStatement
-from ..output.report import Place
+from ..output.report import InputPlace
 from ..render.renderer import Renderer
 from ..sqltext.statement import BEGIN, COMMIT, RELEASE, ROLLBACK
 from ..wording import counted
@@ -146,7 +146,7 @@ class PromptConsole(Console):
                 return answer
         return super().ask(question, answers)
 
-    def error(self, error: Error, place: Place | None = None) -> None:
+    def error(self, error: Error, place: InputPlace | None = None) -> None:
         """Report an error. If a result is in the pager, mark it there as incomplete, too."""
         if self._pager is not None and self._pager.is_open:
             with suppress(SeenEnough):

@@ -102,7 +102,7 @@ class FromItem:
     columns: list[str]
 
 
-class Context:
+class CursorContext:
     """What surrounds the cursor in a text: the word that is being typed, and the statement that it belongs to."""
 
     def __init__(self, text: str, cursor: int) -> None:

@@ -141,7 +141,7 @@ def _bare(text: str) -> str:
     return text.strip().rstrip(";").lower()
 
 
-class Ending(NamedTuple):
+class BackslashEnding(NamedTuple):
     r"""Input whose last statement ends with `\g`, `\G`, `\gx` or `\watch`, as in psql and mysql.
 
     `command` is the one of psql that runs the `statement` in that way. `before` is what precedes the statement.
@@ -152,7 +152,7 @@ class Ending(NamedTuple):
     command: str
 
 
-def ended(text: str) -> Ending | None:
+def ended(text: str) -> BackslashEnding | None:
     """The parts of input with such an ending; None for other input."""
     backslash = text.rfind("\\")
     ending = _ENDING.fullmatch(text, backslash) if backslash > 0 else None
@@ -164,7 +164,7 @@ def ended(text: str) -> Ending | None:
     match list(_items(script, ";")):
         case [SplitStatement() as statement]:
             command = "gx" if ending["command"] == "G" else ending["command"]
-            return Ending(before, statement.text, f"\\{command}")
+            return BackslashEnding(before, statement.text, f"\\{command}")
     return None
 
 

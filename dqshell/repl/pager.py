@@ -10,7 +10,7 @@ from ..output.console import SeenEnough
 from ..output.output_file import start_command
 from ..render.values import cell_width
 from ..system import clock, directories
-from ..system.environment import Environment, Writer
+from ..system.environment import Environment, OutputStream
 from ..system.interrupts import wait_for_end
 
 if TYPE_CHECKING:
@@ -48,7 +48,7 @@ class Pager:
         self._has_long_lines = False
         self.has_table = False
         self._process: Popen[bytes] | None = None
-        self._input: Writer | None = None  # of the process
+        self._input: OutputStream | None = None  # of the process
         self._sent = ""  # the first texts sent there, in case it does not read them
         self._is_missing = False  # whether the command could not be run
         self._has_seen_enough = False  # whether it was left in advance
@@ -103,7 +103,7 @@ class Pager:
         held, self._held = self._held, []
         self._send(self._input, "".join(held))
 
-    def _send(self, pipe: Writer, text: str) -> None:
+    def _send(self, pipe: OutputStream, text: str) -> None:
         if len(self._sent) < self._PIPE_CAPACITY_BYTES:
             self._sent += text
         try:

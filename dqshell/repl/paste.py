@@ -13,7 +13,7 @@ _KEYS = re.compile(r"\x1b(?:\[[\d;]*[A-Za-z~]|O.)?|[\x00-\x08\x0b-\x1f\x7f]")  #
 _END_OF_INPUT = re.compile(rb"(?:\A|[\r\n])\x04|\x04\Z")  # elsewhere, Ctrl-D deletes a character
 
 
-class Rest(NamedTuple):
+class DroppedInput(NamedTuple):
     """What was dropped: its text, and the number of its statements and commands."""
 
     text: str
@@ -22,7 +22,7 @@ class Rest(NamedTuple):
     leaves: bool  # whether the wish to leave stands behind it
 
 
-def drop_rest(keyboard: Keyboard) -> Rest:
+def drop_rest(keyboard: Keyboard) -> DroppedInput:
     """Drop what the keyboard has collected. Three things stay, because they run nothing of the paste:
 
     - what was typed after a Ctrl-C;
@@ -38,7 +38,7 @@ def drop_rest(keyboard: Keyboard) -> Rest:
         keyboard.add(_take_what_stays(inputs, data).encode("utf-8", "surrogateescape"))
     size = sum(map(_size, inputs))
     is_private = any(each.startswith(" ") for each in inputs)
-    return Rest("\n".join(inputs).strip("\n"), size, is_private, is_leaving)
+    return DroppedInput("\n".join(inputs).strip("\n"), size, is_private, is_leaving)
 
 
 def has_end(data: bytes) -> bool:

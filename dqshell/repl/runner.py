@@ -11,7 +11,7 @@ from ..commands.prompt.other_shells import from_mysql, is_of_mysql
 from ..errors import Cancelled, Error, ExitCode, Interrupted
 from ..sql.script import DotCommand, Item
 from ..sqltext.tokens import tokens
-from .input import Ending, as_text, asks_for_help, ended, is_yes, items_of, unknown_word
+from .input import BackslashEnding, as_text, asks_for_help, ended, is_yes, items_of, unknown_word
 
 if TYPE_CHECKING:
     from .background import Background
@@ -59,7 +59,7 @@ class Runner:
             self._console.error(unknown_at_prompt(word, interpreter.commands))
             self.must_stop = not interpreter.options.keeps_going
 
-    def _run_ended(self, ending: Ending) -> bool:
+    def _run_ended(self, ending: BackslashEnding) -> bool:
         """Run input that ends with a command of psql, which does its work on the last statement."""
         interpreter = self._interpreter
         if ending.before and not interpreter.run(as_text(ending.before)):

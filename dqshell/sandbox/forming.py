@@ -6,7 +6,7 @@ import socket
 import subprocess
 from collections.abc import Collection, Iterable, Mapping
 
-from ..cluster.status.probe import look
+from ..cluster.status.probe import probe_nodes
 from ..config.sandbox import SandboxRecord
 from ..driver import SPARE, VOTER, Network
 from ..errors import Error, SandboxError
@@ -76,7 +76,7 @@ def form(members: Mapping[int, str], network: Network, spares: Collection[int] =
     deadline = Deadline(_FORM_LIMIT_SECONDS)
     problem = "they do not agree on a leader"
     while True:
-        view = look(members.values(), network, _ANSWER_LIMIT_SECONDS)
+        view = probe_nodes(members.values(), network, _ANSWER_LIMIT_SECONDS)
         lists = [{member.id: member.role for member in node.members} for node in view.voters]
         all_voters_agree = lists == [wanted] * (len(members) - len(spares))
         if all_voters_agree and all(node.named_leader for node in view.voters):

@@ -21,7 +21,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from ..cluster.status.probe import look, once_led
+from ..cluster.status.probe import once_led, probe_nodes
 from ..config.sandbox import STATE_FILE, SandboxNode, SandboxRecord, read, sandbox_command
 from ..driver import Network
 from ..driver.transport import Tls, dialer
@@ -180,7 +180,7 @@ class Sandbox(SandboxRecord):
         pids = processes.find(self.directory)
         states = {node.number: _state_of(node, pids.get(node.home)) for node in self.nodes}
         running = [node.address for node in self.nodes if states[node.number] == "running"]
-        view = look(running, self.network, timeout, wait_rule=once_led())
+        view = probe_nodes(running, self.network, timeout, wait_rule=once_led())
         roles = {node.id: node.role for node in view.nodes}
         return [
             NodeStatus(

@@ -86,7 +86,7 @@ class _Kind:
 _ALONE = _Kind(None, most=0)
 
 
-class Batches:
+class Combiner:
     """Knows which kinds of statements can be combined now, and how many of each."""
 
     def __init__(self) -> None:

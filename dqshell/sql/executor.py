@@ -11,8 +11,8 @@ from ..driver.sessions.further_rows import MeasuredDelete
 from ..driver.sessions.ignored_pragmas import without_effect
 from ..errors import Cancelled, Effect, Error, InterfaceError, Interrupted, Outdated, interrupted
 from ..output.console import Console, SeenEnough
-from ..output.recent import MAX_KEPT_STATEMENTS, Recent, RecentStatement
-from ..output.report import Place
+from ..output.recent import MAX_KEPT_STATEMENTS, RecentStatement, RecentStatements
+from ..output.report import InputPlace
 from ..render.renderer import Page, Renderer
 from ..sqltext.parameters import parameter_names
 from ..sqltext.statement import Statement, parsed
@@ -24,7 +24,7 @@ from .script import FAILED_DUMP, Item
 from .switches import RunOptions
 
 if TYPE_CHECKING:
-    from .batches import Batches, CombinedStatements
+    from .batches import CombinedStatements, Combiner
     from .one_transaction import OneTransaction
     from .parameters import Parameters
 
@@ -64,7 +64,7 @@ class Executor:
     ) -> None:
         self.session = session
         self.options = RunOptions(keep_going)
-        self.recent = Recent()
+        self.recent = RecentStatements()
         self.one_transaction: OneTransaction | None = None
         self.ran: Statement | None = None
         self._console = console
@@ -74,7 +74,7 @@ class Executor:
         self._pipeline = Pipeline()
         self._was_quick = False  # whether the last answer came within _QUICK_ANSWER_SECONDS
         self._watched = ""  # the statement that `.watch` repeats, once its first round was allowed
-        self._batches: Batches | None = None  # created after the first change of rows in a script's transaction
+        self._batches: Combiner | None = None  # created after the first change of rows in a script's transaction
         if one_transaction:
             from .one_transaction import OneTransaction
 
@@ -89,7 +89,13 @@ class Executor:
         return self._parameters
 
     def run_statement(
-        self, sql: str, params: Sequence[Value] | None, place: Place | None, *, is_typed: bool, behind: Sequence[Item]
+        self,
+        sql: str,
+        params: Sequence[Value] | None,
+        place: InputPlace | None,
+        *,
+        is_typed: bool,
+        behind: Sequence[Item],
     ) -> None:
         """Run one statement, with these values or the stored ones for its parameters. Raises Error.
 
@@ -178,7 +184,7 @@ class Executor:
     # The statement.
 
     def _send(
-        self, statement: Statement, params: Sequence[Value], place: Place | None, along: Sequence[Statement]
+        self, statement: Statement, params: Sequence[Value], place: InputPlace | None, along: Sequence[Statement]
     ) -> Result:
         if self.one_transaction is not None:
             return self.one_transaction.run(statement, params, place)
@@ -219,9 +225,9 @@ class Executor:
     def _after_success(self, statement: Statement, done: RecentStatement) -> None:
         in_transaction = self.session.transaction.is_open
         if self._batches is None and self._in_script and statement.changes_rows and in_transaction:
-            from .batches import Batches
+            from .batches import Combiner
 
-            self._batches = Batches()
+            self._batches = Combiner()
         if self._batches is not None:
             self._batches.ran(statement, self.session, done.seconds)
         self.options.after(self._console, done)
@@ -239,7 +245,7 @@ class Executor:
             return None
         return self._batches.next(items, begin, self.session)
 
-    def run_together(self, batch: CombinedStatements, place: Place | None) -> None:
+    def run_together(self, batch: CombinedStatements, place: InputPlace | None) -> None:
         """Run a batch, unless its statements must run one by one. Raises Error."""
         assert self._batches is not None
         run = partial(self.one_transaction.run, place=place) if self.one_transaction else self.session.run

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Protocol
 from ..driver.sessions.large_loads import LoadStopped
 from ..errors import Abandoned, Effect, Error, ExitCode, Interrupted, Outcome, Partial, reason_of
 from ..output.console import Console
-from ..output.report import Place
+from ..output.report import InputPlace
 from ..system.environment import OutputFailed
 from ..system.interrupts import forget, note
 from .executor import Executor
@@ -22,7 +22,7 @@ _RESUMABLE = (ExitCode.NO_LEADER, ExitCode.NOT_APPLIED, ExitCode.UNKNOWN, ExitCo
 BY_HAND = "To finish it, put the statements that are left into a script of their own, with the values that they need."
 
 
-class Obstacles(Protocol):
+class ResumePoints(Protocol):
     """Knows where the input can be resumed exactly; see commands/sql/resuming.py."""
 
     @property
@@ -37,7 +37,7 @@ class Obstacles(Protocol):
     def failed(self) -> None: ...
 
 
-class Position:
+class InputPosition:
     """How far the input has come. Statements and dot-commands are numbered from 1 on, through all nested scripts.
 
     first           the items before this number were run earlier (--resume-from)
@@ -53,7 +53,7 @@ class Position:
         self.first = first
         self.number = 0
         self.began = 0
-        self.place: Place | None = None
+        self.place: InputPlace | None = None
         self.if_interrupted: Callable[[], Interrupted] | None = None
         self.is_done = False
         self.outputs: list[OutputFile] = []
@@ -74,7 +74,7 @@ class Failures:
     """
 
     def __init__(
-        self, executor: Executor, console: Console, position: Position, resuming: Obstacles, in_script: bool
+        self, executor: Executor, console: Console, position: InputPosition, resuming: ResumePoints, in_script: bool
     ) -> None:
         self.exit_code = ExitCode.OK
         self.count = 0
@@ -87,7 +87,7 @@ class Failures:
         self._in_script = in_script
         self._has_said_that_it_goes_on = False
 
-    def add(self, error: Error, place: Place | None, script: str) -> bool:
+    def add(self, error: Error, place: InputPlace | None, script: str) -> bool:
         """Report an error with advice. Returns whether to go on. `script`: its beginning, or "" if the user types."""
         from .advice import for_a_script, with_advice
 
@@ -110,7 +110,7 @@ class Failures:
             return True
         return self._console.environment.is_ending
 
-    def _how_to_go_on(self, error: Error, place: Place | None, goes_on: bool) -> tuple[Place | None, str]:
+    def _how_to_go_on(self, error: Error, place: InputPlace | None, goes_on: bool) -> tuple[InputPlace | None, str]:
         """As `_with_way_on`, for any error of a script."""
         position = self._position
         is_resumable = error.exit_code in _RESUMABLE or isinstance(error, LoadStopped)
@@ -130,7 +130,7 @@ class Failures:
             return place, ""
         return self._with_way_on(error, place, position.is_done)
 
-    def report(self, error: Error, place: Place | None = None, goes_on: bool = False) -> bool:
+    def report(self, error: Error, place: InputPlace | None = None, goes_on: bool = False) -> bool:
         """Report an error as it is. Returns `goes_on`."""
         self._console.error(error, place)
         self.count += 1
@@ -144,11 +144,11 @@ class Failures:
         """Let the failures so far not decide the exit code."""
         self.exit_code = ExitCode.OK
 
-    def _is_of_script(self, place: Place | None) -> bool:
+    def _is_of_script(self, place: InputPlace | None) -> bool:
         """Whether the item is not merely SQL from the command line."""
         return place is not None and (place.file is not None or self._resuming.is_in_file)
 
-    def _with_way_on(self, error: Error, place: Place, is_done: bool) -> tuple[Place, str]:
+    def _with_way_on(self, error: Error, place: InputPlace, is_done: bool) -> tuple[InputPlace, str]:
         """Return the place with the number for --resume-from if that is exact, and what else is to be said about it.
 
         `is_done`: the item had ended before the error came.

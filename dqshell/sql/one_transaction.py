@@ -10,11 +10,11 @@ from ..driver.sessions.foreign_keys import turns_on
 from ..driver.sessions.retry_rule import Attempts
 from ..errors import Error, InterfaceError, TransactionLost
 from ..output.console import Console
-from ..output.report import Place
+from ..output.report import InputPlace
 from ..sqltext.pragmas import WRITING_PRAGMAS
 from ..sqltext.statement import BEGIN, COMMIT, ROLLBACK, Statement
 
-Run = tuple[Statement, Sequence[Value] | OneRequest, Place | None]
+Run = tuple[Statement, Sequence[Value] | OneRequest, InputPlace | None]
 
 _MAX_KEPT_CHARACTERS = 16 << 20  # characters of SQL that are kept for a second attempt
 # Settings of the connection that change what a statement does, and take effect inside a transaction.
@@ -46,7 +46,7 @@ class OneTransaction:
         self._kept: list[Run] | None = [] if session().exactly_once else None
         self._kept_for = session()
         self._size = 0  # characters of SQL so far
-        self.failed_at: Place | None = None  # of an earlier statement that failed in the second attempt
+        self.failed_at: InputPlace | None = None  # of an earlier statement that failed in the second attempt
 
     @property
     def is_committed(self) -> bool:
@@ -90,7 +90,9 @@ class OneTransaction:
             self.begin()
         return False
 
-    def run(self, statement: Statement, params: Sequence[Value] | OneRequest, place: Place | None = None) -> Result:
+    def run(
+        self, statement: Statement, params: Sequence[Value] | OneRequest, place: InputPlace | None = None
+    ) -> Result:
         """Run a statement of the input. Raises Error."""
         if self._kept and self._kept_for is not self._session():  # those PRAGMAs were for another database
             self._kept.clear()

@@ -51,7 +51,7 @@ _SIGNS = {
 _MAX_LEADING_COMMENT_CHARACTERS = 1 << 16
 
 
-class Origin:
+class DialectDetector:
     """Finds out for which database a script was written, while it is read."""
 
     def __init__(self) -> None:

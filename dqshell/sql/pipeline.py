@@ -9,7 +9,7 @@ from operator import itemgetter
 
 from ..driver import Session
 from ..errors import Error
-from ..output.recent import MAX_KEPT_STATEMENTS, Recent, RecentStatement
+from ..output.recent import MAX_KEPT_STATEMENTS, RecentStatement, RecentStatements
 from ..render.renderer import Renderer
 from ..sqltext.parameters import parameter_names
 from ..sqltext.statement import Statement
@@ -63,7 +63,7 @@ class Pipeline:
             self._sent.append((item.text, following))
         return [following for _, following in self._sent]
 
-    def show_arrived(self, session: Session, recent: Recent) -> int:
+    def show_arrived(self, session: Session, recent: RecentStatements) -> int:
         """Show the results that have arrived whole. Returns their number.
 
         This skips the work for each statement, none of which concerns a whole answer to a plain query. The last query

@@ -16,7 +16,7 @@ from ..system.locale_text import command_from_locale, from_locale
 from . import script_file
 
 if TYPE_CHECKING:
-    from .other_dialects import Origin
+    from .other_dialects import DialectDetector
 
 
 Item: TypeAlias = "SplitStatement | DotCommand"
@@ -67,7 +67,7 @@ class Script:
 
         Raises UnreadableScript, IncompleteStatement and Cancelled, after the items in front of that.
         """
-        origin: Origin | None = None
+        origin: DialectDetector | None = None
         piece: str | bytes = ""
         for piece in pieces:
             raise_if_interrupted()  # there may be no statement for a long time
@@ -81,9 +81,9 @@ class Script:
                 unreadable = error
             if isinstance(piece, bytes):
                 if origin is None:
-                    from .other_dialects import Origin
+                    from .other_dialects import DialectDetector
 
-                    origin = Origin()
+                    origin = DialectDetector()
                 origin.check(piece, [*items, self._splitter.unfinished])
             yield piece, items
             if unreadable is not None:

@@ -15,7 +15,7 @@ from typing import BinaryIO
 
 from ..errors import InterfaceError, reason_of
 from ..sqltext.patterns import BLOCK_COMMENT, OPEN_RUN
-from ..system.environment import Reader
+from ..system.environment import InputFile
 
 PIECE_BYTES = 1 << 20  # bytes of a line that are processed together
 _READ_BYTES = 1 << 16
@@ -44,7 +44,7 @@ def check_script(path: str) -> None:
 def open_script(path: str) -> BinaryIO:
     """Open a script for reading. Raises InterfaceError."""
     try:
-        return BufferedReader(Reader(path))
+        return BufferedReader(InputFile(path))
     except OSError as error:
         raise InterfaceError(f"cannot read {path}: {reason_of(error)}") from None
 

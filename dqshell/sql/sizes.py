@@ -39,7 +39,7 @@ class TableSize:
 
 
 @dataclass(frozen=True)
-class Sizes:
+class DatabaseSizes:
     """The size of a database, and of its parts."""
 
     pages: int  # all of them, including the free ones
@@ -55,7 +55,7 @@ def can_measure(ask: Ask) -> bool:
     return bool(ask(f"SELECT 1 WHERE sqlite_compileoption_used('ENABLE_DBSTAT_VTAB') AND NOT {hidden}"))
 
 
-def measure(ask: Ask) -> Sizes:
+def measure(ask: Ask) -> DatabaseSizes:
     """Read all pages of the database. Each query is short, and needs no transaction; so others may write between.
 
     To find one object, dbstat goes through the whole schema, so a query for each takes quadratic time. Listing all
@@ -79,7 +79,7 @@ def measure(ask: Ask) -> Sizes:
         # The inner pages of an index have entries, too. A table WITHOUT ROWID is stored as an index.
         rows = cells if is_index else in_leaves
         parts.append(TableSize(name, kind, table, rows, used))
-    return Sizes(pages, free, page_size, sorted(parts, key=lambda part: (-part.pages, part.name)), gain)
+    return DatabaseSizes(pages, free, page_size, sorted(parts, key=lambda part: (-part.pages, part.name)), gain)
 
 
 def _ask_for_totals(ask: Ask, names: list[str]) -> list[Any]:

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from itertools import takewhile
 from typing import NamedTuple
 
-from .tree import GROUP, Node, word_at, written
+from .tree import GROUP, TreeNode, word_at, written
 
 _OPERATORS = frozenset("= < > ! IS NOT IN BETWEEN LIKE GLOB".split())
 _SYNTAX = _OPERATORS | set("+ - * / % | , . AND OR ESCAPE NULL TRUE FALSE CURRENT_DATE CURRENT_TIMESTAMP".split())
@@ -36,13 +36,13 @@ class Condition(NamedTuple):
     sql: str = ""
 
 
-def column_name(nodes: Sequence[Node]) -> ColumnName | None:
+def column_name(nodes: Sequence[TreeNode]) -> ColumnName | None:
     """The column that an expression consists of, or None."""
     is_name = (len(nodes) == 1 and nodes[0].text != GROUP) or (len(nodes) == 3 and nodes[1].text == ".")
     return next(_columns(nodes), None) if is_name else None
 
 
-def conditions(clause: Sequence[Node]) -> Iterator[Condition]:
+def conditions(clause: Sequence[TreeNode]) -> Iterator[Condition]:
     """The conditions of a clause, except those that are constant."""
     is_one = any(node.word in ("OR", "CASE") for node in clause)
     for part in [clause] if is_one else _between_ands(clause):
@@ -53,8 +53,8 @@ def conditions(clause: Sequence[Node]) -> Iterator[Condition]:
             yield condition._replace(columns=columns, sql=written(_without_tables(part)))
 
 
-def _between_ands(clause: Sequence[Node]) -> Iterator[list[Node]]:
-    part: list[Node] = []
+def _between_ands(clause: Sequence[TreeNode]) -> Iterator[list[TreeNode]]:
+    part: list[TreeNode] = []
     is_in_between = False
     for node in clause:
         if node.word == "AND" and not is_in_between:
@@ -67,7 +67,7 @@ def _between_ands(clause: Sequence[Node]) -> Iterator[list[Node]]:
     yield part
 
 
-def _comparison(nodes: Sequence[Node]) -> Condition:
+def _comparison(nodes: Sequence[TreeNode]) -> Condition:
     length = 3 if word_at(nodes, 1) == "." else 1
     column, rest = column_name(nodes[:length]), nodes[length:]
     operator = list(takewhile(_OPERATORS.__contains__, (node.word for node in rest)))
@@ -76,7 +76,7 @@ def _comparison(nodes: Sequence[Node]) -> Condition:
     return Condition(column, "".join(operator), column_name(rest[len(operator) :]))
 
 
-def _columns(nodes: Sequence[Node]) -> Iterator[ColumnName | None]:
+def _columns(nodes: Sequence[TreeNode]) -> Iterator[ColumnName | None]:
     """A keyword that is not known here passes for a column, which no table has."""
     for place, node in enumerate(nodes):
         after = word_at(nodes, place + 1)
@@ -92,9 +92,9 @@ def _columns(nodes: Sequence[Node]) -> Iterator[ColumnName | None]:
             yield None
 
 
-def _without_tables(nodes: Sequence[Node]) -> list[Node]:
+def _without_tables(nodes: Sequence[TreeNode]) -> list[TreeNode]:
     return [
-        Node(node.text, node.is_apart or word_at(nodes, place - 1) == ".", _without_tables(node.inside))
+        TreeNode(node.text, node.is_apart or word_at(nodes, place - 1) == ".", _without_tables(node.inside))
         for place, node in enumerate(nodes)
         if "." not in (node.text, word_at(nodes, place + 1))
     ]

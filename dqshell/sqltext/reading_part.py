@@ -5,7 +5,7 @@ from __future__ import annotations
 from itertools import dropwhile
 
 from .statement import Statement
-from .tree import Node, items, leaves, read_tree, split, word_at, written
+from .tree import TreeNode, items, leaves, read_tree, split, word_at, written
 
 
 def reading_part(statement: Statement, all_columns: bool = False) -> str:
@@ -43,7 +43,7 @@ def has_other_subqueries(statement: Statement) -> bool:
     return _has_select(nodes[_end_of_rows(nodes) :])
 
 
-def _of_creation(kind: str, rest: list[Node]) -> str:
+def _of_creation(kind: str, rest: list[TreeNode]) -> str:
     if kind == "index":
         return f"SELECT * FROM {written(rest[1:2])}"
     if kind == "table" and word_at(rest, 0) == "AS":
@@ -51,7 +51,7 @@ def _of_creation(kind: str, rest: list[Node]) -> str:
     return ""
 
 
-def _of_change(table: str, rest: list[Node], all_columns: bool) -> str:
+def _of_change(table: str, rest: list[TreeNode], all_columns: bool) -> str:
     parts = split(rest, ("SET", "FROM", "WHERE", "RETURNING", "ORDER", "LIMIT"))
     # Assignments are valid as comparisons, but the names on their left may be ambiguous.
     for columns, *_ in items(dict(parts).get("SET", [])):
@@ -66,17 +66,17 @@ def _of_change(table: str, rest: list[Node], all_columns: bool) -> str:
     return sql + "".join(f" {word} {clauses[word]}" for word in ("WHERE", "ORDER", "LIMIT") if word in clauses)
 
 
-def _of_insert(rest: list[Node]) -> str:
+def _of_insert(rest: list[TreeNode]) -> str:
     rows = list(dropwhile(lambda node: node.word not in ("SELECT", "VALUES", "WITH"), rest[: _end_of_rows(rest)]))
     return written(rows) if _has_select(rows) else ""
 
 
-def _end_of_rows(nodes: list[Node]) -> int:
+def _end_of_rows(nodes: list[TreeNode]) -> int:
     for place, node in enumerate(nodes):
         if node.word == "RETURNING" or (node.word, word_at(nodes, place + 1)) == ("ON", "CONFLICT"):
             return place
     return len(nodes)
 
 
-def _has_select(nodes: list[Node]) -> bool:
+def _has_select(nodes: list[TreeNode]) -> bool:
     return any(node.word == "SELECT" for node in leaves(nodes))

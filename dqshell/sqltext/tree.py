@@ -12,12 +12,12 @@ GROUP = "()"
 
 
 @dataclass
-class Node:
+class TreeNode:
     """A token; or, with the text GROUP, a pair of parentheses and what is `inside` of them."""
 
     text: str
     is_apart: bool = True  # a blank stands before it
-    inside: list[Node] = field(default_factory=list)
+    inside: list[TreeNode] = field(default_factory=list)
 
     @property
     def word(self) -> str:
@@ -32,21 +32,21 @@ class Node:
         return word_at(self.inside, 0) in ("SELECT", "VALUES", "WITH")
 
 
-def read_tree(sql: str) -> list[Node]:
-    levels: list[list[Node]] = [[]]
+def read_tree(sql: str) -> list[TreeNode]:
+    levels: list[list[TreeNode]] = [[]]
     for token in read_tokens(sql):
         if token == "(":
-            group = Node(GROUP, token.is_apart)
+            group = TreeNode(GROUP, token.is_apart)
             levels[-1].append(group)
             levels.append(group.inside)
         elif token == ")" and len(levels) > 1:
             levels.pop()
         elif token != ";":
-            levels[-1].append(Node(str(token), token.is_apart or not token.begin))
+            levels[-1].append(TreeNode(str(token), token.is_apart or not token.begin))
     return levels[0]
 
 
-def written(nodes: Sequence[Node]) -> str:
+def written(nodes: Sequence[TreeNode]) -> str:
     parts = []
     for node in nodes:
         if node.is_apart:
@@ -55,12 +55,12 @@ def written(nodes: Sequence[Node]) -> str:
     return "".join(parts)
 
 
-def word_at(nodes: Sequence[Node], place: int) -> str:
+def word_at(nodes: Sequence[TreeNode], place: int) -> str:
     """The token at this place in capitals; "" if there is none."""
     return nodes[place].word if 0 <= place < len(nodes) else ""
 
 
-def leaves(nodes: Sequence[Node]) -> Iterator[Node]:
+def leaves(nodes: Sequence[TreeNode]) -> Iterator[TreeNode]:
     """All tokens at any depth, without the parentheses."""
     for node in nodes:
         if node.text == GROUP:
@@ -69,9 +69,9 @@ def leaves(nodes: Sequence[Node]) -> Iterator[Node]:
             yield node
 
 
-def split(nodes: Sequence[Node], keywords: Collection[str]) -> list[tuple[str, list[Node]]]:
+def split(nodes: Sequence[TreeNode], keywords: Collection[str]) -> list[tuple[str, list[TreeNode]]]:
     """Cut at these keywords. Each part comes with the keyword before it, and the first with ""."""
-    parts: list[tuple[str, list[Node]]] = [("", [])]
+    parts: list[tuple[str, list[TreeNode]]] = [("", [])]
     for place, node in enumerate(nodes):
         is_comparison = node.word == "FROM" and word_at(nodes, place - 1) == "DISTINCT"
         is_name = node.word == "WINDOW" and word_at(nodes, place + 2) != "AS"  # the word is not reserved
@@ -82,6 +82,6 @@ def split(nodes: Sequence[Node], keywords: Collection[str]) -> list[tuple[str, l
     return parts
 
 
-def items(nodes: Sequence[Node]) -> list[list[Node]]:
+def items(nodes: Sequence[TreeNode]) -> list[list[TreeNode]]:
     """The parts between commas."""
     return [part for _, part in split(nodes, [","]) if part]

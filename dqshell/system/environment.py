@@ -90,7 +90,7 @@ class Environment:
         return self.size[0]
 
 
-class Reader(FileIO):
+class InputFile(FileIO):
     """A file to read. Interrupts end a wait for a pipe or a terminal. A pipe is opened without waiting for its
     writer."""
 
@@ -108,7 +108,7 @@ class Reader(FileIO):
                 return read
 
 
-class Writer(FileIO):
+class OutputStream(FileIO):
     """A file to write. Interrupts end only a wait for its reader, so that they do not cut off an error message.
 
     While `is_pressed` says so, it does not wait. What the reader does not take goes into a temporary file, as long as
@@ -196,7 +196,7 @@ def _open_to_write(path: str, flags: int) -> int:
         clock.sleep(0.02)
 
 
-class _Input(Reader):
+class _Input(InputFile):
     """Standard input. Flushes our output before it waits, because another program may wait for that before it writes
     more."""
 
@@ -224,7 +224,7 @@ class _Output(TextIOWrapper):
 
     def __init__(self, descriptor: int, is_pressed: Callable[[], bool] = bool) -> None:
         target = _descriptor_or_null(descriptor)
-        self._raw = Writer(target, closefd=target is os.devnull, is_pressed=is_pressed)
+        self._raw = OutputStream(target, closefd=target is os.devnull, is_pressed=is_pressed)
         super().__init__(BufferedWriter(self._raw, _BUFFER_BYTES), "utf-8", "surrogateescape", "\n")
         self._is_stdout = descriptor == 1
 

@@ -21,7 +21,7 @@ _T = TypeVar("_T")
 _LOCK_RETRY_SECONDS = 0.05
 
 
-class Damaged(Exception):
+class DamagedState(Exception):
     """The file does not have the content that this version of dqshell writes."""
 
 
@@ -31,7 +31,7 @@ def load(
     limit: int = small_files.MAX_FILE_BYTES,
     errors: str = "strict",
 ) -> _T:
-    """What `parse` makes of the file's JSON. Raises OSError, and Damaged if `parse` stumbles over a key or a value.
+    """What `parse` makes of the file's JSON. Raises OSError, and DamagedState if a key or a value is wrong.
 
     The file may have `limit` bytes. `errors` is that of bytes.decode.
     """
@@ -39,7 +39,7 @@ def load(
     try:
         return parse(json.loads(data.decode(json.detect_encoding(data), errors)))
     except (ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError):
-        raise Damaged from None
+        raise DamagedState from None
 
 
 def save(path: str | os.PathLike[str], facts: object, private: bool = False) -> None:

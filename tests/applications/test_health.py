@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 from dqshell import applications
-from dqshell.applications.facts import Listed
+from dqshell.applications.facts import ListedMember
 from dqshell.cluster.status.application_health import judge
 from dqshell.cluster.status.application_members import Membership
 from dqshell.cluster.status.node import Node, View
@@ -176,7 +176,7 @@ def test_the_truststore_is_held_against_the_table(tmp_path):
     nodes = [Node(f"m{number}.invalid:1", number) for number in (1, 2)]
     for node in nodes:
         node.role = VOTER
-    members = [Listed(f"m{node.id}", node.address, version={"schema": 1}) for node in nodes]
+    members = [ListedMember(f"m{node.id}", node.address, version={"schema": 1}) for node in nodes]
     application = applications.by_name("microovn").here({"DQSHELL_ROOT": str(tmp_path)})
     lacks, extra = map(str, judge(View(nodes), Membership(application, members=members)).problems)
     assert lacks.startswith("truststore on this machine lacks the member m2")

@@ -40,7 +40,7 @@ def folder(tmp_path):
 
 def test_the_committed_members_are_found_and_no_file_is_changed(folder):
     before = {file: file.read_bytes() for file in folder.glob("local.db*")}
-    assert LXD.look(str(folder.parent))["servers"] == "old.invalid:8443"
+    assert LXD.find_settings(str(folder.parent))["servers"] == "old.invalid:8443"
     assert {file: file.read_bytes() for file in folder.glob("local.db*")} == before
 
 

@@ -7,7 +7,7 @@ from contextlib import closing
 import pytest
 
 from dqshell import applications
-from dqshell.applications.facts import Listed, Recovered
+from dqshell.applications.facts import ListedMember, RecoveryFacts
 from dqshell.data_directory.configuration import StoredMember
 from dqshell.driver.routing import from_settings
 from tests.config.machines import cluster_yaml, lxd, write
@@ -79,7 +79,7 @@ def test_secrets_are_known(name, table, column, row, is_secret):
 
 
 def test_role_3_means_the_opposite_in_lxd_and_incus():
-    members = [Listed(f"m{n}", f"m{n}.invalid:1", roles=frozenset([3] if n < 4 else [])) for n in range(1, 6)]
+    members = [ListedMember(f"m{n}", f"m{n}.invalid:1", roles=frozenset([3] if n < 4 else [])) for n in range(1, 6)]
     of_lxd, of_incus = applications.by_name("lxd"), applications.by_name("incus")
     assert "control-plane" in of_lxd.demotes(members, ["m5.invalid:1"])
     assert not of_lxd.demotes(members, ["m1.invalid:1"])
@@ -147,7 +147,7 @@ def test_applications_with_their_own_commands_for_members(name, add, remove):
 
 
 def test_lxd_stops_waiting_for_a_lost_member_after_the_advised_statement():
-    lost, newest = Listed("m1", "m1.invalid:1", row=1), Listed("m2", "m2.invalid:1", row=2)
+    lost, newest = ListedMember("m1", "m1.invalid:1", row=1), ListedMember("m2", "m2.invalid:1", row=2)
     with closing(sqlite3.connect(":memory:")) as database:
         database.execute("CREATE TABLE nodes (id, schema, api_extensions)")
         database.execute("INSERT INTO nodes VALUES (1, 70, 300), (2, 73, 390), (3, 70, 300)")
@@ -157,7 +157,7 @@ def test_lxd_stops_waiting_for_a_lost_member_after_the_advised_statement():
 
 def test_a_recovery_of_microcluster_lists_each_file_that_needs_a_new_address(tmp_path):
     first, second = StoredMember(1, "new1.invalid:1", 0), StoredMember(2, "new2.invalid:1", 0)
-    recovery = Recovered(str(tmp_path / "database"), [first, second], [], [first, second], {1: "m1", 2: "m2"})
+    recovery = RecoveryFacts(str(tmp_path / "database"), [first, second], [], [first, second], {1: "m1", 2: "m2"})
     application = applications.by_name("microovn")
     assert list(map(str, application.steps_before_start(recovery, is_corrected=False))) == [
         Facts(f"address: {first.address}", "daemon.yaml", "m1"),

@@ -8,13 +8,13 @@ import pytest
 from dqshell import applications
 from dqshell.cluster.leadership.quorum_check import in_turn
 from dqshell.cluster.maintenance import reboot_gate
-from dqshell.cluster.membership.administrator import Administrator
+from dqshell.cluster.membership.cluster_admin import ClusterAdmin
 from dqshell.cluster.planning.choice import best_leader
 from dqshell.cluster.planning.policy import Policy
 from dqshell.cluster.readiness import application as readiness
 from dqshell.cluster.status import application_members
 from dqshell.cluster.status.kept_connections import reusing_connections
-from dqshell.cluster.status.observer import Observer
+from dqshell.cluster.status.poller import ClusterPoller
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
 from dqshell.cluster.status.target import Target
 from dqshell.driver import Listener, Network
@@ -47,13 +47,13 @@ def lxd(cluster, database, monkeypatch):
 def observer_for_lxd(addresses):
     network = Network()
     network.application = applications.by_name("lxd")
-    return Observer(Target(addresses, network), Listener())
+    return ClusterPoller(Target(addresses, network), Listener())
 
 
 def test_plans_know_who_is_evacuated_or_offline_and_the_failure_domains(lxd):
     lxd.run("UPDATE nodes SET state = 2, failure_domain_id = 2 WHERE name = 'm1'")
     lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(21)}, failure_domain_id = 1 WHERE name = 'm2'")
-    view = observer_for_lxd(lxd.addresses).look_with_leader()
+    view = observer_for_lxd(lxd.addresses).probe_with_leader()
     assert [node.is_evacuated for node in view.nodes] == [True, False, False]
     assert [node.application_state.is_offline for node in view.nodes] == [False, True, False]
     assert [member.domain for member in view.members()] == [2, 1, 0]
@@ -62,7 +62,7 @@ def test_plans_know_who_is_evacuated_or_offline_and_the_failure_domains(lxd):
 def test_an_evacuated_member_is_not_chosen_to_lead(lxd):
     for name in "m1", "m2", "m3":
         lxd.run("UPDATE nodes SET state = 2 * (name = ?)", name)
-        members = Policy().members(observer_for_lxd(lxd.addresses).look_with_leader())
+        members = Policy().members(observer_for_lxd(lxd.addresses).probe_with_leader())
         evacuated = members[int(name[1]) - 1]
         assert evacuated.avoided == "is evacuated"
         assert evacuated.address not in [best_leader(members).address, *in_turn(members)]
@@ -81,7 +81,7 @@ def test_a_machine_may_not_reboot_while_lxd_misses_another_member(lxd, sql, obje
     def ask_for_the_first():
         network = Network()
         network.application = applications.by_name("lxd")
-        admin = Administrator(Target(lxd.addresses, network), Listener(), Policy())
+        admin = ClusterAdmin(Target(lxd.addresses, network), Listener(), Policy())
         _, members = admin.members()
         reboot_gate.check_the_others(admin, members[0])
 
@@ -95,12 +95,12 @@ def test_a_machine_may_not_reboot_while_lxd_misses_another_member(lxd, sql, obje
 def test_a_machine_may_reboot_only_after_a_new_heartbeat_of_each_other_member(lxd, monkeypatch):
     network = Network()
     network.application = applications.by_name("lxd")
-    admin = Administrator(Target(lxd.addresses, network, wait=0.0), Listener(), Policy())
+    admin = ClusterAdmin(Target(lxd.addresses, network, wait=0.0), Listener(), Policy())
     _, [node, *_] = admin.members()
     admin.weigh(node, DRAINED_WEIGHT)
     later = "UPDATE nodes SET heartbeat = datetime('now', '+1 minute') WHERE name = ?"
     try:
-        admin.survey()
+        admin.probe_with_leader()
         lxd.run(later, "m2")
         with monkeypatch.context() as patch:
             patch.setattr(reboot_gate, "APPLICATION_WAIT_SECONDS", 0.0)
@@ -116,33 +116,33 @@ def test_the_configured_threshold_decides_who_is_offline(lxd):
     lxd.run("INSERT INTO config VALUES ('cluster.offline_threshold', '120')")
     lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(60)}")
     lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(121)} WHERE name = 'm3'")
-    view = observer_for_lxd(lxd.addresses).look_with_leader()
+    view = observer_for_lxd(lxd.addresses).probe_with_leader()
     assert [node.application_state.is_offline for node in view.nodes] == [False, False, True]
 
 
 def test_the_table_is_read_again_only_after_some_time_and_a_failure_keeps_what_was_known(lxd, monkeypatch):
-    observer = observer_for_lxd(lxd.addresses)
-    observer.look_with_leader()
+    poller = observer_for_lxd(lxd.addresses)
+    poller.probe_with_leader()
     lxd.run("UPDATE nodes SET state = 2")
-    assert not observer.look().nodes[0].is_evacuated
+    assert not poller.probe().nodes[0].is_evacuated
     monkeypatch.setattr(application_members, "_MAX_LIST_AGE_SECONDS", 0.0)
-    assert observer.look().nodes[0].is_evacuated
+    assert poller.probe().nodes[0].is_evacuated
     lxd.run("DROP TABLE nodes")
-    assert observer.look().nodes[0].is_evacuated
+    assert poller.probe().nodes[0].is_evacuated
 
 
 def test_the_table_can_be_read_twice_where_connections_are_kept(lxd):
     network = Network()
     network.application = applications.by_name("lxd")
     with reusing_connections(Target(lxd.addresses, network)) as target:
-        view = Observer(target, Listener()).look_with_leader()
+        view = ClusterPoller(target, Listener()).probe_with_leader()
         assert [len(application_members.ask(view, target.network).members) for _ in range(2)] == [3, 3]
 
 
 def test_a_database_that_does_not_exist_is_not_created(cluster, database, monkeypatch):
     missing = f"no-{database}"
     monkeypatch.setattr(type(applications.by_name("lxd")), "database", missing)
-    view = observer_for_lxd(cluster.addresses).look_with_leader()
+    view = observer_for_lxd(cluster.addresses).probe_with_leader()
     assert [node.application_state for node in view.nodes] == [None] * 3
     assert not exists(missing, view.leader.address, view.leader.members, Network())
 

@@ -12,7 +12,7 @@ import pytest
 from dqshell import applications
 from dqshell.config.file import ConfigFile
 from dqshell.config.merged import Configuration
-from dqshell.config.profiles import Absent, Denied
+from dqshell.config.profiles import AccessDenied, NotInstalled
 from dqshell.driver.routing.from_settings import select
 from dqshell.errors import ConfigurationError
 from tests.addresses import NOBODY
@@ -69,7 +69,7 @@ def test_a_member_of_a_microcluster_shows_its_own_certificate_and_pins_the_clust
         "pin": f"{home}/cluster.crt",
     }
     os.remove(f"{home}/database/cluster.yaml")
-    with pytest.raises(Absent, match="belongs to no cluster yet"):
+    with pytest.raises(NotInstalled, match="belongs to no cluster yet"):
         find(name, tmp_path)
 
 
@@ -95,7 +95,7 @@ def test_the_members_of_lxd_and_incus_stand_in_their_local_database(name: str, d
 
 def test_lxd_that_is_not_clustered_is_not_found_and_told_apart(tmp_path: Path) -> None:
     lxd(tmp_path, addresses=[])
-    with pytest.raises(Absent, match=r"not clustered.* `lxd sql`"):
+    with pytest.raises(NotInstalled, match=r"not clustered.* `lxd sql`"):
         find("lxd", tmp_path)
 
 
@@ -109,13 +109,13 @@ def test_lxd_dir_beats_the_usual_places(tmp_path: Path) -> None:
     lxd(tmp_path, "/elsewhere", ["n7.invalid:8443"])
     lxd(tmp_path)
     assert find("lxd", tmp_path, LXD_DIR=f"{tmp_path}/elsewhere")["servers"] == "n7.invalid:8443"
-    with pytest.raises(Absent):
+    with pytest.raises(NotInstalled):
         find("lxd", tmp_path, LXD_DIR=f"{tmp_path}/nowhere")
 
 
 def test_what_is_no_database_is_not_found(tmp_path: Path) -> None:
     write(tmp_path, "/var/lib/lxd/database/local.db", "not an SQLite database, though it is long enough for one" * 99)
-    with pytest.raises(Absent, match="file is not a database"):
+    with pytest.raises(NotInstalled, match="file is not a database"):
         find("lxd", tmp_path)
 
 
@@ -147,14 +147,14 @@ def test_a_single_juju_controller_on_the_loopback_does_without_tls(tmp_path: Pat
 def test_an_agent_that_is_no_controller_is_not_found(conf: str, tmp_path: Path) -> None:
     juju(tmp_path, ["n1.invalid:17666"])
     write(tmp_path, "/var/lib/juju/agents/machine-0/agent.conf", conf)
-    with pytest.raises(Absent, match="no controller"):
+    with pytest.raises(NotInstalled, match="no controller"):
         find("juju", tmp_path)
 
 
 @pytest.mark.parametrize("profile", applications.ALL, ids=lambda profile: profile.name)
 def test_on_a_bare_machine_nothing_is_found_and_the_places_are_named(profile: object, tmp_path: Path) -> None:
     name = profile.name  # type: ignore[attr-defined]
-    with pytest.raises(Absent, match=f"^no {tmp_path}/var/"):
+    with pytest.raises(NotInstalled, match=f"^no {tmp_path}/var/"):
         find(name, tmp_path)
 
 
@@ -178,7 +178,7 @@ def test_a_permission_is_not_an_absence(name: str, path: str) -> None:
         juju(root, ["n1.invalid:17666"])
         assert find(name, root)
         with closed(Path(f"{root}{path}")):
-            with pytest.raises(Denied, match=f"^{re.escape(f'{root}{path}')}.*: permission denied$"):
+            with pytest.raises(AccessDenied, match=f"^{re.escape(f'{root}{path}')}.*: permission denied$"):
                 find(name, root)
             with pytest.raises(ConfigurationError, match="permission denied") as caught:
                 cluster({"cluster": name}, root)
@@ -189,7 +189,7 @@ def test_a_leftover_directory_does_not_hide_one_that_may_not_be_looked_at() -> N
     with public() as root:
         write(root, "/var/lib/lxd/server.key")
         lxd(root, "/var/snap/lxd/common/lxd")
-        with closed(root / "var/snap/lxd/common/lxd/database"), pytest.raises(Denied, match="permission denied"):
+        with closed(root / "var/snap/lxd/common/lxd/database"), pytest.raises(AccessDenied, match="permission denied"):
             find("lxd", root)
 
 
@@ -238,5 +238,5 @@ def test_a_pipe_in_the_place_of_a_file_holds_nobody_up(tmp_path: Path) -> None:
     key = Path(f"{tmp_path}{MICROK8S}/cluster.key")
     key.unlink()
     os.mkfifo(key)
-    with pytest.raises(Absent, match=r"cluster.key: not a file$"):
+    with pytest.raises(NotInstalled, match=r"cluster.key: not a file$"):
         find("microk8s", tmp_path)

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 
 from dqshell.data_directory.segments import COMMAND
 from dqshell.tools.archive.copying import ArchiveRun, copy_new
-from dqshell.tools.archive.store import Store
+from dqshell.tools.archive.store import ArchiveStore
 from dqshell.tools.recovery.data_places import DataPlace
 from tests.data_directory.build import SIZE, Home, segment
 from tests.tools.history.recorded import Recorded
@@ -106,7 +106,7 @@ def measure(
                     waiting.clear()
             (home.path / "open-1").write_bytes(segment(waiting) + bytes(SIZE))
             started = process_time()
-            with Store(str(to)) as store:
+            with ArchiveStore(str(to)) as store:
                 copy_new(DataPlace(str(path), "node"), store, ArchiveRun())
                 store.tidy()
                 size = sum(store.size_of(one.file) for one in store.files.segments())  # without what was merged

@@ -14,7 +14,7 @@ from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
 from dqshell.tools.archive.copying import ArchiveRun, copy_new
-from dqshell.tools.archive.store import Store
+from dqshell.tools.archive.store import ArchiveStore
 from dqshell.tools.recovery.data_places import DataPlace
 from tests.bench import bare, big
 from tests.data_directory.build import Home, snapshot_data
@@ -48,7 +48,7 @@ def build(path: Path, count: int) -> None:
     home.write(1, [database.run(*_SCHEMA) or b""])
     for first in range(2, count, _EACH):
         home.write(first, [database.run(statement(at)) or b"" for at in range(first, first + _EACH)])
-        with Store(str(path / "archive")) as store:
+        with ArchiveStore(str(path / "archive")) as store:
             copy_new(DataPlace(str(home), "node"), store, ArchiveRun())
         for old in [*sorted(home.path.glob("0*"))[:-1], *home.path.glob("snapshot*")]:
             old.unlink()

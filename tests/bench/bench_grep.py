@@ -18,7 +18,7 @@ from pathlib import Path
 from random import Random
 
 from dqshell.tools.archive.copying import ArchiveRun, copy_new
-from dqshell.tools.archive.store import Store
+from dqshell.tools.archive.store import ArchiveStore
 from dqshell.tools.recovery.data_places import DataPlace
 from tests.bench import bare, big
 from tests.bench.bench_archive import EVENTS, KINE, SEGMENT
@@ -117,7 +117,7 @@ def build(path: Path, application: str, count: int) -> None:
     database.connection.close()
     for left in path.glob("library*"):
         left.unlink()
-    with Store(str(path / "archive")) as store:
+    with ArchiveStore(str(path / "archive")) as store:
         copy_new(DataPlace(str(home), "node"), store, ArchiveRun())
 
 

@@ -12,7 +12,7 @@ import socket
 import sys
 from itertools import count
 
-from dqshell.cli.main import Ending
+from dqshell.cli.main import SignalHandling
 from dqshell.driver.transport.stream import Stream
 from dqshell.errors import Error
 from dqshell.start import main
@@ -38,7 +38,7 @@ def watch(frame, event, _):
         return
     if frame.f_code is Error.__init__.__code__:
         errors.append(frame.f_locals["self"])
-    elif frame.f_code is Ending.give_back.__code__:
+    elif frame.f_code is SignalHandling.give_back.__code__:
         sys.setprofile(None)
         os.write(2, b"no signal\n")
     elif errors and frame.f_code.co_name in ("look", "wait", "forget", "write") and next(looks) == moment:

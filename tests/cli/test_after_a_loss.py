@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.data_directory.configuration import Configuration
+from dqshell.data_directory.configuration import RaftConfiguration
 from dqshell.driver import Session
 from dqshell.sandbox.local import Sandbox
 from tests.cli.program import Finished, within
@@ -360,7 +360,7 @@ def test_a_damaged_node_beside_a_sound_one_prints_one_recovery(fresh_cluster: Cl
 def test_recover_says_when_the_servers_must_change(tmp_path: Path, servers: str, is_outdated: bool) -> None:
     home = tmp_path / "data"
     home.mkdir()
-    build.Home(home).snapshot(3, members=Configuration(THREE, 1))
+    build.Home(home).snapshot(3, members=RaftConfiguration(THREE, 1))
     config = tmp_path / "config.toml"
     config.write_text(f"[clusters.prod]\nservers = '{servers}'\n")
     done = within("recover", str(home), "--keep", "1", "--yes", DQSHELL_CONFIG=str(config), DQSHELL_SERVERS=servers)

@@ -12,9 +12,9 @@ import pytest
 
 from dqshell.cluster.maintenance import catch_up_check
 from dqshell.cluster.readiness import catch_up
-from dqshell.cluster.status.probe import look
+from dqshell.cluster.status.probe import probe_nodes
 from dqshell.cluster.status.target import Target
-from dqshell.data_directory.tail import LogTail, Transaction
+from dqshell.data_directory.tail import LogTail, StoredTransaction
 from dqshell.driver import Connection, Listener, Network, Session
 from dqshell.errors import Error
 from dqshell.tools.recovery import running_directory as finding
@@ -194,7 +194,7 @@ def test_health_changes_nothing_if_its_write_arrives_alone(scene, monkeypatch):
 
 
 def test_health_does_not_take_earlier_test_writes_for_its_own(scene, monkeypatch):
-    earlier = Transaction({1}, bytes(100))
+    earlier = StoredTransaction({1}, bytes(100))
     monkeypatch.setattr(LogTail, "read", lambda _: [earlier, earlier])
     done = scene.run("health", "--write", "shop", "--directory", scene.home, "--wait", "4")
     assert (done.code, done.stdout) == (0, Facts("warning", "has not stored the test write")), done
@@ -210,7 +210,7 @@ def test_health_says_if_it_cannot_read_the_log(fresh_cluster, monkeypatch):
 
 def test_neither_a_copy_nor_another_members_directory_counts(scene, tmp_path, monkeypatch):
     assert scene.has_stored(LIMIT)  # an old release now has files open
-    view = look(scene.cluster.addresses)
+    view = probe_nodes(scene.cluster.addresses)
     copy = shutil.copytree(scene.home, tmp_path / "copy")
     other = scene.cluster.nodes[scene.number % 3].home
     with monkeypatch.context() as patch:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.cluster.planning.known_databases import has_database
-from dqshell.cluster.status.probe import look
+from dqshell.cluster.status.probe import probe_nodes
 from dqshell.driver import Connection, Session
 from dqshell.driver.quirks.refusals import SEVERAL_DATABASES
 from dqshell.driver.quirks.releases import MIXES_DATABASES, identify
@@ -71,7 +71,7 @@ def test_a_transaction_that_creates_a_database_is_none_the_worse_for_it(servers:
 
 def is_there(cluster: Sandbox, database: str) -> bool:
     """Whether any node has the database, though nothing may be in it. DUMP does not open it."""
-    return has_database(database, look(cluster.addresses), cluster.network)
+    return has_database(database, probe_nodes(cluster.addresses), cluster.network)
 
 
 @pytest.mark.parametrize(

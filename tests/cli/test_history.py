@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.data_directory.configuration import Configuration, StoredMember, encode_configuration
+from dqshell.data_directory.configuration import RaftConfiguration, StoredMember, encode_configuration
 from dqshell.data_directory.segments import CONFIGURATION
 from dqshell.tools.history.changes import Change
 from dqshell.tools.history.lines import lines_of
@@ -204,7 +204,7 @@ def test_an_archive_cannot_be_changed(home: str, tmp_path: Path) -> None:
 @pytest.mark.usefixtures("no_route_out")
 def test_a_majority_is_started_first(home: str, tmp_path: Path, voters: int, others: str) -> None:
     members = tuple(StoredMember(number, f"n{number}.invalid:9001", 0) for number in range(1, voters + 1))
-    entry = 1, CONFIGURATION, encode_configuration(Configuration(members, 6))
+    entry = 1, CONFIGURATION, encode_configuration(RaftConfiguration(members, 6))
     (tmp_path / "node1" / f"{6:016}-{6:016}").write_bytes(segment([entry]))
     done = within("--directory", home, "--yes", "library", "CREATE TABLE more(a)")
     assert (done.stdout, "the other nodes" in done.stdout) == (Facts(others), voters > 2)

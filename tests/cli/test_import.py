@@ -14,12 +14,12 @@ import pytest
 from dqshell.driver import Connection, Limits, Session
 from dqshell.errors import Cancelled, Error, Interrupted, NoLeader, Partial
 from dqshell.system import interrupts
-from dqshell.tools.import_export.importing.loading import Loading
+from dqshell.tools.import_export.importing.loading import FileLoader
 from dqshell.tools.import_export.importing.plan import ImportPlan
 from dqshell.tools.import_export.importing.run import Import
 from dqshell.tools.import_export.importing.source import ImportSource
 from dqshell.tools.import_export.importing.table import TargetTable
-from dqshell.tools.import_export.importing.tokens import Tokens
+from dqshell.tools.import_export.importing.tokens import UsingTokens
 from tests.cli.program import Finished, Running, within
 from tests.driver.nodes import leader_of, leads, mend, wait_until
 from tests.facts import Facts
@@ -294,7 +294,7 @@ def test_a_reject_that_fits_only_in_part_is_not_left_in_half(into: Into, tmp_pat
 
 
 def test_bad_records_are_counted_where_it_goes_on_after_a_loss() -> None:
-    loading = Loading(TargetTable(None, "t"), 0, print)
+    loading = FileLoader(TargetTable(None, "t"), 0, print)
     loading._bad = [2, 3, 7, 20]  # of 1 2 3 4 5 6 7 8 ...: the rows are 1 4 5 6 8 9 ...
     assert [loading.done(settled) for settled in (0, 1, 2, 3, 4, 5, 6)] == [0, 3, 4, 5, 7, 8, 9]
 
@@ -323,7 +323,7 @@ def test_an_import_that_is_interrupted_leaves_no_row_among_the_tokens_of_others(
     with Session(cluster.addresses, database, exactly_once=True, create=True) as other:
         other.run("CREATE TABLE t (a)")
         with Session(cluster.addresses, database) as session:
-            tokens = Tokens(session)
+            tokens = UsingTokens(session)
             tokens.__enter__()
             session.run("INSERT INTO t VALUES (1)")
             session.reconnect("interrupted")
@@ -334,7 +334,7 @@ def test_an_import_that_is_interrupted_leaves_no_row_among_the_tokens_of_others(
 def test_the_tokens_of_an_import_are_gone_also_where_its_connection_is(cluster: Sandbox, database: str) -> None:
     with Session(cluster.addresses, database) as session:
         session.run("CREATE TABLE t (a)")
-        with Tokens(session):
+        with UsingTokens(session):
             session.run("INSERT INTO t VALUES (1)")
             session._state.drop("interrupted")
         assert session.run("SELECT name FROM sqlite_schema").fetchall() == [("t",)]
@@ -343,7 +343,7 @@ def test_the_tokens_of_an_import_are_gone_also_where_its_connection_is(cluster: 
 def test_an_import_that_is_interrupted_does_not_wait_for_a_leader_to_clean_up(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster(1)
     with Session(cluster.addresses, "db", limits=Limits(wait=LIMIT), create=True) as session:
-        tokens = Tokens(session)
+        tokens = UsingTokens(session)
         tokens.__enter__()
         session.run("CREATE TABLE t (a)")
         cluster.pause(1)
@@ -355,7 +355,7 @@ def test_an_import_that_is_interrupted_does_not_wait_for_a_leader_to_clean_up(fr
 
 def test_no_leader_is_looked_for_again_only_to_clean_up(cluster: Sandbox, database: str) -> None:
     with Session(cluster.addresses, database) as session:
-        tokens = Tokens(session)
+        tokens = UsingTokens(session)
         tokens.__enter__()
         session._state.drop("lost")
         tokens.__exit__(NoLeader, NoLeader("no leader"), None)
@@ -448,7 +448,7 @@ def test_a_second_interrupt_does_not_hide_what_the_first_one_has_done(
     cluster: Sandbox, database: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with Session(cluster.addresses, database) as session:
-        tokens = Tokens(session)
+        tokens = UsingTokens(session)
         tokens.__enter__()
         monkeypatch.setattr(session, "connect", Mock(side_effect=Cancelled("interrupted")))
         tokens.__exit__(Interrupted, Interrupted("so many rows were imported"), None)

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from dqshell.cluster.status.events import Watch
+from dqshell.cluster.status.events import ClusterWatch
 from dqshell.cluster.status.health import Health
 from dqshell.commands.framework.words import split_words
 from dqshell.commands.prompt import catalog
@@ -84,7 +84,7 @@ def test_a_person_is_not_told_that_a_replaced_node_does_not_answer():
     cluster.nodes[2].error, cluster.nodes[2].is_replaced = NodeUnreachable("it leads a cluster of its own"), True
     text = "n3.invalid:1 is lost to this cluster: it leads a cluster of its own"
     assert ("problem", text) in Health(cluster.view, {}, None).remarks(on_terminal=True)
-    assert text in map(str, Watch().see(cluster.view, 0.0))
+    assert text in map(str, ClusterWatch().see(cluster.view, 0.0))
 
 
 def test_a_machine_that_is_switched_off_takes_at_most_60_words():

@@ -14,7 +14,7 @@ from unittest.mock import patch
 import pytest
 
 from dqshell.cluster.readiness.catch_up import NoTestWrite, has_stored_test_write
-from dqshell.cluster.readiness.hanging_write import Write
+from dqshell.cluster.readiness.hanging_write import PendingWrite
 from dqshell.cluster.status.target import Target
 from dqshell.commands.cluster.membership import identity
 from dqshell.driver import Connection, Listener, Network, Session
@@ -143,7 +143,7 @@ def test_a_busy_node_gets_the_whole_timeout_for_its_promotion(
         resume.start()
 
     if pauses_after_plan:
-        monkeypatch.setattr("dqshell.commands.framework.operator.Operator.show_plan", pause)
+        monkeypatch.setattr("dqshell.commands.framework.interactive_admin.InteractiveAdmin.show_plan", pause)
     else:
         pause()
     done = run(cluster, *line.format(*cluster.addresses).split(), "--yes", "--timeout", "30")
@@ -341,7 +341,7 @@ def test_the_hanging_test_write_of_a_catch_up_check_is_noted_too(shop: Sandbox, 
     assert raised.value.advice == Facts("start each voter that is down", "again")
     with Session(shop.addresses, "shop") as session:
         session.connect()
-        assert Write.of(session).hangs()
+        assert PendingWrite.of(session).hangs()
 
 
 def test_nobody_is_told_to_look_for_the_change_of_an_interrupted_test_write(shop: Sandbox, monkeypatch) -> None:
@@ -370,12 +370,12 @@ def test_undrain_beside_a_long_transaction_works_when_it_is_run_again_as_advised
 @pytest.mark.servers(since="1.18.3")
 def test_a_noted_write_hangs_no_longer_once_it_has_committed(shop: Sandbox) -> None:
     with Session(shop.addresses, "shop") as session:
-        if not Write.of(session).counter:
+        if not PendingWrite.of(session).counter:
             pytest.skip("this server's SQLite lacks sqlite_dbpage")
-        Write.of(session).note()
-        assert Write.of(session).hangs()
+        PendingWrite.of(session).note()
+        assert PendingWrite.of(session).hangs()
         session.run("PRAGMA user_version = 0")
-        assert not Write.of(session).hangs()
+        assert not PendingWrite.of(session).hangs()
 
 
 def test_the_drain_of_a_stopped_voter_is_proven_without_an_election(shop: Sandbox) -> None:

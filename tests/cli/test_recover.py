@@ -197,12 +197,12 @@ def test_mistakes(words: list[str], code: int, says: str, single_home: str, tmp_
 @pytest.fixture(scope="module")
 def single_home(tmp_path_factory: pytest.TempPathFactory) -> str:
     """The data of a cluster with one member."""
-    from dqshell.data_directory.configuration import Configuration, StoredMember, encode_configuration
+    from dqshell.data_directory.configuration import RaftConfiguration, StoredMember, encode_configuration
     from dqshell.data_directory.segments import CONFIGURATION, encode_segment
 
     home = tmp_path_factory.mktemp("single") / "data"
     home.mkdir()
-    entry = encode_configuration(Configuration((StoredMember(1, "n1.invalid:9", 0),)))
+    entry = encode_configuration(RaftConfiguration((StoredMember(1, "n1.invalid:9", 0),)))
     (home / f"{1:016}-{1:016}").write_bytes(encode_segment([(1, CONFIGURATION, entry)]))
     return str(home)
 

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from dqshell.cluster.status.health import Health
-from dqshell.data_directory.configuration import Configuration, StoredMember
+from dqshell.data_directory.configuration import RaftConfiguration, StoredMember
 from dqshell.driver import VOTER
 from dqshell.driver.transport import Tls
 from tests.certificates import Pair, make
@@ -76,7 +76,7 @@ def recover_beside(ours: Pair, tmp_path: Path) -> Iterator[Callable[..., Finishe
             members = tuple(StoredMember(id, address, VOTER) for id, address in enumerate(addresses, 1))
             home = tmp_path / f"data{len(list(tmp_path.iterdir()))}"
             home.mkdir()
-            build.Home(home).snapshot(3, members=Configuration(members, 1))
+            build.Home(home).snapshot(3, members=RaftConfiguration(members, 1))
             config = tmp_path / "config.toml"
             settings = f"servers = '{addresses[1]}'\ntransport = 'incus'\ncert = '{ours.cert}'\nkey = '{ours.key}'"
             config.write_text(f"[clusters.prod]\n{settings}\n")

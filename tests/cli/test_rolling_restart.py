@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from dqshell.cluster.membership.administrator import Administrator
+from dqshell.cluster.membership.cluster_admin import ClusterAdmin
 from dqshell.driver import STANDBY, VOTER, Connection, Session
 from tests.aftermath.check import check, running_cluster
 from tests.cli.program import Running, within
@@ -388,10 +388,10 @@ def test_a_change_of_roles_that_an_application_has_disturbed_is_planned_again(
     fresh_cluster: ClusterFactory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     site = Site(fresh_cluster(3, STEADY_LATENCY_MS, 1), tmp_path)
-    node, before, perform = site.follower, site.roles_and_weights(), Administrator.perform
+    node, before, perform = site.follower, site.roles_and_weights(), ClusterAdmin.perform
     plans: list[Plan] = []
 
-    def overtaken(admin: Administrator, plan: Plan) -> None:
+    def overtaken(admin: ClusterAdmin, plan: Plan) -> None:
         plans.append(plan)
         if len(plans) % 2 == 0:  # the first plans of the drain and of the undrain are disturbed
             perform(admin, plan)
@@ -410,7 +410,7 @@ def test_a_change_of_roles_that_an_application_has_disturbed_is_planned_again(
         wait_until(lambda: bool(site.asked), "the command does not run")
         restart(site.cluster, node)
 
-    monkeypatch.setattr(Administrator, "perform", overtaken)
+    monkeypatch.setattr(ClusterAdmin, "perform", overtaken)
     rebooting = threading.Thread(target=machine)
     rebooting.start()
     done = site.run("rolling-restart", "--yes", "--stable", "0", "--exec", site.command, node)

@@ -15,9 +15,9 @@ import pytest
 from dqshell import applications
 from dqshell.cluster.maintenance.rolling import returning
 from dqshell.cluster.maintenance.rolling.run import RollingRestart
-from dqshell.cluster.membership.administrator import Administrator
+from dqshell.cluster.membership.cluster_admin import ClusterAdmin
 from dqshell.cluster.readiness.application import wait_until_online
-from dqshell.cluster.status.observer import Observer
+from dqshell.cluster.status.poller import ClusterPoller
 from dqshell.cluster.status.target import Target
 from dqshell.driver import STANDBY, VOTER, Connection, Listener, Network, Session
 from dqshell.errors import NodeUnreachable, Refused
@@ -385,14 +385,14 @@ def test_a_voter_that_the_application_has_chosen_meanwhile_does_not_fail_the_nex
 def test_a_node_that_misses_the_last_look_loses_its_marker_anyway(fresh_cluster, tmp_path, monkeypatch) -> None:
     cluster = fresh_cluster(1, spares=1)
     site, spare = Site(cluster, tmp_path), cluster.addresses[1]
-    members, put_back = Administrator.members, RollingRestart._put_back
+    members, put_back = ClusterAdmin.members, RollingRestart._put_back
 
     def machine():
         wait_until(lambda: bool(site.asked), "the command does not run")
         restart(cluster, spare)
 
     def while_frozen(admin):
-        monkeypatch.setattr(Administrator, "members", members)
+        monkeypatch.setattr(ClusterAdmin, "members", members)
         cluster.pause(2)
         try:
             return members(admin)
@@ -400,7 +400,7 @@ def test_a_node_that_misses_the_last_look_loses_its_marker_anyway(fresh_cluster,
             cluster.resume(2)
 
     def put_back_after_a_miss(*arguments):
-        monkeypatch.setattr(Administrator, "members", while_frozen)
+        monkeypatch.setattr(ClusterAdmin, "members", while_frozen)
         return put_back(*arguments)
 
     monkeypatch.setattr(RollingRestart, "_put_back", put_back_after_a_miss)
@@ -416,12 +416,12 @@ def test_an_evacuation_that_has_ended_during_a_wait_is_not_remembered(lxd, monke
     network = Network()
     network.application = applications.by_name("lxd")
     target = Target(lxd.cluster.addresses, network)
-    observer = Observer(target, Listener())
+    poller = ClusterPoller(target, Listener())
     assert lxd.run("db.bin", "UPDATE nodes SET state = 2").code == 0
-    assert observer.look_with_leader().nodes[0].is_evacuated
+    assert poller.probe_with_leader().nodes[0].is_evacuated
     assert lxd.run("db.bin", "UPDATE nodes SET state = 0").code == 0
     wait_until_online(target.addresses, target, Listener())
-    assert not observer.look_with_leader().nodes[0].is_evacuated
+    assert not poller.probe_with_leader().nodes[0].is_evacuated
 
 
 @pytest.mark.slow

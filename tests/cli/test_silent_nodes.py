@@ -8,7 +8,7 @@ from contextlib import closing
 
 import pytest
 
-from dqshell.cluster.status.probe import look
+from dqshell.cluster.status.probe import probe_nodes
 from dqshell.driver import Session
 from dqshell.sandbox.local import Sandbox
 from dqshell.wire.messages import QuerySql
@@ -70,7 +70,7 @@ def test_a_node_with_a_runaway_query_comes_back_by_the_advised_restart(fresh_clu
     with cluster.network.connect(cluster.addresses[0]) as connection:
         connection.open("d")
         connection.foresee((QuerySql(0, ENDLESS), 0))
-        wait_until(lambda: not look(cluster.addresses, timeout=0.2).nodes[0].is_online, "the node still answers")
+        wait_until(lambda: not probe_nodes(cluster.addresses, timeout=0.2).nodes[0].is_online, "the node still answers")
         for line in "health", "nodes", "d .tables":
             assert_called_busy(said(cluster, *line.split()))
         restart_and_write(cluster, 1)
@@ -80,11 +80,11 @@ def test_a_node_with_a_runaway_query_comes_back_by_the_advised_restart(fresh_clu
 def test_a_frozen_node_is_recognised_through_tls(launcher) -> None:
     with running_sandbox(1, UNHURRIED_MS, launcher, tls=True) as cluster:
         cluster.pause(1)
-        view = look(cluster.addresses, cluster.network, 0.3)
+        view = probe_nodes(cluster.addresses, cluster.network, 0.3)
         assert_called_busy(view.absent(view.nodes).how_to_get_back([]))
 
 
 def test_a_node_whose_queue_of_connections_is_full_is_not_simply_called_down() -> None:
     with socket.create_server(("127.0.0.1", 0), backlog=0) as server, socket.create_connection(server.getsockname()):
-        view = look(["{}:{}".format(*server.getsockname())], timeout=0.2)
+        view = probe_nodes(["{}:{}".format(*server.getsockname())], timeout=0.2)
         assert view.absent(view.nodes).how_to_get_back([]) == Facts("busy or frozen", "restart")

@@ -6,7 +6,7 @@ import pytest
 
 from dqshell.cluster.planning.known_databases import has_database
 from dqshell.cluster.readiness.catch_up import has_version, wait_until_caught_up
-from dqshell.cluster.status.probe import look
+from dqshell.cluster.status.probe import probe_nodes
 from dqshell.cluster.status.target import Target
 from dqshell.driver import Listener, Network, Session
 from dqshell.driver.quirks.shrinking import SHAPE, Shape
@@ -45,7 +45,7 @@ def test_a_node_is_waited_for_until_the_time_is_up_and_nothing_is_left_behind(fr
 
 
 def test_a_database_that_is_not_there_is_not_made_by_looking(cluster, database):
-    view = look(cluster.addresses)
+    view = probe_nodes(cluster.addresses)
     assert [has_database(database, view, Network()) for _ in range(2)] == [False, False]
     with Session(cluster.addresses, database) as session:
         session.run("CREATE TABLE t (n)")

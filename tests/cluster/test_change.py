@@ -13,11 +13,11 @@ from dqshell.cluster.membership import member_change
 from dqshell.cluster.membership.change import carry_out
 from dqshell.cluster.planning import plan as plans
 from dqshell.cluster.planning.plan import AssignStep, Plan, TransferStep
-from dqshell.cluster.status import survey as surveying
+from dqshell.cluster.status import waiting
 from dqshell.cluster.status.countdown import Countdown
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
-from dqshell.cluster.status.survey import survey, wait_until_followed
 from dqshell.cluster.status.target import Target
+from dqshell.cluster.status.waiting import wait_for_confirmed_leader, wait_until_followed
 from dqshell.driver import ROLE_NAMES, SPARE, STANDBY, VOTER, Connection, Network
 from dqshell.driver.quirks.releases import KINDS, REFUSES_LARGE_MESSAGES, Releases
 from dqshell.errors import (
@@ -61,7 +61,7 @@ def target_of(cluster: Sandbox, network: Network | None = None, wait: float = LI
 
 
 def members(cluster: Sandbox) -> list[Member]:
-    return survey(target_of(cluster), Notices()).members()
+    return wait_for_confirmed_leader(target_of(cluster), Notices()).members()
 
 
 def roles(cluster: Sandbox) -> list[str]:
@@ -406,7 +406,7 @@ def test_without_a_majority_nothing_is_begun(fresh_cluster: ClusterFactory) -> N
     for number in {1, 2, 3} - {leader}:
         cluster.kill(number)
     with pytest.raises(NoLeader) as caught:
-        survey(target_of(cluster), Notices())
+        wait_for_confirmed_leader(target_of(cluster), Notices())
     assert caught.value.message == "3 voters, 1 online, quorum 2: NO QUORUM, 1 more must come back"
     assert len(caught.value.report) == 4
 
@@ -417,7 +417,7 @@ def test_nothing_is_changed_where_nodes_of_two_clusters_are_named(
     other = fresh_cluster(1)
     leader = cluster.addresses[leader_of(cluster) - 1]
     with pytest.raises(Refused) as caught:
-        survey(Target([*cluster.addresses, *other.addresses], Network(STEP)), Notices())
+        wait_for_confirmed_leader(Target([*cluster.addresses, *other.addresses], Network(STEP)), Notices())
     assert caught.value.message == Facts("not done", leader, other.addresses[0], "a separate cluster")
     assert caught.value.advice == Facts(f"-s {leader}", f"-s {other.addresses[0]}")
 
@@ -426,17 +426,20 @@ def test_a_member_that_was_recovered_alone_is_in_the_way_only_if_it_is_named(mon
     """Or else nobody could remove it."""
     cluster = voters(3)
     cluster.recover_alone(3)
-    monkeypatch.setattr(surveying, "look", lambda *_, **__: cluster.view)
-    assert survey(Target(["n1.invalid:1", "n2.invalid:1"], Network(STEP)), Notices()).leader is cluster.nodes[0]
+    monkeypatch.setattr(waiting, "probe_nodes", lambda *_, **__: cluster.view)
+    assert (
+        wait_for_confirmed_leader(Target(["n1.invalid:1", "n2.invalid:1"], Network(STEP)), Notices()).leader
+        is cluster.nodes[0]
+    )
     with pytest.raises(Refused):
-        survey(Target(["n2.invalid:1", "n3.invalid:1"], Network(STEP)), Notices())
+        wait_for_confirmed_leader(Target(["n2.invalid:1", "n3.invalid:1"], Network(STEP)), Notices())
 
 
 def test_an_election_is_waited_for(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster()
     leader = leader_of(cluster)
     cluster.kill(leader)
-    view = survey(target_of(cluster), Notices())
+    view = wait_for_confirmed_leader(target_of(cluster), Notices())
     assert view.leader is not None
     assert view.leader.address != cluster.addresses[leader - 1]
 

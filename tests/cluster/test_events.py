@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from dqshell.cluster.status.events import BACK, JOINED, LEADER, LEFT, LOST, ROLE, ClusterEvent, Watch
+from dqshell.cluster.status.events import BACK, JOINED, LEADER, LEFT, LOST, ROLE, ClusterEvent, ClusterWatch
 from dqshell.cluster.status.node import Node, View
 from dqshell.driver import SPARE, STANDBY, VOTER
 from dqshell.errors import NodeUnreachable
@@ -32,7 +32,7 @@ def view(text: str) -> View:
 
 def told(*views: str) -> list[str]:
     """The events of the last view, as (kind, node, before, after), the views being a second apart."""
-    watch = Watch()
+    watch = ClusterWatch()
     events: list[ClusterEvent] = []
     for second, text in enumerate(views):
         events = watch.see(view(text), float(second))
@@ -81,7 +81,7 @@ def test_every_change_is_told_once(views: list[str], expected: list[str]) -> Non
 
 
 def test_events_are_sentences() -> None:
-    watch = Watch()
+    watch = ClusterWatch()
     sentences = [
         str(event)
         for second, text in enumerate(["A*v Bv Cv", "Av!dead Bv Cv", "Av!dead Bv Cv", "Av B*s Cv", "Av Bv C*v", "C*v"])
@@ -105,7 +105,7 @@ def test_events_are_sentences() -> None:
 
 
 def test_a_watch_that_continues_an_earlier_one_tells_only_what_is_new() -> None:
-    earlier, later = Watch(), Watch()
+    earlier, later = ClusterWatch(), ClusterWatch()
     earlier.see(view("A*v Bv!dead Cv!dead"), 0.0)
     later.restore(json.loads(json.dumps(earlier.state())))
     with pytest.raises(KeyError):

@@ -9,13 +9,13 @@ import pytest
 
 from dqshell.cluster.leadership.handover import hand_over
 from dqshell.cluster.leadership.transfer import plan
-from dqshell.cluster.membership.administrator import Administrator
+from dqshell.cluster.membership.cluster_admin import ClusterAdmin
 from dqshell.cluster.planning.policy import Policy
 from dqshell.cluster.status import kept_connections
 from dqshell.cluster.status.kept_connections import borrow, reusing_connections
-from dqshell.cluster.status.probe import look
-from dqshell.cluster.status.survey import survey
+from dqshell.cluster.status.probe import probe_nodes
 from dqshell.cluster.status.target import Target
+from dqshell.cluster.status.waiting import wait_for_confirmed_leader
 from dqshell.driver import Connection, Listener, Network
 from dqshell.driver.quirks.releases import identify
 from dqshell.errors import NodeUnreachable, OutcomeUnknown
@@ -90,7 +90,7 @@ def test_a_drain_does_not_count_on_a_voter_that_takes_no_new_connections(
 ):
     drained, other = (address for address in cluster.addresses if address != leader)
     # In place of the plan, which has no steps.
-    monkeypatch.setattr(Administrator, "perform", lambda *_: setattr(proxies[other], "node", f"127.0.0.1:{free_port}"))
+    monkeypatch.setattr(ClusterAdmin, "perform", lambda *_: setattr(proxies[other], "node", f"127.0.0.1:{free_port}"))
     done = within("-s", leader, "drain", "--no-proof", drained, XDG_STATE_HOME=str(tmp_path))
     assert within("-s", leader, "weight", drained, "0").code == 0
     assert (done.code, done.stderr) == (1, Facts("must not go down")), done
@@ -107,22 +107,22 @@ def test_an_old_connection_does_not_hide_that_new_ones_fail(leader, proxies, fre
 
 @pytest.mark.parametrize("way", ["rst", "fin", "silence"])
 def test_a_dead_connection_does_not_make_its_node_look_down(target, wires, way):
-    look(target.addresses, target.network)
+    probe_nodes(target.addresses, target.network)
     die_unnoticed(wires, way)
-    assert [node.error for node in look(target.addresses, target.network, 1.5).nodes] == [None] * 3
+    assert [node.error for node in probe_nodes(target.addresses, target.network, 1.5).nodes] == [None] * 3
     assert len(wires) == 6
 
 
 def test_a_dead_connection_leaves_no_change_in_doubt(cluster, target, wires):
     told = Told()
-    admin = Administrator(target, told, Policy())
+    admin = ClusterAdmin(target, told, Policy())
     _, (node, *_) = admin.members()
     for weight in 7, 0:
         die_unnoticed(wires)
         admin.weigh(node, weight)
         assert weight_of(node.address, cluster.network) == weight
     assert told.notices == []
-    planned = plan(survey(target, Listener()), None)
+    planned = plan(wait_for_confirmed_leader(target, Listener()), None)
     die_unnoticed(wires)
     assert hand_over(planned, target) is not None  # so the request was answered
 

@@ -6,7 +6,7 @@ from threading import Event
 
 import pytest
 
-from dqshell.cluster.status.lookup import look_at_all, look_briefly
+from dqshell.cluster.status.lookup import probe_all_nodes, probe_majority
 from dqshell.cluster.status.target import Target
 from dqshell.driver import Listener, Network
 from dqshell.errors import NodeUnreachable, NoLeader
@@ -24,7 +24,7 @@ def test_a_brief_look_lists_a_late_voter_but_tells_no_state(cluster):
             raise NodeUnreachable("the test is over")
         return Network().dial(address, deadline)
 
-    found = look_briefly(Listener(), Target(cluster.addresses, Network(LIMIT, dial)))
+    found = probe_majority(Listener(), Target(cluster.addresses, Network(LIMIT, dial)))
     is_over.set()
     assert {member.address for member in found.members()} == set(cluster.addresses)
     assert {name for name in dir(found) if name[0] != "_"} == {
@@ -38,13 +38,13 @@ def test_a_brief_look_lists_a_late_voter_but_tells_no_state(cluster):
 
 
 def test_a_full_look_hears_every_voter(cluster):
-    view = look_at_all(Listener(), Target(cluster.addresses, Network(LIMIT)))
+    view = probe_all_nodes(Listener(), Target(cluster.addresses, Network(LIMIT)))
     assert [node.is_online for node in view.voters] == [True] * 3
 
 
 def test_a_cluster_out_of_reach_is_not_taken_for_one_without_members():
     target = Target([NOBODY], Network())
     with pytest.raises(NoLeader):
-        look_at_all(Listener(), target)
+        probe_all_nodes(Listener(), target)
     with pytest.raises(NoLeader):
-        look_briefly(Listener(), target).members()
+        probe_majority(Listener(), target).members()

@@ -10,7 +10,7 @@ from dqshell.cluster.membership import member_change
 from dqshell.cluster.membership.member_change import MemberChange
 from dqshell.cluster.planning.plan import AddStep
 from dqshell.cluster.status.countdown import Countdown
-from dqshell.cluster.status.observer import Observer
+from dqshell.cluster.status.poller import ClusterPoller
 from dqshell.cluster.status.target import Target
 from dqshell.errors import (
     Abandoned,
@@ -49,7 +49,7 @@ REJECTED = AdministrationFailed("server ID already in use")
 )
 def test_the_error_says_whether_it_may_still_happen(sim, monkeypatch, answers, looks, kind, fact) -> None:
     monkeypatch.setattr(member_change, "_send", Mock(side_effect=answers))
-    monkeypatch.setattr(Observer, "look_with_leader", Mock(side_effect=looks))
+    monkeypatch.setattr(ClusterPoller, "probe_with_leader", Mock(side_effect=looks))
     monkeypatch.setattr(Countdown, "keep_waiting", lambda *_: True)
     with pytest.raises(kind) as caught:
         MemberChange(AddStep(4, N4), Target([N1], sim.network), sim.told, None).carry_out()

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.applications.facts import MemberState, Phase
+from dqshell.applications.facts import MemberPhase, MemberState
 from dqshell.applications.lxd import LXD
 from dqshell.cluster.status.health import DEGRADED, Health
 from dqshell.cluster.status.node import ALONE, mistaken
@@ -29,7 +29,7 @@ def line_of_lxd(cluster):
 def test_the_member_that_lxd_has_demoted_is_named_with_its_way_back():
     cluster = Cluster(VOTER, VOTER, SPARE)
     assert line_of_lxd(cluster) == Facts("m3", "check again")
-    cluster.nodes[2].application_state = MemberState(Phase.EVACUATED)
+    cluster.nodes[2].application_state = MemberState(MemberPhase.EVACUATED)
     assert line_of_lxd(cluster) == Facts("lxc cluster restore m3")
     cluster.kill(3)
     assert line_of_lxd(cluster) == Facts("start it", "lxc cluster restore m3")

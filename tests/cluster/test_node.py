@@ -11,7 +11,7 @@ import pytest
 from dqshell.cluster.status.agreement import disagreements, several_clusters
 from dqshell.cluster.status.health import Health
 from dqshell.cluster.status.node import BLANK, Node, View
-from dqshell.cluster.status.probe import look
+from dqshell.cluster.status.probe import probe_nodes
 from dqshell.commands.cluster.membership import _known_identity
 from dqshell.driver import VOTER, ServerInfo, Session
 from dqshell.errors import InterfaceError
@@ -33,11 +33,11 @@ def test_a_blank_node_at_a_member_s_address_is_no_voter(
     cluster.kill(lost)
     address, other = cluster.addresses[lost - 1], cluster.addresses[good - 1]
     with lone_node(4242, address, tmp_path / "blank", launcher):
-        view = look(cluster.addresses)
+        view = probe_nodes(cluster.addresses)
         node = view.find(address)
         assert (node.is_online, str(node.error)) == (False, BLANK)
         health = Health(view, {}, None)
-        assert str(health.standing) == "3 voters, 2 online, quorum 2: works, tolerates 0 more failures"
+        assert str(health.quorum_state) == "3 voters, 2 online, quorum 2: works, tolerates 0 more failures"
         assert health.problems == [Facts(f"{address} is lost to this cluster: {BLANK}", "Remove it", "add")]
         servers = ",".join(cluster.addresses)
         for command in "drain", "remove":
@@ -59,9 +59,9 @@ def test_a_member_that_is_a_cluster_of_its_own_is_no_voter_of_this_one(
     address = cluster.addresses[lost - 1]
     with lone_node(0x2DC171858C3155BE, address, tmp_path / "blank", launcher):
         wait_until(lambda: named_leader(address) == address, "it does not lead itself")
-        view = look(cluster.addresses)
+        view = probe_nodes(cluster.addresses)
         assert not view.find(address).is_online
-        assert Health(view, {}, None).standing.online == 2
+        assert Health(view, {}, None).quorum_state.online == 2
         assert several_clusters(view)
 
 
@@ -75,7 +75,7 @@ def test_a_single_node_with_a_new_address_works_and_is_listed_under_its_old_one(
     cluster.stop(1)
     with lone_node(cluster.nodes[0].id, new, Path(cluster.nodes[0].home), launcher):
         wait_until(lambda: named_leader(new) == new, "it does not lead")
-        view = look([new])
+        view = probe_nodes([new])
         assert [(node.address, node.listed_as, node.is_leader) for node in view.nodes] == [(new, old, True)]
         assert Health(view, {}, None).state == "green"
         [told] = disagreements(view)
@@ -87,7 +87,9 @@ def test_a_single_node_with_a_new_address_works_and_is_listed_under_its_old_one(
         assert within("-s", new, "backup", "library", str(tmp_path / "backup.db")).code == 0
         assert within("-s", new, "weight", old, "3").code == 0
         with lone_node(4242, old, tmp_path / "blank", launcher):
-            assert Health(look([new]), {}, None).state == "green", "the old address may be another machine's by now"
+            assert Health(probe_nodes([new]), {}, None).state == "green", (
+                "the old address may be another machine's by now"
+            )
 
 
 def test_a_voter_with_a_new_address_is_removed_and_added(

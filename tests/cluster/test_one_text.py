@@ -7,12 +7,12 @@ from dataclasses import replace
 import pytest
 
 from dqshell.applications import by_name
-from dqshell.applications.facts import MemberState, Phase
+from dqshell.applications.facts import MemberPhase, MemberState
 from dqshell.cluster.leadership import transfer
 from dqshell.cluster.planning import plan
 from dqshell.cluster.planning.differences import differences
 from dqshell.cluster.status.absences import how_to_end_evacuation
-from dqshell.cluster.status.events import Watch
+from dqshell.cluster.status.events import ClusterWatch
 from dqshell.cluster.status.health import Health
 from dqshell.cluster.status.health_findings import HealthFindings
 from dqshell.cluster.status.lookup import why_no_leader
@@ -35,7 +35,7 @@ def test_nothing_says_that_a_node_which_answers_does_not(answer):
     view = cluster.view
     members, health = view.members(), Health(view, {}, None)
     said = [health, *health.problems, *health.remarks(on_terminal=True), why_no_leader(view), members[1].absence]
-    said += [*Watch().see(view, 0.0), *differences(before, members)]
+    said += [*ClusterWatch().see(view, 0.0), *differences(before, members)]
     said += [*plan.assign(members, members[2], VOTER).dangers, *plan.remove(members, members[0]).dangers]
     for wanted in None, members[1].address:
         with pytest.raises(Refused) as refusal:
@@ -57,7 +57,7 @@ def test_a_terminal_and_a_program_get_the_same_problems():
 @pytest.mark.parametrize("roles", [(VOTER, VOTER), (VOTER, SPARE), (SPARE, SPARE)])
 def test_the_way_back_for_an_evacuated_member_is_given_once(roles):
     cluster = Cluster(VOTER, *roles)
-    cluster.nodes[2].application_state = MemberState(Phase.EVACUATED)
+    cluster.nodes[2].application_state = MemberState(MemberPhase.EVACUATED)
     view = cluster.view
     view.application, view.names = by_name("lxd"), lambda: {"n3.invalid:1": "m3"}
     step = how_to_end_evacuation(view.application, "m3")

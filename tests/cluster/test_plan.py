@@ -8,7 +8,7 @@ import pytest
 
 from dqshell.cluster.planning.choice import best_leader, substitute
 from dqshell.cluster.planning.plan import AddStep, AssignStep, Plan, TransferStep, add, assign, drain, remove, undrain
-from dqshell.cluster.status.quorum import Member, Standing
+from dqshell.cluster.status.quorum import Member, QuorumState
 from dqshell.wire.messages import SPARE, STANDBY, VOTER
 from tests.facts import Facts
 
@@ -99,15 +99,15 @@ def test_who_leads_hands_over_before_it_goes_if_anybody_can_take_over() -> None:
 def test_a_drain_costs_no_tolerance_where_somebody_can_take_the_vote() -> None:
     """While the node is still up, and while it is down."""
     for members in led_clusters():
-        before = Standing(members).tolerates
+        before = QuorumState(members).tolerates
         for node in different(members):
             plan = drain(members, node)
             if node.role != VOTER:
                 assert all(isinstance(step, TransferStep) for step in plan.steps)
-                assert Standing(plan.meanwhile).tolerates == before
+                assert QuorumState(plan.meanwhile).tolerates == before
             elif substitute(members, node) is not None:
-                assert min(Standing(state).tolerates for state in plan.states) >= before, (node, members)
-                assert Standing(plan.meanwhile).tolerates >= before, (node, members)
+                assert min(QuorumState(state).tolerates for state in plan.states) >= before, (node, members)
+                assert QuorumState(plan.meanwhile).tolerates >= before, (node, members)
 
 
 def test_a_drain_without_a_substitute_does_the_best_that_can_be_done() -> None:
@@ -118,9 +118,9 @@ def test_a_drain_without_a_substitute_does_the_best_that_can_be_done() -> None:
             plan = drain(members, node)
             down = [member.changed(online=member.online and member is not node) for member in members]
             without = [member.changed(role=SPARE) if member.id == node.id else member for member in down]
-            best = max(Standing(state).tolerates for state in (down, without))
+            best = max(QuorumState(state).tolerates for state in (down, without))
             if not plan.dangers:
-                assert Standing(plan.meanwhile).tolerates == best, (node, members)
+                assert QuorumState(plan.meanwhile).tolerates == best, (node, members)
 
 
 @pytest.mark.slow
@@ -177,7 +177,7 @@ def test_undrain_gives_back_what_drain_took() -> None:
             assert {member.id: member.role for member in back.after} == roles
             voters_down = any(member.role == VOTER and not member.online for member in members)
             assert not back.dangers or voters_down, (node, members, back.dangers)
-            tolerated = [Standing(state).tolerates for state in back.states]
+            tolerated = [QuorumState(state).tolerates for state in back.states]
             assert min(tolerated) >= min(tolerated[0], tolerated[-1]), "the vote is given before one is taken"
 
 
@@ -279,7 +279,7 @@ def test_of_two_voters_one_can_be_drained_because_its_vote_is_given_up() -> None
     members = three()[:2]
     plan = drain(members, members[1])
     assert [str(step) for step in plan.steps] == ["make n2.invalid:1 a spare"]
-    assert (Standing(plan.meanwhile).tolerates, plan.dangers) == (0, [])
+    assert (QuorumState(plan.meanwhile).tolerates, plan.dangers) == (0, [])
 
 
 def test_of_three_voters_none_gives_its_vote_up_for_nothing() -> None:
@@ -293,7 +293,7 @@ def test_a_dead_node_is_demoted_before_another_one_is_promoted() -> None:
     plan = drain(members, members[2])
     assert [str(step) for step in plan.steps] == ["make n3.invalid:1 a spare", "make n4.invalid:1 a voter"]
     assert plan.dangers == []
-    assert Standing(plan.after).tolerates == 1
+    assert QuorumState(plan.after).tolerates == 1
 
 
 def test_undrain_takes_the_vote_from_a_substitute_that_died_before_it_gives_it_back() -> None:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.cluster.status.node import Node, View
-from dqshell.cluster.status.probe import look
+from dqshell.cluster.status.probe import probe_nodes
 from dqshell.driver import Connection, Network
 from dqshell.errors import InterfaceError, NodeUnreachable
 from dqshell.wire.messages import SPARE, STANDBY, VOTER
@@ -56,7 +56,7 @@ def talker(greeting: bytes) -> Iterator[str]:
 
 def test_one_address_is_enough_to_see_the_whole_cluster(cluster: Sandbox) -> None:
     leader = leader_of(cluster)
-    view = look(cluster.addresses[:1])
+    view = probe_nodes(cluster.addresses[:1])
     assert [(node.id, node.address, node.role_name) for node in view.nodes] == [
         (node.id, node.address, "voter") for node in cluster.nodes
     ]
@@ -73,7 +73,7 @@ def test_a_dead_node_is_a_row_with_its_error_and_keeps_its_id_and_role(fresh_clu
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
     follower = leader_of(cluster) % 3 + 1
     cluster.kill(follower)
-    view = look(cluster.addresses)
+    view = probe_nodes(cluster.addresses)
     dead = view.find(cluster.addresses[follower - 1])
     assert isinstance(dead.error, NodeUnreachable)
     assert str(dead.error) == "cannot connect: connection refused"
@@ -87,7 +87,7 @@ def test_silent_nodes_cost_one_time_limit_together_and_the_others_still_answer(c
     with ExitStack() as stack:
         silent = [stack.enter_context(talker(b"")) for _ in range(10)]
         begun = monotonic()
-        view = look([*silent, *cluster.addresses], Network(SOON))
+        view = probe_nodes([*silent, *cluster.addresses], Network(SOON))
         assert monotonic() - begun < SOON + AT_ONCE, "one after the other they take twice as long and more"
     for node in view.nodes:
         assert node.is_online == (node.address in cluster.addresses)
@@ -103,8 +103,8 @@ def test_a_cluster_without_a_majority_has_no_leader_but_its_last_node_still_name
     for number in {1, 2, 3} - {leader}:
         cluster.kill(number)
     survivor = cluster.addresses[leader - 1]
-    wait_until(lambda: look([survivor]).leader is None, "a leader without a majority does not step down")
-    view = look([survivor])
+    wait_until(lambda: probe_nodes([survivor]).leader is None, "a leader without a majority does not step down")
+    view = probe_nodes([survivor])
     assert [node.address for node in view.nodes] == cluster.addresses
     assert [node.is_online for node in view.nodes] == [number == leader for number in (1, 2, 3)]
     assert view.find(survivor).named_leader == ""
@@ -114,7 +114,7 @@ def test_where_nobody_answers_every_address_keeps_its_own_cause(fresh_cluster: C
     cluster = fresh_cluster(1)
     cluster.pause(1)
     with talker(b"SSH-2.0-OpenSSH_9.2p1\r\n") as ssh, talker(b"") as silent, nobody() as refused:
-        view = look(
+        view = probe_nodes(
             [cluster.addresses[0], refused, ssh, silent, "no-such-host.invalid:9001", "nonsense"], Network(SOON)
         )
     errors = {node.address: str(node.error) for node in view.nodes}
@@ -130,13 +130,13 @@ def test_where_nobody_answers_every_address_keeps_its_own_cause(fresh_cluster: C
 
 def test_a_member_that_is_given_by_another_name_is_no_second_row(cluster: Sandbox) -> None:
     port = cluster.addresses[1].rpartition(":")[2]
-    view = look([f"localhost:{port}"])
+    view = probe_nodes([f"localhost:{port}"])
     assert [node.address for node in view.nodes] == cluster.addresses
 
 
 def test_a_stranger_among_the_addresses_comes_behind_the_members(cluster: Sandbox) -> None:
     with nobody() as stranger:
-        view = look([stranger, *cluster.addresses])
+        view = probe_nodes([stranger, *cluster.addresses])
     assert [node.address for node in view.nodes] == [*cluster.addresses, stranger]
     assert (view.nodes[-1].id, view.nodes[-1].role_name) == (None, None)
 
@@ -148,7 +148,7 @@ def test_standbys_and_spares_are_no_voters(fresh_cluster: ClusterFactory) -> Non
     with Connection.connect(cluster.addresses[leader - 1]) as connection:
         connection.assign(others[0].id, STANDBY)
         connection.assign(others[1].id, SPARE)
-    view = look(cluster.addresses)
+    view = probe_nodes(cluster.addresses)
     assert view.find(others[0].address).role_name == "stand-by"
     assert view.find(others[1].address).role_name == "spare"
     assert len(view.voters) == 3
@@ -161,7 +161,7 @@ def test_of_two_that_claim_to_lead_the_one_that_others_name_is_believed(fresh_cl
     cluster.pause(old)
     new = leader_of(cluster, [number for number in (1, 2, 3) if number != old])
     cluster.resume(old)  # it may claim the leadership for a moment
-    view = look(cluster.addresses)
+    view = probe_nodes(cluster.addresses)
     assert view.leader is not None
     assert view.leader.address == cluster.addresses[new - 1]
     mend(cluster)
@@ -214,6 +214,6 @@ def test_where_nobody_has_a_list_of_members_the_addresses_that_were_asked_are_na
 
 
 def test_a_node_behind_tls_shows_how_long_its_certificate_is_valid(tls_cluster: Sandbox, cluster: Sandbox) -> None:
-    secured = look(tls_cluster.addresses, tls_cluster.network)
+    secured = probe_nodes(tls_cluster.addresses, tls_cluster.network)
     assert [3649 < (node.certificate_days or 0) <= 3650 for node in secured.nodes] == [True] * 3
-    assert [node.certificate_days for node in look(cluster.addresses).nodes] == [None] * 3
+    assert [node.certificate_days for node in probe_nodes(cluster.addresses).nodes] == [None] * 3

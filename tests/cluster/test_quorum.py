@@ -6,7 +6,7 @@ from itertools import combinations
 
 import pytest
 
-from dqshell.cluster.status.quorum import Member, Standing, majority
+from dqshell.cluster.status.quorum import Member, QuorumState, majority
 from dqshell.wire.messages import SPARE, VOTER
 
 from .every import MOST, clusters
@@ -24,13 +24,13 @@ def works(members: list[Member]) -> bool:
 def test_what_is_tolerated_is_what_may_still_fail_whichever_nodes_it_hits() -> None:
     count = 0
     for members in clusters():
-        standing = Standing(members)
-        assert standing.works == works(members)
+        quorum_state = QuorumState(members)
+        assert quorum_state.works == works(members)
         alive = [member for member in members if member.role == VOTER and member.online]
         for failures in range(len(alive) + 1):
             for victims in combinations(alive, failures):
                 left = [member.changed(online=member.online and member not in victims) for member in members]
-                assert works(left) == (failures <= standing.tolerates), (members, victims)
+                assert works(left) == (failures <= quorum_state.tolerates), (members, victims)
         count += 1
     assert count == 1715, "clusters of 1 to 7 nodes of six kinds: (7 + 6 over 6) - 1"
 
@@ -55,4 +55,4 @@ def test_two_majorities_always_share_a_node_and_a_smaller_one_would_not() -> Non
 )
 def test_it_is_said_in_one_line(voters: int, online: int, text: str) -> None:
     members = [Member(number, f"n{number}.invalid:1", VOTER, online=number < online) for number in range(voters)]
-    assert str(Standing([*members, Member(99, "spare.invalid:1", SPARE)])) == text
+    assert str(QuorumState([*members, Member(99, "spare.invalid:1", SPARE)])) == text

@@ -10,9 +10,9 @@ import pytest
 
 from dqshell.cluster.leadership.quorum_check import QuorumCheckStep, is_needed, with_check
 from dqshell.cluster.planning.plan import AssignStep, drain, remove
-from dqshell.cluster.status.events import Watch
+from dqshell.cluster.status.events import ClusterWatch
 from dqshell.cluster.status.health import Health
-from dqshell.cluster.status.quorum import Member, Standing
+from dqshell.cluster.status.quorum import Member, QuorumState
 from dqshell.cluster.status.quorum_check_result import QuorumCheckResult
 from dqshell.driver import VOTER
 from dqshell.driver.transport.dial import NotAccepted, NotConnected
@@ -42,12 +42,12 @@ def test_each_safe_drain_is_proven_by_a_majority_that_stays_and_no_node_leads_tw
                 continue
             if not is_needed(plan, node):
                 [at] = [at for at, step in enumerate(plan.steps) if isinstance(step, AssignStep) and step.id == node.id]
-                assert Standing(plan.states[at + 1]).quorum < Standing(plan.states[at]).quorum
+                assert QuorumState(plan.states[at + 1]).quorum < QuorumState(plan.states[at]).quorum
                 continue
             proven = with_check(plan, node)
             assert proven is not None, (members, node)
             [step] = [step for step in proven.steps if isinstance(step, QuorumCheckStep)]
-            assert step.needed >= Standing(plan.meanwhile).quorum
+            assert step.needed >= QuorumState(plan.meanwhile).quorum
             assert all(one.online and one.role == VOTER and one.id != node.id for one in step.candidates)
             leaders = [*(one.address for one in members if one.leads), *step.next_leaders]
             assert len(set(leaders)) == len(leaders)
@@ -99,11 +99,11 @@ def test_voters_fit_only_if_each_has_heard_each() -> None:
 @pytest.mark.parametrize("named", ["", "n2.invalid:1"])
 def test_a_voter_that_names_no_leader_or_another_one_is_in_no_sum(named: str) -> None:
     cluster = voters(3)
-    watch = Watch()
+    watch = ClusterWatch()
     watch.see(cluster.view, 0.0)
     cluster.nodes[2].named_leader = named
     health = Health(cluster.view, {}, None)
-    assert (health.state, health.standing.online, health.standing.tolerates) == ("degraded", 2, 0)
+    assert (health.state, health.quorum_state.online, health.quorum_state.tolerates) == ("degraded", 2, 0)
     assert (health.problems, health.warnings) == ([Facts("n3.invalid:1 answers", "does not count")], [])
     assert "".join(part[1] for part in toolbar(cluster.view, 80)) == Facts("n3.invalid voter is cut off")
     events = [[(event.kind, str(event)) for event in watch.see(cluster.view, now)] for now in (1.0, 3.0, 4.0)]
@@ -114,7 +114,7 @@ def test_a_voter_that_names_no_leader_or_another_one_is_in_no_sum(named: str) ->
 
 def test_a_restarted_voter_is_back_once_when_it_follows() -> None:
     cluster = voters(3)
-    watch = Watch()
+    watch = ClusterWatch()
     cluster.kill(3)
     watch.see(cluster.view, 0.0)
     cluster.nodes[2].error, cluster.nodes[2].named_leader = None, ""
@@ -125,7 +125,7 @@ def test_a_restarted_voter_is_back_once_when_it_follows() -> None:
 
 def test_the_toolbar_and_the_watch_name_a_leader_that_is_out_of_reach() -> None:
     cluster = voters(3)
-    watch = Watch()
+    watch = ClusterWatch()
     watch.see(cluster.view, 0.0)
     cluster.kill(1)
     cluster.nodes[0].is_leader = False

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.cluster.membership.administrator import Administrator
+from dqshell.cluster.membership.cluster_admin import ClusterAdmin
 from dqshell.driver import Connection
 from tests.aftermath.check import check
 from tests.cli.program import within
@@ -138,14 +138,14 @@ def test_a_strict_drain_notices_a_spare_that_goes_down_after_its_first_look(
     fresh_cluster, monkeypatch, number, objection
 ):
     cluster = fresh_cluster(1, spares=2)
-    weigh = Administrator.weigh
+    weigh = ClusterAdmin.weigh
 
     def late(admin, node, weight):
         if weight:
             cluster.kill(number)
         weigh(admin, node, weight)
 
-    monkeypatch.setattr(Administrator, "weigh", late)
+    monkeypatch.setattr(ClusterAdmin, "weigh", late)
     done = within("-s", cluster.addresses[0], "drain", "--strict", "--yes", cluster.addresses[1])
     assert (done.code, done.stderr) == (7, Facts(objection))
     assert weights(set(cluster.addresses) - {cluster.addresses[number - 1]}) == [0, 0]

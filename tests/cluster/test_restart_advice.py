@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from dqshell.applications.facts import Heartbeat, Listed, MemberState
+from dqshell.applications.facts import Heartbeat, ListedMember, MemberState
 from dqshell.applications.lxd import INCUS
 from dqshell.cluster.status.application_health import judge
 from dqshell.cluster.status.application_members import Membership
@@ -88,7 +88,7 @@ def test_no_finding_about_heartbeats_restarts_a_voter_beside_a_lost_one(tmp_path
     machines.lxd(tmp_path, "", ["n1.invalid:1", "n3.invalid:1"])
     application = replace(INCUS, home=str(tmp_path))
     state = MemberState(heartbeat=Heartbeat(23.0, 20.0))
-    members = [Listed(f"n{node.id}", node.address, silence=23.0, state=state) for node in cluster.nodes]
+    members = [ListedMember(f"n{node.id}", node.address, silence=23.0, state=state) for node in cluster.nodes]
 
     def problems():
         view = cluster.view

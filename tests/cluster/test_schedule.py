@@ -8,7 +8,7 @@ import pytest
 
 from dqshell.cluster.leadership.quorum_check import QuorumCheckStep, is_needed
 from dqshell.cluster.maintenance.rolling.schedule import Schedule, foresee, order_nodes
-from dqshell.cluster.status.quorum import Member, Standing
+from dqshell.cluster.status.quorum import Member, QuorumState
 from dqshell.driver import SPARE, STANDBY, VOTER
 from dqshell.errors import Refused
 from tests.facts import Facts
@@ -39,14 +39,14 @@ def check(members: list[Member], found: Schedule) -> None:
     for address, plan in found.drains.items():
         node = next(one for one in plan.before if one.address == address)
         assert [(one.id, one.role) for one in plan.before] == [(one.id, one.role) for one in members]
-        assert (plan.dangers, Standing(plan.meanwhile).works) == ([], True)
+        assert (plan.dangers, QuorumState(plan.meanwhile).works) == ([], True)
         assert not any(one.leads for one in plan.after if one.address == address)
         assert have_led.isdisjoint(plan.next_leaders)
         have_led.update(plan.next_leaders)
         if is_needed(plan, node):
             [step] = [step for step in plan.steps if isinstance(step, QuorumCheckStep)]
             group = {one.address for one in step.candidates[: step.needed]}
-            assert (len(group), group <= have_led - {address}) == (Standing(members).quorum, True)
+            assert (len(group), group <= have_led - {address}) == (QuorumState(members).quorum, True)
         have_led.discard(address)
     assert found.last_transfer is None or found.last_transfer.address not in have_led
 

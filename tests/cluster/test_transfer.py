@@ -12,7 +12,7 @@ import pytest
 from dqshell.cluster.leadership import transfer_guards
 from dqshell.cluster.leadership.handover import TransferPlan, hand_over
 from dqshell.cluster.leadership.transfer import consequence, move, plan
-from dqshell.cluster.status.probe import look
+from dqshell.cluster.status.probe import probe_nodes
 from dqshell.cluster.status.target import Target
 from dqshell.driver import Connection, Network, Session
 from dqshell.driver.quirks.releases import KEEPS_TRANSACTIONS, KINDS, MIXES_PAGES, Releases
@@ -61,7 +61,7 @@ def another(cluster: Sandbox, number: int) -> int:
 
 def transfer(cluster: Sandbox, target: str | None) -> TransferPlan:
     """TransferPlan it and do it; the plan."""
-    planned = plan(look(cluster.addresses), target)
+    planned = plan(probe_nodes(cluster.addresses), target)
     assert carry_out(planned)
     return planned
 
@@ -82,7 +82,7 @@ NAMES: dict[str, Callable[[Sandbox, int], str]] = {
 def test_leadership_moves_to_the_node_that_is_named_by(kind: str, cluster: Sandbox) -> None:
     old = leader_of(cluster)
     new = another(cluster, old)
-    planned = plan(look(cluster.addresses), NAMES[kind](cluster, new))
+    planned = plan(probe_nodes(cluster.addresses), NAMES[kind](cluster, new))
     assert (planned.leader.address, planned.next_leader.address) == (
         cluster.addresses[old - 1],
         cluster.addresses[new - 1],
@@ -118,7 +118,7 @@ def test_without_a_name_it_moves_to_a_voter_that_answers(fresh_cluster: ClusterF
 
 def test_a_node_that_leads_already_is_left_alone(cluster: Sandbox) -> None:
     leader = leader_of(cluster)
-    planned = plan(look(cluster.addresses), cluster.addresses[leader - 1])
+    planned = plan(probe_nodes(cluster.addresses), cluster.addresses[leader - 1])
     assert planned.is_done
     assert carry_out(planned) == 0
     assert leader_of(cluster) == leader
@@ -127,7 +127,7 @@ def test_a_node_that_leads_already_is_left_alone(cluster: Sandbox) -> None:
 def test_one_node_of_the_cluster_is_enough_to_ask(cluster: Sandbox) -> None:
     old = leader_of(cluster)
     new = another(cluster, old)
-    carry_out(plan(look(cluster.addresses[another(cluster, new) - 1 :][:1]), cluster.addresses[new - 1]))
+    carry_out(plan(probe_nodes(cluster.addresses[another(cluster, new) - 1 :][:1]), cluster.addresses[new - 1]))
     assert leader_of(cluster) == new
 
 
@@ -139,7 +139,7 @@ def test_a_target_that_does_not_answer_is_refused(state: str, fresh_cluster: Clu
     target = another(cluster, leader)
     cluster.kill(target) if state == "killed" else cluster.pause(target)
     with pytest.raises(Refused) as caught:
-        plan(look(cluster.addresses, Network(3.0)), cluster.addresses[target - 1])
+        plan(probe_nodes(cluster.addresses, Network(3.0)), cluster.addresses[target - 1])
     reason = "cannot connect: connection refused" if state == "killed" else "handshake: no answer within 3 s"
     assert caught.value.message == f"{cluster.addresses[target - 1]} does not answer ({reason}), so it cannot lead"
     assert caught.value.exit_code is ExitCode.REFUSED
@@ -154,19 +154,19 @@ def test_only_a_voter_can_be_the_target(fresh_cluster: ClusterFactory) -> None:
         connection.assign(spare.id, SPARE)
     for node, role in ((standby, "a stand-by"), (spare, "a spare")):
         with pytest.raises(Refused) as caught:
-            plan(look(cluster.addresses), node.address)
+            plan(probe_nodes(cluster.addresses), node.address)
         assert caught.value.message == Facts(f"{node.address} is {role}", "only a voter")
     with pytest.raises(Refused) as caught:
-        plan(look(cluster.addresses), None)
+        plan(probe_nodes(cluster.addresses), None)
     assert caught.value.message == Facts("no other voter", "cannot move")
 
 
 def test_a_node_that_is_no_member_is_refused(cluster: Sandbox) -> None:
     with pytest.raises(InterfaceError) as caught:
-        plan(look(cluster.addresses), "gone.invalid:9001")
+        plan(probe_nodes(cluster.addresses), "gone.invalid:9001")
     assert caught.value.message == Facts("'gone.invalid:9001' is not a node")
     with pytest.raises(Refused) as refused:
-        plan(look([*cluster.addresses, NOBODY]), NOBODY)
+        plan(probe_nodes([*cluster.addresses, NOBODY]), NOBODY)
     assert refused.value.message == Facts(f"{NOBODY} is not a member", "only a voter")
 
 
@@ -176,9 +176,9 @@ def test_where_nobody_leads_nothing_can_be_transferred(fresh_cluster: ClusterFac
     for number in {1, 2, 3} - {leader}:
         cluster.kill(number)
     survivor = cluster.addresses[leader - 1]
-    wait_until(lambda: look([survivor]).leader is None, "a leader without a majority does not step down")
+    wait_until(lambda: probe_nodes([survivor]).leader is None, "a leader without a majority does not step down")
     with pytest.raises(NoLeader) as caught:
-        plan(look(cluster.addresses), survivor)
+        plan(probe_nodes(cluster.addresses), survivor)
     assert caught.value.report == [
         f"{node.address}: " + ("knows no leader" if node.number == leader else "cannot connect: connection refused")
         for node in cluster.nodes
@@ -189,8 +189,8 @@ def test_of_two_transfers_at_the_same_time_both_end_and_one_leader_is_left(fresh
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
     old = leader_of(cluster)
     plans = [
-        plan(look(cluster.addresses), cluster.addresses[another(cluster, old) - 1]),
-        plan(look(cluster.addresses), cluster.addresses[another(cluster, another(cluster, old)) - 1]),
+        plan(probe_nodes(cluster.addresses), cluster.addresses[another(cluster, old) - 1]),
+        plan(probe_nodes(cluster.addresses), cluster.addresses[another(cluster, another(cluster, old)) - 1]),
     ]
     ends: list[str] = []
 
@@ -217,7 +217,7 @@ def test_of_two_transfers_at_the_same_time_both_end_and_one_leader_is_left(fresh
 def test_the_old_leader_gone_before_the_order_means_that_nothing_was_done(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster()
     old = leader_of(cluster)
-    planned = plan(look(cluster.addresses), None)
+    planned = plan(probe_nodes(cluster.addresses), None)
     cluster.kill(old)
     with pytest.raises(NodeUnreachable) as caught:
         carry_out(planned)
@@ -228,7 +228,7 @@ def test_an_order_to_a_node_that_does_not_lead_any_more_is_not_carried_out(fresh
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
     old = leader_of(cluster)
     first, second = (number for number in (1, 2, 3) if number != old)
-    late = plan(look(cluster.addresses), cluster.addresses[second - 1])
+    late = plan(probe_nodes(cluster.addresses), cluster.addresses[second - 1])
     transfer(cluster, cluster.addresses[first - 1])
     with pytest.raises(Error) as caught:
         carry_out(late)
@@ -243,7 +243,7 @@ def test_where_somebody_else_was_faster_the_leadership_still_gets_to_where_it_wa
     target = Target(cluster.addresses, Network())
     old = leader_of(cluster)
     first, second = (cluster.addresses[number - 1] for number in (1, 2, 3) if number != old)
-    view = look(cluster.addresses)
+    view = probe_nodes(cluster.addresses)
     anywhere, there, here = (
         plan(view, None, away_from=cluster.addresses[old - 1]),
         plan(view, second),
@@ -267,7 +267,7 @@ def test_a_target_that_freezes_at_the_last_moment_may_still_take_over_when_it_wa
 ) -> None:
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
     target = another(cluster, leader_of(cluster))
-    planned = plan(look(cluster.addresses), cluster.addresses[target - 1])
+    planned = plan(probe_nodes(cluster.addresses), cluster.addresses[target - 1])
     cluster.pause(target)
     with pytest.raises(AdministrationFailed) as caught:
         carry_out(planned, wait=LIMIT)
@@ -279,7 +279,7 @@ def test_an_interrupt_behind_the_order_leaves_it_unknown(
     fresh_cluster: ClusterFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
-    planned = plan(look(cluster.addresses), None)
+    planned = plan(probe_nodes(cluster.addresses), None)
     order = Connection.transfer
 
     def interrupted(connection: Connection, id: int, timeout: float | None = None) -> None:
@@ -298,7 +298,7 @@ def test_an_interrupt_behind_the_order_leaves_it_unknown(
 
 def misled(cluster: Sandbox) -> TransferPlan:
     """A plan whose order names one node, while another one is waited for."""
-    planned = plan(look(cluster.addresses), None)
+    planned = plan(probe_nodes(cluster.addresses), None)
     expected = next(node for node in planned.view.nodes if node not in (planned.leader, planned.next_leader))
     expected.id = planned.next_leader.id
     return TransferPlan(planned.view, planned.leader, expected)
@@ -310,7 +310,7 @@ def test_a_target_that_was_demoted_meanwhile_is_refused_and_somebody_else_does_w
 ) -> None:
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
     target = Target(cluster.addresses, Network())
-    planned = plan(look(cluster.addresses), None)
+    planned = plan(probe_nodes(cluster.addresses), None)
     assert planned.next_leader.id is not None
     with Connection.connect(planned.leader.address) as connection:
         connection.assign(planned.next_leader.id, SPARE)
@@ -329,7 +329,7 @@ def test_a_target_that_is_behind_learns_who_the_members_are_before_it_leads(fres
     cluster = fresh_cluster(spares=1, latency_ms=UNHURRIED_MS)
     leader = leader_of(cluster, [1, 2, 3])
     target = leader % 3 + 1
-    planned = plan(look(cluster.addresses), cluster.addresses[target - 1])
+    planned = plan(probe_nodes(cluster.addresses), cluster.addresses[target - 1])
     cluster.pause(target)
     with Connection.connect(cluster.addresses[leader - 1]) as connection:
         connection.assign(cluster.nodes[3].id, VOTER)  # the other three are a majority
@@ -383,7 +383,7 @@ def test_the_time_without_a_leader_is_that_of_all_attempts(
     monkeypatch: pytest.MonkeyPatch,
     carry: Callable[[TransferPlan, Target, Notices], tuple[str, float | None]],
 ) -> None:
-    planned, heard = plan(look(cluster.addresses), None), Notices()
+    planned, heard = plan(probe_nodes(cluster.addresses), None), Notices()
 
     def taken_back(*_: object) -> float:
         monkeypatch.undo()
@@ -400,7 +400,7 @@ def test_where_the_leader_dies_before_the_order_it_is_named_and_nobody_counts_th
     fresh_cluster: ClusterFactory,
 ) -> None:
     cluster = fresh_cluster()
-    planned, heard = plan(look(cluster.addresses), None), Notices()
+    planned, heard = plan(probe_nodes(cluster.addresses), None), Notices()
     cluster.kill(leader_of(cluster))
     assert carry_out_there(planned, Target(cluster.addresses, Network()), heard) == (planned.next_leader.address, None)
     assert heard.heard[0] == f"{planned.leader.address}: cannot connect: connection refused; trying again"
@@ -433,7 +433,7 @@ def test_a_leader_that_freezes_with_the_order_does_not_keep_the_leadership_from_
     network = Freezing(1.0)
     target = cluster.addresses[another(cluster, old) - 1]
     leader, _ = carry_out_there(
-        plan(look(cluster.addresses), target), Target(cluster.addresses, network, 20.0), Notices()
+        plan(probe_nodes(cluster.addresses), target), Target(cluster.addresses, network, 20.0), Notices()
     )
     assert leader == target
     assert leads(target)
@@ -443,7 +443,7 @@ def test_a_leader_that_freezes_with_the_order_does_not_keep_the_leadership_from_
 def test_voters_that_come_to_no_end_are_given_up(fresh_cluster: ClusterFactory) -> None:
     """tests/cluster/verdicts/test_elections.py has the other ways in which a transfer can fail."""
     cluster = fresh_cluster(latency_ms=1000)  # without followers, the leader leads on for 15 s
-    planned = plan(look(cluster.addresses), None)
+    planned = plan(probe_nodes(cluster.addresses), None)
     followers = [node.address for node in planned.view.nodes if node is not planned.leader]
     numbers = [cluster.addresses.index(address) + 1 for address in followers]
     with Connection.connect(planned.leader.address) as connection:
@@ -459,28 +459,28 @@ def test_voters_that_come_to_no_end_are_given_up(fresh_cluster: ClusterFactory) 
 def test_who_leads_may_be_expected(cluster: Sandbox) -> None:
     leader = leader_of(cluster)
     here, there = cluster.addresses[leader - 1], cluster.addresses[another(cluster, leader) - 1]
-    assert plan(look(cluster.addresses), there, expected=here).leader.address == here
+    assert plan(probe_nodes(cluster.addresses), there, expected=here).leader.address == here
     with pytest.raises(Refused) as caught:
-        plan(look(cluster.addresses), here, expected=there)
+        plan(probe_nodes(cluster.addresses), here, expected=there)
     assert caught.value.message == f"{here} leads, not {there}"
 
 
 def test_away_from_a_node_that_leads_is_anywhere_else_and_otherwise_there_is_nothing_to_do(cluster: Sandbox) -> None:
     leader = leader_of(cluster)
     here, there = cluster.addresses[leader - 1], cluster.addresses[another(cluster, leader) - 1]
-    away = plan(look(cluster.addresses), None, away_from=here)
+    away = plan(probe_nodes(cluster.addresses), None, away_from=here)
     assert (away.leader.address, away.is_done) == (here, False)
-    assert plan(look(cluster.addresses), None, away_from=there).is_done
-    assert plan(look(cluster.addresses), there, away_from=here).next_leader.address == there
+    assert plan(probe_nodes(cluster.addresses), None, away_from=there).is_done
+    assert plan(probe_nodes(cluster.addresses), there, away_from=here).next_leader.address == there
     with pytest.raises(InterfaceError):
-        plan(look(cluster.addresses), here, away_from=here)
+        plan(probe_nodes(cluster.addresses), here, away_from=here)
 
 
 @pytest.mark.timing
 @pytest.mark.slow
 def test_where_the_transfer_fails_the_next_voter_is_tried(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
-    planned = plan(look(cluster.addresses), None)
+    planned = plan(probe_nodes(cluster.addresses), None)
     target = cluster.addresses.index(planned.next_leader.address) + 1
     cluster.pause(target)
     heard = Notices()
@@ -497,7 +497,7 @@ def test_an_open_transaction_on_the_old_leader_is_lost_and_says_so(cluster: Sand
         session.run("CREATE TABLE t (a)")
         session.run("BEGIN")
         session.run("INSERT INTO t VALUES (1)")
-        carry_out(plan(look(cluster.addresses), None))
+        carry_out(plan(probe_nodes(cluster.addresses), None))
         with pytest.raises(Error) as caught:
             session.run("COMMIT")
         assert caught.value.outcome is Outcome.NOT_APPLIED

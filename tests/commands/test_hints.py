@@ -26,11 +26,11 @@ NOT_OPTIONS_OF_COMMANDS = (
     "commands.kube.export._to_etcd",  # of etcd and the API server
     "commands.prompt.",  # of dot-commands
     "config.sandbox.sandbox_command",  # of the sandbox's command that it writes
-    "kube.verdict._clear_text",  # of kubectl
-    "kube.verdict._compaction",  # of k8s-dqlite
-    "kube.verdict._crowds",  # of kubectl and the API server
+    "tools.kube.verdict._clear_text",  # of kubectl
+    "tools.kube.verdict._compaction",  # of k8s-dqlite
+    "tools.kube.verdict._crowds",  # of kubectl and the API server
     "applications.",  # of their own commands
-    "recovery.placing.",  # of mv and tar
+    "tools.recovery.placing.",  # of mv and tar
     "render.settings.",  # of .mode and -f
     "sql.other_dialects._ADVICE",  # of the import that it writes
     "sql.resuming.shell_lines.",  # of the programs that a script runs
@@ -41,9 +41,9 @@ ONLY_IF_THE_COMMAND_HAS_IT = {
     ("output.console.Console.stuck", "--statement-timeout"),  # likewise
     ("errors.classes.how_to_wait", "--busy-timeout"),  # see test_settings_everywhere.py
     ("commands.sql.offline.open_offline", "--at"),  # only if it was given
-    ("history.selection.warning_if_later", "--at"),  # likewise
+    ("tools.history.selection.warning_if_later", "--at"),  # likewise
     ("output.report._how_to_resume", "--resume-from"),  # only a script has a place to resume from
-    ("commands.framework.operator._taken_back", "--force"),  # `transfer` does not call it
+    ("commands.framework.interactive_admin._taken_back", "--force"),  # `transfer` does not call it
     ("cluster.membership.change._StepRunner._check_quorum", "--no-proof"),  # only `drain --strict` needs the check
     ("monitoring.examination._NOT_PROVEN", "--prove"),  # only `report` shows these, too, and names `health`
     ("monitoring.examination._NOT_WRITTEN", "--write"),

@@ -10,7 +10,7 @@ from dqshell import applications
 from dqshell.cluster.planning.plan import remove
 from dqshell.cluster.status.quorum import Member
 from dqshell.cluster.status.target import Target
-from dqshell.commands.framework.operator import Operator
+from dqshell.commands.framework.interactive_admin import InteractiveAdmin
 from dqshell.driver import SPARE, VOTER, Network, Session
 from dqshell.errors import Refused
 from tests.facts import Facts
@@ -42,19 +42,19 @@ def lxd(cluster: Sandbox) -> Iterator[Target]:
 
 def test_the_command_of_the_application_is_named(lxd: Target) -> None:
     with pytest.raises(Refused) as caught:
-        Operator(console(), lxd).check_removal(_MEMBER)
+        InteractiveAdmin(console(), lxd).check_removal(_MEMBER)
     assert "lxc cluster remove 'm 2'" in str(caught.value.advice)
     with pytest.raises(Refused, match="LXD"):
-        Operator(console(), lxd).check_new_role(_MEMBER, SPARE)
+        InteractiveAdmin(console(), lxd).check_new_role(_MEMBER, SPARE)
     with pytest.raises(Refused, match="LXD"):
-        Operator(console(), lxd).check_addition()
+        InteractiveAdmin(console(), lxd).check_addition()
 
 
 def test_three_members_of_the_control_plane_are_the_only_ones_that_vote(lxd: Target) -> None:
     def losing(*roles: tuple[str, int]) -> bool:
-        operator = Operator(console(), lxd)
-        operator.warn_if_taken_back(roles)
-        return "control-plane" in said(operator.console.environment.stderr)
+        admin = InteractiveAdmin(console(), lxd)
+        admin.warn_if_taken_back(roles)
+        return "control-plane" in said(admin.console.environment.stderr)
 
     with Session(lxd.addresses, "db.bin") as session:
         session.run("INSERT INTO nodes_roles VALUES (1, 3), (2, 3), (3, 2)")
@@ -65,18 +65,18 @@ def test_three_members_of_the_control_plane_are_the_only_ones_that_vote(lxd: Tar
 
 
 def test_other_clusters_are_not_concerned(cluster: Sandbox) -> None:
-    operator = Operator(console(), Target(cluster.addresses, Network()))
-    operator.check_removal(_MEMBER)
-    operator.check_new_role(_MEMBER, SPARE)
-    operator.check_addition()
-    operator.warn_if_taken_back([(_ADDRESSES[4], VOTER)])
-    assert said(operator.console.environment.stderr) == ""
+    admin = InteractiveAdmin(console(), Target(cluster.addresses, Network()))
+    admin.check_removal(_MEMBER)
+    admin.check_new_role(_MEMBER, SPARE)
+    admin.check_addition()
+    admin.warn_if_taken_back([(_ADDRESSES[4], VOTER)])
+    assert said(admin.console.environment.stderr) == ""
 
 
-def operator_of(name: str, cluster: Sandbox) -> Operator:
+def operator_of(name: str, cluster: Sandbox) -> InteractiveAdmin:
     network = Network()
     network.application = applications.by_name(name) if name else None
-    return Operator(console(), Target(cluster.addresses, network))
+    return InteractiveAdmin(console(), Target(cluster.addresses, network))
 
 
 @pytest.mark.parametrize(
@@ -91,14 +91,14 @@ def test_juju_and_kubernetes_get_a_warning_with_their_command(cluster, name, to_
     with Session(cluster.addresses, "controller") as session:
         session.run("CREATE TABLE controller_node (controller_id, dqlite_node_id, dqlite_bind_address)")
         session.run("INSERT INTO controller_node VALUES ('7', ?, '127.0.0.1')", (str(cluster.nodes[1].id),))
-        operator = operator_of(name, cluster)
-        node = next(one for one in operator.members()[1] if one.id == cluster.nodes[1].id)
-        operator.check_addition()
-        operator.check_new_role(node, VOTER)
-        operator.check_new_role(node, SPARE)
-        operator.check_removal(node)
+        admin = operator_of(name, cluster)
+        node = next(one for one in admin.members()[1] if one.id == cluster.nodes[1].id)
+        admin.check_addition()
+        admin.check_new_role(node, VOTER)
+        admin.check_new_role(node, SPARE)
+        admin.check_removal(node)
         session.run("DROP TABLE controller_node")
-    warnings = said(operator.console.environment.stderr).split("warning: ")[1:]
+    warnings = said(admin.console.environment.stderr).split("warning: ")[1:]
     assert warnings == [Facts(to_add), Facts(to_add), Facts(to_remove), Facts(to_remove)]
 
 

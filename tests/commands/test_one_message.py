@@ -115,10 +115,10 @@ def test_an_outage_at_the_prompt_gets_one_message(fresh_cluster: ClusterFactory,
             with pytest.raises(NoLeader):
                 session.run("SELECT 1")
         for _ in range(3):
-            keeper.check_connection(probe.look(session.addresses, session.network), monotonic())
+            keeper.check_connection(probe.probe_nodes(session.addresses, session.network), monotonic())
         cluster.start(1)
         leader_of(cluster)
-        keeper.check_connection(probe.look(session.addresses, session.network), monotonic())
+        keeper.check_connection(probe.probe_nodes(session.addresses, session.network), monotonic())
     assert news == ([] if is_told_by_a_statement else [Facts("no node answers", ".health")])
     assert said(output.environment.stderr) == f"notice: reconnected to {cluster.addresses[0]}\n"
 
@@ -133,7 +133,7 @@ def test_a_transaction_that_is_lost_at_the_prompt_gets_one_message(script: Shell
         wire.cut("fin")
 
     def is_noticed() -> bool:
-        keeper.check_connection(probe.look(session.addresses, session.network), monotonic())
+        keeper.check_connection(probe.probe_nodes(session.addresses, session.network), monotonic())
         return bool(news) and session.node is not None
 
     wait_until(is_noticed, "the loss was not noticed")

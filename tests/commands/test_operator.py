@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from dqshell.cluster.status.target import Target
-from dqshell.commands.framework.operator import Operator
+from dqshell.commands.framework.interactive_admin import InteractiveAdmin
 from dqshell.driver import Network
 from tests.driver.nodes import leader_of
 from tests.memory import console, said
@@ -19,7 +19,7 @@ def test_what_is_done_stays_done_though_the_majority_is_lost_at_that_moment(fres
     for number in {1, 2, 3} - {leader_of(cluster)}:
         cluster.kill(number)
     out = console()
-    Operator(out, Target(cluster.addresses, Network())).conclude("it is so", []).show(out, has_format=False)
+    InteractiveAdmin(out, Target(cluster.addresses, Network())).conclude("it is so", []).show(out, has_format=False)
     assert said(out.environment.stdout) == (
         "it is so; but since then: 3 voters, 1 online, quorum 2: NO QUORUM, 1 more must come back\n"
     )

@@ -10,7 +10,7 @@ from struct import pack
 from typing import TYPE_CHECKING
 
 from dqshell.data_directory import lz4
-from dqshell.data_directory.configuration import Configuration, StoredMember, encode_configuration
+from dqshell.data_directory.configuration import RaftConfiguration, StoredMember, encode_configuration
 from dqshell.data_directory.metadata import RaftMetadata, encode_metadata
 from dqshell.data_directory.segments import COMMAND, encode_segment
 from dqshell.data_directory.source import ByteSource, checksum
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 SIZE = 4096
 
-ONE = Configuration((StoredMember(1, "n1.invalid:9001", 0),), 1)
+ONE = RaftConfiguration((StoredMember(1, "n1.invalid:9001", 0),), 1)
 
 
 class Preferences(ctypes.Structure):
@@ -136,7 +136,7 @@ class Home:
         path.write_bytes(entries(first, last, term) + bytes(4096))
         return path
 
-    def snapshot(self, index: int, term: int = 1, members: Configuration = ONE) -> Path:
+    def snapshot(self, index: int, term: int = 1, members: RaftConfiguration = ONE) -> Path:
         path = self.path / f"snapshot-{term}-{index}-77"
         main = first_page(index) + free_list(index) + b"".join(page(number % 256) for number in range(3, index + 1))
         path.write_bytes(compress(snapshot_data(library=(main, b""))))
@@ -166,7 +166,7 @@ def source_of(data: bytes) -> ByteSource:
     return ByteSource(BytesIO(data))
 
 
-def encode_snapshot_meta(configuration: Configuration) -> bytes:
+def encode_snapshot_meta(configuration: RaftConfiguration) -> bytes:
     """The file NAME.meta of a snapshot."""
     members = encode_configuration(configuration)
     rest = configuration.index.to_bytes(8, "little") + len(members).to_bytes(8, "little") + members

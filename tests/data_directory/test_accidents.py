@@ -19,7 +19,7 @@ from dqshell.data_directory.directory import read_directory
 from dqshell.data_directory.names import ClosedSegment
 from dqshell.data_directory.recovery import find_flaw, recover_log
 from dqshell.data_directory.segments import COMMAND, encode_segment
-from dqshell.data_directory.start import Start, predict_start, sort_as_a_node
+from dqshell.data_directory.start import PredictedStart, predict_start, sort_as_a_node
 from tests.data_directory.build import Home, command, first_page, flip, page, segment
 from tests.data_directory.test_directory import pages
 from tests.data_directory.test_recovery import MEMBERS, recovered, written
@@ -52,7 +52,7 @@ def test_a_stray_segment_inside_a_whole_one_is_left_out(home: Home) -> None:
     found = read(home)
     assert (kinds(found), dropped(found)) == ({stray.name: "overlap"}, {stray.name: "1 transaction"})
     assert pages(home) == list(range(1, 21))
-    assert predict_start(found, 1) == Start(last=20)
+    assert predict_start(found, 1) == PredictedStart(last=20)
     assert recovered(home.path).last.index == 21
 
 
@@ -62,8 +62,8 @@ def test_a_node_prefers_the_shorter_of_two_segments_that_begin_alike(home: Home)
     short = home.closed(5, 11)
     found = read(home)
     assert (found.last.index, found.left_out) == (20, [])
-    assert predict_start(found, 1) == Start(last=11)
-    assert predict_start(found, 1, [short.name]) == Start(last=20)
+    assert predict_start(found, 1) == PredictedStart(last=11)
+    assert predict_start(found, 1, [short.name]) == PredictedStart(last=20)
 
 
 @pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="the prediction is for glibc")

@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from dqshell.data_directory.configuration import Configuration, StoredMember, encode_configuration
-from dqshell.data_directory.description import Position
+from dqshell.data_directory.configuration import RaftConfiguration, StoredMember, encode_configuration
+from dqshell.data_directory.description import LogPosition
 from dqshell.data_directory.directory import read_directory
 from dqshell.data_directory.metadata import RaftMetadata, encode_metadata
 from dqshell.data_directory.pages import Collector, SizeCollector
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from dqshell.data_directory.description import DataDirectory
 
-TWO = Configuration((StoredMember(1, "a.invalid:1", 0), StoredMember(2, "a.invalid:2", 1)), 5)
+TWO = RaftConfiguration((StoredMember(1, "a.invalid:1", 0), StoredMember(2, "a.invalid:2", 1)), 5)
 
 
 class Numbers(Collector):
@@ -69,8 +69,8 @@ def test_a_log_without_a_snapshot(home: Home) -> None:
     found = read(home)
     assert found.metadata == RaftMetadata(3, 4, 1)
     assert found.configuration == ONE
-    assert (found.first, found.last) == (1, Position(4, 12))
-    assert found.terms == [Position(1, 1), Position(2, 2), Position(4, 12)]
+    assert (found.first, found.last) == (1, LogPosition(4, 12))
+    assert found.terms == [LogPosition(1, 1), LogPosition(2, 2), LogPosition(4, 12)]
     assert [found.term_at(index) for index in (0, 1, 2, 11, 12, 13)] == [None, 1, 2, 2, 4, None]
     assert not found.damage
     assert pages(home) == list(range(2, 13))
@@ -86,7 +86,7 @@ def test_entries_follow_a_snapshot(home: Home) -> None:
     assert found.snapshot
     assert (found.snapshot.term, found.snapshot.index) == (2, 20)
     assert found.configuration == TWO
-    assert (found.first, found.last) == (15, Position(2, 25))
+    assert (found.first, found.last) == (15, LogPosition(2, 25))
     assert not found.damage
     assert pages(home) == list(range(1, 26))
 
@@ -95,7 +95,7 @@ def test_segments_older_than_the_snapshot_are_left_out(home: Home) -> None:
     home.snapshot(10)
     home.closed(1, 8)
     found = read(home)
-    assert (found.first, found.last, found.damage) == (11, Position(1, 10), [])
+    assert (found.first, found.last, found.damage) == (11, LogPosition(1, 10), [])
 
 
 def test_a_log_that_ends_before_the_snapshot_is_damaged(home: Home) -> None:
@@ -115,7 +115,7 @@ def test_a_gap_ends_the_log(home: Home, covered: int) -> None:
     home.opened(1, 10, 12)
     found = read(home)
     assert damage(found) == [(later.name, "gap", 6, 7)]
-    assert found.last == Position(1, 5)
+    assert found.last == LogPosition(1, 5)
 
 
 def test_of_two_segments_that_begin_alike_the_longer_one_counts(home: Home) -> None:
@@ -124,7 +124,7 @@ def test_of_two_segments_that_begin_alike_the_longer_one_counts(home: Home) -> N
     half.write_bytes(half.read_bytes()[:40])
     found = read(home)
     assert damage(found) == [(half.name, "overlap", 0, 0)]
-    assert found.last == Position(1, 9)
+    assert found.last == LogPosition(1, 9)
 
 
 def test_a_damaged_segment_ends_the_log_but_not_the_search_for_damage(home: Home) -> None:
@@ -134,7 +134,7 @@ def test_a_damaged_segment_ends_the_log_but_not_the_search_for_damage(home: Home
     flip(second, 100)
     found = read(home)
     assert damage(found) == [(first.name, "corrupt", 6, 6), (second.name, "corrupt", 7, 7)]
-    assert found.last == Position(1, 5)
+    assert found.last == LogPosition(1, 5)
     assert pages(home) == [1, 2, 3, 4, 5]
 
 
@@ -143,7 +143,7 @@ def test_damage_before_the_snapshot_keeps_nothing_from_being_read(home: Home) ->
     flip(home.closed(1, 9), 100)
     found = read(home)
     assert damage(found) == [(f"{1:016}-{9:016}", "corrupt", 1, 1)]
-    assert found.last == Position(1, 9)
+    assert found.last == LogPosition(1, 9)
 
 
 def test_an_older_snapshot_and_the_log_replace_a_damaged_one(home: Home) -> None:
@@ -155,7 +155,7 @@ def test_an_older_snapshot_and_the_log_replace_a_damaged_one(home: Home) -> None
     assert damage(found) == [(newest.name, "corrupt", 0, 0)]
     assert found.snapshot
     assert found.snapshot.index == 4
-    assert found.last == Position(1, 9)
+    assert found.last == LogPosition(1, 9)
     assert pages(home) == list(range(1, 10))
 
 
@@ -173,7 +173,7 @@ def test_an_open_segment_that_was_cut_off_is_damaged(home: Home) -> None:
     path.write_bytes(path.read_bytes()[: 3 * SIZE])
     found = read(home)
     assert damage(found) == [("open-1", "cut-off", 3, 3)]
-    assert found.last == Position(1, 2)
+    assert found.last == LogPosition(1, 2)
 
 
 def test_entries_after_a_damaged_one_in_an_open_segment_are_lost(home: Home) -> None:
@@ -187,7 +187,7 @@ def test_a_segment_that_was_copied_while_open_and_again_when_closed(home: Home) 
     home.opened(2, 6, 7)
     found = read(home)
     assert damage(found) == [("open-1", "overlap", 0, 0)]
-    assert found.last == Position(1, 7)
+    assert found.last == LogPosition(1, 7)
 
 
 def test_an_open_segment_that_repeats_the_transactions_of_a_closed_one(home: Home) -> None:
@@ -195,7 +195,7 @@ def test_an_open_segment_that_repeats_the_transactions_of_a_closed_one(home: Hom
     home.write(1, [on, off, on, off])
     (home.path / "open-2").write_bytes(segment([(1, COMMAND, on), (1, COMMAND, off)]) + bytes(4096))
     found = read(home)
-    assert (found.damage, found.last) == ([], Position(1, 6))
+    assert (found.damage, found.last) == ([], LogPosition(1, 6))
 
 
 def test_metadata_older_than_the_log_are_damaged(home: Home) -> None:

@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from dqshell.data_directory.configuration import (
-    Configuration,
+    RaftConfiguration,
     StoredMember,
     decode_configuration,
     decode_snapshot_meta,
@@ -33,7 +33,7 @@ IDS = st.integers(1, 2**64 - 1)
 ADDRESSES = st.binary(max_size=40).map(lambda data: data.replace(b"\0", b"x").decode("utf-8", "surrogateescape"))
 MEMBERS = st.builds(StoredMember, IDS, ADDRESSES, st.integers(0, 2))
 CONFIGURATIONS = st.builds(
-    Configuration,
+    RaftConfiguration,
     st.lists(MEMBERS, max_size=5, unique_by=lambda member: member.id).map(tuple),
     U64,
 )
@@ -63,19 +63,19 @@ def test_metadata_are_read_as_they_were_written(version: int, term: int, vote: i
 
 
 @given(configuration=CONFIGURATIONS)
-def test_members_are_read_as_they_were_written(configuration: Configuration) -> None:
+def test_members_are_read_as_they_were_written(configuration: RaftConfiguration) -> None:
     assert decode_configuration(encode_configuration(configuration), configuration.index) == configuration
     assert decode_snapshot_meta(encode_snapshot_meta(configuration)) == configuration
 
 
 def test_roles_have_other_numbers_on_the_disk() -> None:
     members = tuple(StoredMember(role + 1, "", role) for role in range(3))
-    data = encode_configuration(Configuration(members))
+    data = encode_configuration(RaftConfiguration(members))
     assert [data[9 + 10 * at + 9] for at in range(3)] == [1, 0, 2]
 
 
 def test_a_role_of_a_newer_release_is_an_unknown_format() -> None:
-    data = bytearray(encode_configuration(Configuration((StoredMember(1, "", 0),))))
+    data = bytearray(encode_configuration(RaftConfiguration((StoredMember(1, "", 0),))))
     data[18] = 3
     with pytest.raises(Damaged, match="the unknown role 3") as caught:
         decode_configuration(bytes(data))

@@ -6,7 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.data_directory.configuration import Configuration, StoredMember, decode_snapshot_meta, encode_configuration
+from dqshell.data_directory.configuration import (
+    RaftConfiguration,
+    StoredMember,
+    decode_snapshot_meta,
+    encode_configuration,
+)
 from dqshell.data_directory.damage import Damaged
 from dqshell.data_directory.directory import read_directory
 from dqshell.data_directory.metadata import RaftMetadata, encode_metadata
@@ -29,7 +34,7 @@ from tests.data_directory.build import (
 )
 from tests.facts import Facts
 
-TWICE = Configuration(ONE.members * 2)
+TWICE = RaftConfiguration(ONE.members * 2)
 
 
 @pytest.mark.parametrize("is_compressed", [False, True])
@@ -52,7 +57,7 @@ def test_a_malformed_snapshot_is_refused(content: bytes, fact: str, is_compresse
 
 
 def test_a_fault_in_the_members_of_a_snapshot_has_its_offset_in_the_file() -> None:
-    data = encode_snapshot_meta(Configuration((*ONE.members, StoredMember(1, "again", 0))))
+    data = encode_snapshot_meta(RaftConfiguration((*ONE.members, StoredMember(1, "again", 0))))
     with pytest.raises(Damaged, match="list of members") as caught:
         decode_snapshot_meta(data)
     assert caught.value.at == data.index(b"again") - 8

@@ -10,8 +10,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from dqshell.data_directory.configuration import Configuration, StoredMember
-from dqshell.data_directory.description import DataDirectory, Position
+from dqshell.data_directory.configuration import RaftConfiguration, StoredMember
+from dqshell.data_directory.description import DataDirectory, LogPosition
 from dqshell.data_directory.directory import read_directory
 from dqshell.data_directory.metadata import RaftMetadata, encode_metadata
 from dqshell.data_directory.recovery import RecoveredLog, find_flaw, recover_log
@@ -47,15 +47,15 @@ def test_the_entry_is_newer_than_all_entries_and_votes(tmp_path: Path) -> None:
     (tmp_path / "metadata2").write_bytes(encode_metadata(RaftMetadata(4, 9, 1)))
     found = recovered(tmp_path)
     assert not found.damage
-    assert found.last == Position(1_000_009, 9)
-    assert found.configuration == Configuration(MEMBERS, 9)
+    assert found.last == LogPosition(1_000_009, 9)
+    assert found.configuration == RaftConfiguration(MEMBERS, 9)
     assert found.metadata == RaftMetadata(5, 1_000_009, 0)
     assert [one.closed for one in found.segments] == [True] * 3
 
 
 def test_of_an_empty_directory_only_the_entry_is_left(tmp_path: Path) -> None:
     found = recovered(tmp_path)
-    assert (found.last, found.configuration) == (Position(1_000_000, 1), Configuration(MEMBERS, 1))
+    assert (found.last, found.configuration) == (LogPosition(1_000_000, 1), RaftConfiguration(MEMBERS, 1))
 
 
 def test_too_many_members_are_refused(tmp_path: Path) -> None:

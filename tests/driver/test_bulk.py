@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from dqshell.driver import Connection, Session
-from dqshell.driver.bulk.batch import Rejected, most_rows
+from dqshell.driver.bulk.batch import RejectedRow, most_rows
 from dqshell.driver.bulk.insert import MAX_CAREFUL_BATCH_ROWS, Bulk
 from dqshell.driver.bulk.pack import Pack
 from dqshell.errors import (
@@ -130,7 +130,7 @@ def test_the_first_bad_row_is_an_error_and_the_rows_before_it_are_applied(sessio
 
 
 def test_bad_rows_are_rejected_with_their_origin_and_their_reason(session: Session) -> None:
-    rejected: list[Rejected] = []
+    rejected: list[RejectedRow] = []
     bulk = Bulk(session, "t", width=2, reject=rejected.append)
     rows: list[tuple[Value, Value]] = [(1, "a"), (1, "b"), (2, "nul\0"), (3, 2**64), ("x", 1), (4, "d")]
     for line, row in enumerate(rows, 10):
@@ -279,7 +279,7 @@ def test_bad_rows_do_not_keep_other_writers_out_for_the_time_of_a_whole_batch(se
 @pytest.mark.parametrize("conflict", ["ROLLBACK", "FAIL", "ABORT", "IGNORE", "REPLACE"])
 def test_conflict_clauses_neither_double_rows_nor_lose_any(conflict: str, session: Session) -> None:
     session.run(f"CREATE TABLE u (a PRIMARY KEY ON CONFLICT {conflict}, b)")
-    rejected: list[Rejected] = []
+    rejected: list[RejectedRow] = []
     bulk = Bulk(session, "u", width=2, reject=rejected.append)
     rows = [*((number, "first") for number in range(200)), (7, "again"), (200, "first"), (150, "again")]
     for place, row in enumerate(rows):
@@ -402,7 +402,7 @@ def test_what_a_row_does_before_it_fails_under_fail_is_taken_back(session: Sessi
         "CREATE TRIGGER guard BEFORE INSERT ON f BEGIN INSERT INTO log VALUES (new.a); "
         "SELECT RAISE(FAIL, 'no seven') WHERE new.a = 7; END"
     )
-    rejected: list[Rejected] = []
+    rejected: list[RejectedRow] = []
     bulk = Bulk(session, "f", width=2, reject=rejected.append)
     for number in range(20):
         bulk.add((number, None if number == 3 else 1), number)

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from dqshell.cluster.planning.known_databases import has_database
-from dqshell.cluster.status.probe import look
+from dqshell.cluster.status.probe import probe_nodes
 from dqshell.driver import Limits, Network, Session
 from dqshell.driver.node.connection import Connection
 from dqshell.driver.routing.link import Link
@@ -289,7 +289,9 @@ def test_a_cluster_is_recognised_after_most_members_were_replaced(same: int, clu
             settle(CommitToken("abc", 1), database)
         with pytest.raises(Refused):
             settle(CommitToken("abc", 1), f"{database}_elsewhere")
-        assert not has_database(f"{database}_elsewhere", look(cluster.addresses, cluster.network), cluster.network)
+        assert not has_database(
+            f"{database}_elsewhere", probe_nodes(cluster.addresses, cluster.network), cluster.network
+        )
         return
     assert settle(CommitToken("abc", 1), database) is Fate.NOT_APPLIED
     if same == 1:

@@ -10,8 +10,8 @@ from dqshell.cluster.status.health_findings import HealthFindings
 from dqshell.driver import Connection, Network, Session
 from dqshell.driver.routing.advice.finding import Finding
 from dqshell.monitoring import watch
-from dqshell.monitoring.examination import Gathered
-from dqshell.monitoring.scope import Scope
+from dqshell.monitoring.examination import ExtraFindings
+from dqshell.monitoring.scope import CheckScope
 from dqshell.render.values import markdown_cell
 from tests.cli.program import command, surroundings
 from tests.cli.test_metrics import samples
@@ -181,7 +181,7 @@ def test_no_copy_is_made_unasked_if_the_answer_cannot_be_remembered(machine, cop
 
 def test_a_watch_gathers_again_only_after_some_time_or_a_change(monkeypatch):
     members = Mock(members=[], names={})
-    gather = Mock(return_value=Gathered(Scope(), HealthFindings(), members))
+    gather = Mock(return_value=ExtraFindings(CheckScope(), HealthFindings(), members))
     monkeypatch.setattr(watch, "gather", gather)
     examiner = watch._Examiner(Mock(target=Mock(listed={}, network=Network())))
     cluster = voters(3)

@@ -13,7 +13,7 @@ import pytest
 from wcwidth import wcswidth
 
 from dqshell.errors import ProgrammingError
-from dqshell.output.report import Place, explain, explain_as_json
+from dqshell.output.report import InputPlace, explain, explain_as_json
 from dqshell.sqltext.syntax_errors import error_offset
 from tests.cli.program import within
 
@@ -81,7 +81,7 @@ def test_the_search_runs_nothing(end: str, tmp_path) -> None:
 
 
 def test_a_statement_of_several_lines_shows_the_line_of_the_script() -> None:
-    lines = explain(error_of("SELECT a,\n\tb,\t'語',\tFROM t\nWHERE a"), Place("x.sql", 10, 1), width=80)
+    lines = explain(error_of("SELECT a,\n\tb,\t'語',\tFROM t\nWHERE a"), InputPlace("x.sql", 10, 1), width=80)
     assert lines[2:] == [
         "  line 11: b, '語', FROM t",
         "                    ^",

@@ -17,7 +17,7 @@ from dqshell.errors import (
     ProgrammingError,
     TransactionLost,
 )
-from dqshell.output.report import Place, explain, explain_as_json, shortened
+from dqshell.output.report import InputPlace, explain, explain_as_json, shortened
 
 
 def searched(message: str, statement: str, report: list[str]) -> NoLeader:
@@ -62,7 +62,7 @@ def searched(message: str, statement: str, report: list[str]) -> NoLeader:
 )
 def test_an_error_says_what_happened_where_what_became_of_it_and_what_to_do(error: Error, lines: list[str]) -> None:
     assert explain(error) == lines
-    assert explain(error, Place("", 3, 1))[0] == lines[0].replace("error: ", "error: line 3: ")
+    assert explain(error, InputPlace("", 3, 1))[0] == lines[0].replace("error: ", "error: line 3: ")
 
 
 def test_a_long_statement_is_shortened_to_one_line() -> None:
@@ -73,14 +73,14 @@ def test_a_long_statement_is_shortened_to_one_line() -> None:
 
 def test_in_a_script_the_file_the_line_and_the_statement_are_told() -> None:
     error = ProgrammingError("no such table: t", code=1, statement="SELECT *\nFROM t")
-    assert explain(error, Place("a.sql", 7, 3)) == [
+    assert explain(error, InputPlace("a.sql", 7, 3)) == [
         "error: a.sql: line 7: no such table: t (code 1)",
         "  SELECT * FROM t",
     ]
 
 
 def test_how_to_resume_depends_on_the_outcome() -> None:
-    place = Place("", 9, 5, resume=3)
+    place = InputPlace("", 9, 5, resume=3)
     where = re.compile(r"--resume-from (\d(?:` if it was applied)?)")
     assert where.findall(explain(TransactionLost("lost", statement="COMMIT"), place)[-1]) == ["3"]
     assert where.findall(explain(ConnectionLost("lost", statement="COMMIT"), place)[-1]) == [
@@ -90,7 +90,7 @@ def test_how_to_resume_depends_on_the_outcome() -> None:
 
 
 def test_a_program_gets_the_same_keys_always() -> None:
-    place = Place("a.sql", 7, 3, resume=2)
+    place = InputPlace("a.sql", 7, 3, resume=2)
     error = NotLeader("gone", code=10250, node="n1.invalid:1", statement="INSERT INTO t VALUES ('\u00e9')")
     found = json.loads(explain_as_json(error, place))
     assert found == {

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from dqshell.sql.other_dialects import Origin
+from dqshell.sql.other_dialects import DialectDetector
 from dqshell.sql.script import Script
 from dqshell.sqltext.splitter import UnreadableScript
 
@@ -12,7 +12,7 @@ ROW = rb"INSERT INTO `t` VALUES (1,'a\nb');" + b"\n"
 
 
 def check(*pieces: bytes) -> None:
-    origin, script = Origin(), Script()
+    origin, script = DialectDetector(), Script()
     for piece in pieces:
         origin.check(piece, [*script.feed_bytes(piece), script._splitter.unfinished])
 

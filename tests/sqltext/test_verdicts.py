@@ -21,7 +21,7 @@ from dqshell.sqltext.extent import affected
 from dqshell.sqltext.side_effects import direct_changes
 from dqshell.sqltext.statement import Statement
 from dqshell.sqltext.tokens import spans
-from dqshell.tools.history.undo.current_schema import Present
+from dqshell.tools.history.undo.current_schema import CurrentDatabase
 from dqshell.tools.kube.guards import unnoticed
 
 ROUNDS = 25
@@ -181,7 +181,7 @@ def test_what_an_undo_knows_of_a_table(template, expected):
     def facts(sql):
         with closing(sqlite3.connect(":memory:")) as connection:
             connection.execute(sql)
-            present = Present(connection)
+            present = CurrentDatabase(connection)
             table = present.table(*present.names())
         definition = Definition(sql)
         assert not any((definition.is_virtual, definition.has_foreign_keys))

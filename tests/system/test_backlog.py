@@ -11,7 +11,7 @@ import pytest
 
 from dqshell.system import backlog
 from dqshell.system.backlog import Backlog
-from dqshell.system.environment import Writer
+from dqshell.system.environment import OutputStream
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -53,7 +53,7 @@ def test_what_does_not_fit_is_refused_whole(monkeypatch: pytest.MonkeyPatch) -> 
     assert queue.peek(9) == b"abc"
 
 
-def write_all(writer: Writer, data: bytes) -> None:
+def write_all(writer: OutputStream, data: bytes) -> None:
     for at in range(0, len(data), 10_000):
         piece = data[at : at + 10_000]
         while piece:
@@ -64,7 +64,7 @@ def test_a_pressed_writer_does_not_wait_for_its_reader() -> None:
     data = random.Random(2).randbytes(1 << 20)
     reading, writing = os.pipe()
     with open(reading, "rb") as reader, ThreadPoolExecutor() as threads:
-        with Writer(writing, is_pressed=lambda: True) as writer:
+        with OutputStream(writing, is_pressed=lambda: True) as writer:
             write_all(writer, data)  # nobody reads yet
             read = threads.submit(reader.read)
         assert read.result() == data
@@ -76,6 +76,6 @@ def test_a_pressed_writer_waits_beyond_the_limit_and_loses_nothing(monkeypatch: 
     reading, writing = os.pipe()
     with open(reading, "rb", buffering=0) as reader, ThreadPoolExecutor() as threads:
         read = threads.submit(lambda: b"".join(iter(lambda: reader.read(100), b"")))
-        with Writer(writing, is_pressed=lambda: True) as writer:
+        with OutputStream(writing, is_pressed=lambda: True) as writer:
             write_all(writer, data)
         assert read.result() == data

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.errors import Cancelled
-from dqshell.system.environment import Environment, Writer
+from dqshell.system.environment import Environment, OutputStream
 from tests.cli.program import surroundings
 
 if TYPE_CHECKING:
@@ -47,7 +47,7 @@ def test_a_terminal_has_a_width(terminal: TextIO) -> None:
 
 
 ECHO = """
-from dqshell.system.environment import Environment, Writer
+from dqshell.system.environment import Environment, OutputStream
 from dqshell.errors import Cancelled
 environment = Environment()
 environment.stdout.write(environment.stdin.read().decode("utf-8", "surrogateescape") + "\\n\\r\\n")
@@ -90,7 +90,7 @@ def test_an_interrupt_ends_only_a_wait_for_the_reader_and_has_nothing_written_tw
     reading, writing = os.pipe()
     fcntl.fcntl(writing, fcntl.F_SETPIPE_SZ, 4096)
     data = b"".join(b"%d\n" % number for number in range(3000))
-    with open(reading, "rb", buffering=0) as pipe, BufferedWriter(Writer(writing), 1 << 16) as output:
+    with open(reading, "rb", buffering=0) as pipe, BufferedWriter(OutputStream(writing), 1 << 16) as output:
         output.write(data)
         received = []
         while True:
@@ -109,7 +109,7 @@ def test_a_write_takes_no_more_than_the_pipe_has_room_for(unread: int) -> None:
     reading, writing = os.pipe()
     os.set_blocking(writing, False)  # a write that would block is cut short instead, and fills the pipe
     size = fcntl.fcntl(writing, fcntl.F_GETPIPE_SZ)
-    with open(reading, "rb", buffering=0) as pipe, Writer(writing) as writer:
+    with open(reading, "rb", buffering=0) as pipe, OutputStream(writing) as writer:
         os.write(writing, bytes(unread))
         written = writer.write(b"x" * 4 * size)
         assert written == (4096 if unread else size)

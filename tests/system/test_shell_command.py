@@ -14,7 +14,7 @@ import pytest
 from dqshell.commands.framework.words import quoted, split_words
 from dqshell.system.shell_command import shell_command
 from tests.cli.program import within
-from tests.data_directory.build import Configuration, Home, StoredMember, flip
+from tests.data_directory.build import Home, RaftConfiguration, StoredMember, flip
 
 if TYPE_CHECKING:
     from tests.memory import Shell
@@ -82,7 +82,7 @@ def home(tmp_path: Path) -> Home:
     home = Home(directory)
     home.snapshot(
         3,
-        members=Configuration(
+        members=RaftConfiguration(
             (StoredMember(1, "n1.invalid:9", 0), StoredMember(2, "n2.invalid:9;$(touch gotcha)", 0)), 1
         ),
     )

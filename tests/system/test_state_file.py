@@ -26,7 +26,7 @@ def test_only_the_owner_can_read_a_private_file_and_its_new_directory(tmp_path: 
 )
 def test_any_unexpected_content_is_damage(content: bytes, tmp_path: Path) -> None:
     (tmp_path / "state").write_bytes(content)
-    with pytest.raises(state_file.Damaged):
+    with pytest.raises(state_file.DamagedState):
         state_file.load(tmp_path / "state", lambda facts: int(facts["a"]))
 
 

@@ -231,7 +231,7 @@ def test_commands_that_can_go_on_name_the_remedy(home, cluster, monkeypatch, wor
     monkeypatch.setattr(directories, "cache", directories.state)  # and not a folder in /dev/shm
     # The test changes only its effective user, so it may not read /proc/PID/root of its children. doctor could start a
     # node, but would not find it again to stop it.
-    monkeypatch.setattr(doctor, "_check_sandbox", lambda call: doctor.Finding(doctor.WARNING, "not checked"))
+    monkeypatch.setattr(doctor, "_check_sandbox", lambda call: doctor.CheckResult(doctor.WARNING, "not checked"))
     with as_another_user():
         done = within("-s", cluster.addresses[0], *words)
     assert done.code == (6 if words == ["doctor"] else 0)

@@ -25,11 +25,11 @@ from ...system.log import Logger
 from ..planning.policy import Policy
 from ..status.kept_connections import borrow, reusing_connections
 from ..status.node import Node, View
-from ..status.observer import Observer
+from ..status.poller import ClusterPoller
 from ..status.probe import once_led
 from ..status.quorum_check_result import CHECK_THE_NETWORK, likely_causes
 from ..status.target import Target
-from .old_leader import Handing, Withheld, preparing, report_kept_writes, report_silence
+from .old_leader import HandoverRisk, TransferWithheld, preparing, report_kept_writes, report_silence
 
 _log = Logger(__name__)
 
@@ -84,8 +84,8 @@ def hand_over(
 
     First, the node has up to 2 s to learn the members. Everything after that may take `target.patience` seconds.
 
-    Raises LeaderElsewhere, TimedOut, AdministrationFailed, Refused (the node is no longer a voter), Withheld, Abandoned
-    (interrupted after the request), and errors from the connection to the leader before the request.
+    Raises LeaderElsewhere, TimedOut, AdministrationFailed, Refused (the node is no longer a voter), TransferWithheld,
+    Abandoned (interrupted after the request), and errors from the connection to the leader before the request.
     """
     if plan.is_done:
         return 0.0
@@ -97,14 +97,14 @@ def hand_over(
         connection, members = until_answered.enter_context(borrow(network, old, Connection.cluster))
         release = identify(connection)
         _wait_until_informed(new, members, reusing)
-        handing = until_answered.enter_context(preparing(plan.view, release, network, listener, policy))
-        if handing.risk and old in plan.may_stay:
-            raise Withheld(handing.risk, advice=handing.remedy)
+        handover = until_answered.enter_context(preparing(plan.view, release, network, listener, policy))
+        if handover.risk and old in plan.may_stay:
+            raise TransferWithheld(handover.risk, advice=handover.remedy)
         deadline = Deadline(target.patience)
         refusal = None
         may_have_moved = False
         try:
-            refusal = _request(plan, handing, connection, target.patience)
+            refusal = _request(plan, handover, connection, target.patience)
             until_answered.close()
             may_have_moved = not isinstance(refusal, AdministrationFailed)
             gap = _wait_until_it_leads(plan, reusing, deadline, refusal)
@@ -118,21 +118,23 @@ def hand_over(
         finally:
             if may_have_moved and is_harmed_by_transfers(release):
                 policy.former_leaders.add(old)
-                report_kept_writes(old, handing, network, listener)
+                report_kept_writes(old, handover, network, listener)
             elif isinstance(refusal, NoAnswer) and release.may(WAITS_FOR_STATEMENTS):
                 report_silence(old, network, listener)
     _log.info("%s leads, and a majority of the voters confirms it after %.0f ms", new, deadline.elapsed * 1000)
     return gap if refusal is None else None
 
 
-def _request(plan: TransferPlan, handing: Handing, connection: Connection, timeout: float) -> OutcomeUnknown | None:
+def _request(
+    plan: TransferPlan, handover: HandoverRisk, connection: Connection, timeout: float
+) -> OutcomeUnknown | None:
     """Ask the leader to hand over. Returns its error if the leadership may move all the same: old servers may even
     crash after they have handed it over."""
     assert plan.next_leader.id is not None  # voters always have an id
     _log.info("asking %s to transfer the leadership to %s", plan.leader.address, plan.next_leader.address)
     begun = clock.monotonic()
     try:
-        handing.transfer(connection, plan.next_leader.id, timeout)
+        handover.transfer(connection, plan.next_leader.id, timeout)
     except OutcomeUnknown as error:
         _log.info("the request to %s has failed: %s, code %s", plan.leader.address, type(error).__name__, error.code)
         if error.reason == _NO_VOTER:
@@ -174,9 +176,9 @@ def _wait_until_it_leads(
     leader = ""
     since = 0.0  # the seconds after which `leader` was first seen to lead
     was_leaderless = False
-    observer = Observer(target, Listener())
+    poller = ClusterPoller(target, Listener())
     while True:
-        view = observer.glance(_NODE_ANSWER_SECONDS, once_led())
+        view = poller.probe_quickly(_NODE_ANSWER_SECONDS, once_led())
         now = view.leader.address if view.leader else ""
         if now != leader:
             leader = now

@@ -20,10 +20,10 @@ from ...system import clock
 from ...system.deadline import Deadline
 from ...system.log import Logger
 from ...wording import listed
-from ..planning.approval import Lapsed
+from ..planning.approval import ApprovalLapsed
 from ..planning.choice import leader_class
 from ..planning.policy import FORMER_LEADER, Policy
-from ..planning.second_look import look_again
+from ..planning.second_look import probe_again
 from ..status.kept_connections import borrow
 from ..status.node import View
 from ..status.quorum import Member
@@ -31,7 +31,7 @@ from ..status.quorum_check_result import NotAnswering, QuorumCheckResult, Stoppe
 from ..status.target import Target
 from . import transfer
 from .handover import TransferPlan
-from .old_leader import Withheld
+from .old_leader import TransferWithheld
 
 _log = Logger(__name__)
 
@@ -49,7 +49,7 @@ _SLOW_TRANSFER_MS = 500.0  # milliseconds that a transfer may take on a busy mac
 
 
 class LeadershipRound:
-    """Moves the leadership, and adds what it sees to `findings`. Its methods raise NoLeader and Lapsed.
+    """Moves the leadership, and adds what it sees to `findings`. Its methods raise NoLeader and ApprovalLapsed.
 
     `leaving`: the address of a node that must give up the leadership in any case.
 
@@ -68,7 +68,7 @@ class LeadershipRound:
     ) -> None:
         self.findings = findings
         self.is_given_up = False
-        self.withheld: Withheld | None = None
+        self.withheld: TransferWithheld | None = None
         self._leaving = leaving
         self._target = target
         self._listener = listener
@@ -179,7 +179,7 @@ class LeadershipRound:
     def _look(self) -> None:
         """Ask the nodes again, and record the leader and the voters that follow it."""
         findings = self.findings
-        view = self._view = look_again(self._target, self._listener, self._policy)
+        view = self._view = probe_again(self._target, self._listener, self._policy)
         assert view.leader is not None
         leader = view.leader.address
         for node in view.nodes:
@@ -210,9 +210,9 @@ class LeadershipRound:
                 policy=self._policy,
                 few_elections=True,
             )
-        except (Abandoned, Interrupted, NoLeader, Lapsed):
+        except (Abandoned, Interrupted, NoLeader, ApprovalLapsed):
             raise
-        except Withheld as error:
+        except TransferWithheld as error:
             _log.info("quorum check: the leader might come to harm, so it keeps the leadership")
             self.withheld = error
             self.is_given_up = True

@@ -31,7 +31,7 @@ from ..status.node import View
 from .transfer_guards import (
     QUIET_DATABASE_SECONDS,
     WRITERS_WAIT_SECONDS,
-    Lock,
+    LockAttempt,
     ask_for_lock,
     between_writes,
     data_version,
@@ -42,7 +42,7 @@ from .transfer_guards import (
 _TRY_LATER = "The check is possible when that has ended."
 
 
-class Withheld(Refused):
+class TransferWithheld(Refused):
     """A transfer that nobody needs was not requested, because it might harm the leader."""
 
 
@@ -54,7 +54,7 @@ class _HangUp(messages.Open):
 
 
 @dataclass(frozen=True)
-class Handing:
+class HandoverRisk:
     """The state in which a leader would hand over.
 
     risk             why that might harm it; "" if nothing is known
@@ -76,7 +76,7 @@ class Handing:
         connection.transfer(server_id, timeout)
 
 
-def without_database(leaders: Sequence[str], view: View, network: Network, policy: Policy) -> Handing | None:
+def without_database(leaders: Sequence[str], view: View, network: Network, policy: Policy) -> HandoverRisk | None:
     """The risk that is known in advance: one of these nodes is to hand over, and needs a lock that we cannot take."""
     endangered = next((address for address in leaders if must_not_lead_again(address, network)), None)
     if endangered is None or all_known_databases(view, network, policy):
@@ -85,7 +85,9 @@ def without_database(leaders: Sequence[str], view: View, network: Network, polic
 
 
 @contextmanager
-def preparing(view: View, release: Releases, network: Network, listener: Listener, policy: Policy) -> Iterator[Handing]:
+def preparing(
+    view: View, release: Releases, network: Network, listener: Listener, policy: Policy
+) -> Iterator[HandoverRisk]:
     """Let the writes on the leader, which runs this `release`, end. Raises NotLeader."""
     assert view.leader is not None
     leader = view.leader.address
@@ -97,21 +99,21 @@ def preparing(view: View, release: Releases, network: Network, listener: Listene
         danger = f"{leader} stops answering if it hands over during a statement"
         # The transaction may only be idle, and a guess must not make a command refuse.
         if release.may(WAITS_FOR_STATEMENTS) and blocked and not policy.needs_proof:
-            yield Handing(f"{danger}, and a long write in {blocked!r} may still be running", _TRY_LATER)
+            yield HandoverRisk(f"{danger}, and a long write in {blocked!r} may still be running", _TRY_LATER)
         elif release.may(WAITS_FOR_STATEMENTS) and is_discarding():
-            yield Handing(f"{danger}, and the interrupted query is still running", _TRY_LATER)
+            yield HandoverRisk(f"{danger}, and the interrupted query is still running", _TRY_LATER)
         else:
-            yield Handing()
+            yield HandoverRisk()
 
 
-def _shut_writers_out(view: View, network: Network, policy: Policy, connections: ExitStack) -> Handing:
+def _shut_writers_out(view: View, network: Network, policy: Policy, connections: ExitStack) -> HandoverRisk:
     assert view.leader is not None
     leader = view.leader.address
     # A new connection may be what ends a leader that has an old reader (see releases.DIES_OF_READERS).
     if view.leader.restart_reason:
-        return Handing(_unlocked(leader, "it is marked for a restart"), f"Restart {leader} to allow the check.")
+        return HandoverRisk(_unlocked(leader, "it is marked for a restart"), f"Restart {leader} to allow the check.")
     if is_discarding():
-        return Handing(_unlocked(leader, "the interrupted query is still running"), _TRY_LATER)
+        return HandoverRisk(_unlocked(leader, "the interrupted query is still running"), _TRY_LATER)
     databases = all_known_databases(view, network, policy)
     if not databases:
         return _no_database(leader)
@@ -124,13 +126,13 @@ def _shut_writers_out(view: View, network: Network, policy: Policy, connections:
         connections.close()  # or a lock of ours would be the transaction that stays
         if isinstance(error, NotLeader):
             raise
-        return Handing(
+        return HandoverRisk(
             _unlocked(leader, f"the request for that has failed: {error.message}"),
             "The check is possible when that succeeds.",
         )
 
 
-def _lock_all(leader: str, opened: dict[str, Connection]) -> Handing:
+def _lock_all(leader: str, opened: dict[str, Connection]) -> HandoverRisk:
     """Wait for the writers of each database, and keep the lock of the one that is in use. Raises DatabaseError."""
     versions = {}
     if len(opened) > 1:
@@ -139,17 +141,19 @@ def _lock_all(leader: str, opened: dict[str, Connection]) -> Handing:
     deadline = Deadline(WRITERS_WAIT_SECONDS)
     locked: list[Connection] = []
     for database, connection in opened.items():
-        if ask_for_lock(connection, deadline.left) is not Lock.TAKEN:
+        if ask_for_lock(connection, deadline.left) is not LockAttempt.TAKEN:
             _release(locked)
-            return Handing(_unlocked(leader, f"a transaction in {database!r} holds that"), _TRY_LATER, True)
+            return HandoverRisk(_unlocked(leader, f"a transaction in {database!r} holds that"), _TRY_LATER, True)
         locked.append(connection)
     in_use = [database for database, version in versions.items() if data_version(opened[database]) != version]
     kept = opened[in_use[0]] if in_use else locked[0]
     _release([connection for connection in locked if connection is not kept])
     if len(in_use) > 1:
         why = f"that covers only one of {listed([repr(database) for database in in_use])}, which are in use"
-        return Handing(_unlocked(leader, why), "The check is possible when only one database gets writes.", lock=kept)
-    return Handing(lock=kept)
+        return HandoverRisk(
+            _unlocked(leader, why), "The check is possible when only one database gets writes.", lock=kept
+        )
+    return HandoverRisk(lock=kept)
 
 
 def _release(locked: Sequence[Connection]) -> None:
@@ -161,15 +165,15 @@ def _unlocked(leader: str, why: str) -> str:
     return f"on dqlite 1.18.2, {leader} hands over safely only under the write lock, and {why}"
 
 
-def _no_database(leader: str) -> Handing:
-    return Handing(
+def _no_database(leader: str) -> HandoverRisk:
+    return HandoverRisk(
         _unlocked(leader, "no database is known"), "To allow the check, name the database in DQSHELL_DATABASE."
     )
 
 
-def report_kept_writes(old: str, handing: Handing, network: Network, listener: Listener) -> None:
+def report_kept_writes(old: str, handover: HandoverRisk, network: Network, listener: Listener) -> None:
     """Warn if a node on 1.18.2 has handed over at a risk. If it surely keeps a transaction, mark it for a restart."""
-    if handing.has_transaction:
+    if handover.has_transaction:
         listener.warning(
             f"a write transaction stays open on {old}. On dqlite 1.18.2, that node may crash when the transaction "
             f"ends, and hides or damages data if it leads again. Restart {old} now"
@@ -179,9 +183,9 @@ def report_kept_writes(old: str, handing: Handing, network: Network, listener: L
                 set_mark(connection, RestartMark.CUT_RESULT)
         except DatabaseError as error:
             listener.warning(f"{old} could not be marked for a restart: {error.message}")
-    elif handing.risk:
+    elif handover.risk:
         listener.warning(
-            f"{handing.risk}. If a write was running, that node may crash, or damage data. Restart it before it leads "
+            f"{handover.risk}. If a write was running, that node may crash, or damage data. Restart it before it leads "
             "again"
         )
 

@@ -31,7 +31,7 @@ from ...driver import VOTER, Listener
 from ...errors import NoLeader, Refused
 from ...system.log import Logger
 from ...wording import joined, listed
-from ..planning.approval import Lapsed
+from ..planning.approval import ApprovalLapsed
 from ..planning.choice import leader_class, possible_leaders
 from ..planning.plan import AssignStep, Members, Plan, TransferStep
 from ..planning.policy import Policy
@@ -39,7 +39,7 @@ from ..status.quorum import Member, majority
 from ..status.quorum_check_result import CHECK_THE_NETWORK, QuorumCheckResult
 from ..status.target import Target
 from .leadership_round import LONG_REST_SECONDS, SHORT_REST_SECONDS, LeadershipRound
-from .old_leader import Withheld
+from .old_leader import TransferWithheld
 
 _log = Logger(__name__)
 
@@ -195,7 +195,7 @@ def check_without(step: QuorumCheckStep, target: Target, listener: Listener, pol
     """Carry out the step, and say what it has proven. Raises Refused if it fails; Withheld; Lapsed; NoLeader."""
     try:
         return _check_without(step, target, listener, policy)
-    except Lapsed as error:
+    except ApprovalLapsed as error:
         if not step.findings.leaders:
             raise
         raise error.amended(detail="the quorum check had begun, so another node may lead now") from None
@@ -237,7 +237,7 @@ def _check_without(step: QuorumCheckStep, target: Target, listener: Listener, po
     problems = _problems(step)
     if leadership.withheld is not None and not problems:
         step.failure = not_proven(step.node, leadership.withheld.message)
-        raise _with_leader(Withheld(f"not done: {step.failure}", advice=leadership.withheld.advice), findings)
+        raise _with_leader(TransferWithheld(f"not done: {step.failure}", advice=leadership.withheld.advice), findings)
     _log.info("the quorum check without %s has failed", step.node.address)
     if not leadership.is_given_up:
         leadership.end_on_best(findings.heard)
@@ -299,16 +299,16 @@ def in_turn(members: Members) -> list[str]:
     return [one.address for one in reversed(possible_leaders(members)) if not one.drained and not one.avoided]
 
 
-class Unproven(QuorumCheckResult):
+class WithheldCheck(QuorumCheckResult):
     """The findings of a check that was withheld, because it might have harmed the leader."""
 
 
 def check_all(
     voters: Sequence[str], target: Target, listener: Listener, policy: Policy | None = None
 ) -> QuorumCheckResult:
-    """Pass the leadership to each of these voters, and leave it with the best one. Raises NoLeader, Lapsed.
+    """Pass the leadership to each of these voters, and leave it with the best one. Raises NoLeader, ApprovalLapsed.
 
-    If the check could not be made, this says why, and returns `Unproven`.
+    If the check could not be made, this says why, and returns `WithheldCheck`.
     """
     leadership = LeadershipRound(QuorumCheckResult(), target, listener, policy or Policy())
     leadership.pass_around(lambda: voters)
@@ -318,5 +318,5 @@ def check_all(
         leadership.end_on_best(voters)
     leadership.note_dead_voters(voters)
     if withheld:
-        return Unproven(**vars(leadership.findings))
+        return WithheldCheck(**vars(leadership.findings))
     return leadership.findings

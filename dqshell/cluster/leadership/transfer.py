@@ -29,13 +29,13 @@ from ..planning.choice import best_leader
 from ..planning.known_databases import known_databases
 from ..planning.plan import Plan, TransferStep
 from ..planning.policy import Policy
-from ..planning.second_look import look_again
+from ..planning.second_look import probe_again
 from ..status.node import Node, View
-from ..status.quorum import Standing
+from ..status.quorum import QuorumState
 from ..status.quorum_check_result import IF_CUT_OFF
 from ..status.target import Target
 from .handover import TransferPlan, hand_over
-from .old_leader import Withheld
+from .old_leader import TransferWithheld
 from .transfer_guards import is_stuck, must_not_lead_again, release_of
 
 _log = Logger(__name__)
@@ -161,7 +161,7 @@ def consequences(leaders: Sequence[str], network: Network) -> str:
 def risk_to_quorum(change: Plan, network: Network) -> str:
     """A sentence if a leader hands over that may fall silent then, although its vote is needed; otherwise ""."""
     for step, members in zip(change.steps, change.states, strict=False):
-        if isinstance(step, TransferStep) and step.next_leaders and Standing(members).tolerates <= 0:
+        if isinstance(step, TransferStep) and step.next_leaders and QuorumState(members).tolerates <= 0:
             leader = next(member.address for member in members if member.leads)
             release = release_of(leader, network)
             if release is not None and release.may(WAITS_FOR_STATEMENTS):
@@ -259,7 +259,7 @@ class _Move:
         """Returns the error, if another attempt may help against it."""
         try:
             self._gaps.append(hand_over(plan, self._target, self._listener, self._policy))
-        except Withheld:
+        except TransferWithheld:
             raise
         except LeaderElsewhere as error:
             self._gaps.append(error.gap or None)
@@ -326,4 +326,4 @@ class _Move:
         return partly_done(error, Partial(f"move the leadership to {leader}"))
 
     def _look(self) -> View:
-        return look_again(self._target, self._listener, self._policy)
+        return probe_again(self._target, self._listener, self._policy)

@@ -31,7 +31,7 @@ WRITERS_WAIT_SECONDS = 5.0  # seconds for running write transactions to end
 QUIET_DATABASE_SECONDS = 1.0  # seconds without a commit, after which a database counts as quiet
 
 
-class Lock(Enum):
+class LockAttempt(Enum):
     """What came of asking for the write lock."""
 
     TAKEN = auto()
@@ -100,9 +100,9 @@ def between_writes(leader: str, databases: Sequence[str], network: Network, list
                 connection = stack.enter_context(network.connect(leader))  # closing it releases the lock
                 connection.open(chosen)
                 lock = ask_for_lock(connection, WRITERS_WAIT_SECONDS)
-                if lock is not Lock.TAKEN:
+                if lock is not LockAttempt.TAKEN:
                     listener.notice(_may_be_lost(chosen))
-                if lock is Lock.BLOCKED:
+                if lock is LockAttempt.BLOCKED:
                     blocked.append(chosen)
         yield next(iter(blocked), "")
 
@@ -122,11 +122,11 @@ def _watch_writers(leader: str, databases: Sequence[str], network: Network) -> t
         for database, connection, version in watched:
             with suppress(DatabaseError):
                 lock = ask_for_lock(connection, deadline.left)
-                if lock is Lock.TAKEN:
+                if lock is LockAttempt.TAKEN:
                     connection.exec("ROLLBACK")
                 if not connection.closed and data_version(connection) != version:
                     in_use.append(database)
-                elif lock is Lock.BLOCKED:
+                elif lock is LockAttempt.BLOCKED:
                     blocked.append(database)
     return in_use, blocked
 
@@ -135,7 +135,7 @@ def _may_be_lost(database: str) -> str:
     return f"a write transaction in {database!r} has not ended within {WRITERS_WAIT_SECONDS:g} s, and may be lost"
 
 
-def ask_for_lock(connection: Connection, seconds: float) -> Lock:
+def ask_for_lock(connection: Connection, seconds: float) -> LockAttempt:
     """Try for so long to begin a write transaction. Raises DatabaseError."""
     connection.timeout = max(connection.timeout, seconds)
     version = None
@@ -143,12 +143,12 @@ def ask_for_lock(connection: Connection, seconds: float) -> Lock:
         version = data_version(connection)
         take_write_lock(connection, seconds)
     except Busy:
-        return Lock.BLOCKED if data_version(connection) == version else Lock.CONTENDED
+        return LockAttempt.BLOCKED if data_version(connection) == version else LockAttempt.CONTENDED
     except ConnectionDropped:
         raise
     except NoAnswer:
-        return Lock.BLOCKED  # a node with a busy timeout of its own lets us wait instead of refusing
-    return Lock.TAKEN
+        return LockAttempt.BLOCKED  # a node with a busy timeout of its own lets us wait instead of refusing
+    return LockAttempt.TAKEN
 
 
 def data_version(connection: Connection) -> object:
@@ -196,9 +196,9 @@ def _stays_locked(leader: str, database: str, network: Network, wait: float) -> 
     with network.connect(leader) as connection:
         connection.open(database)
         lock = ask_for_lock(connection, max(network.timeout, wait))
-        if lock is Lock.TAKEN:
+        if lock is LockAttempt.TAKEN:
             connection.exec("ROLLBACK")
-        return lock is Lock.BLOCKED
+        return lock is LockAttempt.BLOCKED
 
 
 def _leaves_a_query_unanswered(leader: str, database: str, network: Network) -> bool:

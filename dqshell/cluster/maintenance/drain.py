@@ -14,15 +14,15 @@ from time import time
 from ...errors import NOTHING_CHANGED, Cancelled, Error, NoLeader, Refused
 from ...system.log import Logger
 from ...wording import ago
-from ..membership.administrator import Administrator
+from ..membership.cluster_admin import ClusterAdmin
 from ..planning import drain_records
-from ..planning.approval import Lapsed
-from ..planning.differences import REACHABILITY_CHANGES, Change
+from ..planning.approval import ApprovalLapsed
+from ..planning.differences import REACHABILITY_CHANGES, DifferenceKind
 from ..planning.drain_records import DrainRecord
 from ..planning.plan import AssignStep, Members, Plan
 from ..status.drain_marker import DrainMarker
 from ..status.kept_connections import forget_connections
-from ..status.quorum import Member, Standing
+from ..status.quorum import Member, QuorumState
 
 _log = Logger(__name__)
 
@@ -30,20 +30,20 @@ _MAX_SHUTDOWN_SECONDS = 900.0  # seconds that a machine may take to stop its wor
 
 
 @dataclass(frozen=True)
-class Drained:
+class DrainResult:
     """The result of a drain. `is_proven`: the other voters can commit without the node."""
 
     is_proven: bool
-    standing: Standing
+    quorum_state: QuorumState
 
 
 def drain(
-    admin: Administrator,
+    admin: ClusterAdmin,
     plan: Plan,
     node: Member,
     marker: DrainMarker,
-    gate: Callable[[Administrator, Member], None] | None = None,
-) -> Drained:
+    gate: Callable[[ClusterAdmin, Member], None] | None = None,
+) -> DrainResult:
     """Carry out a plan of `plan.drain`. A node that has a marker already keeps that one.
 
     `gate` may raise Refused. It is called after the first look at the cluster that follows the marking.
@@ -64,7 +64,7 @@ def drain(
         record = _record(plan, node)  # before anything else, because every change must be reversible
         try:
             _mark(admin, node, marker)
-            admin.survey()
+            admin.probe_with_leader()
             if gate is not None:
                 gate(admin, node)
             admin.approval_of(plan).check(admin.view)
@@ -83,7 +83,7 @@ def drain(
             )
         raise
     drain_records.forget_early_undrain(node, plan.before)
-    _log.info("%s is drained: %s", node.address, result.standing)
+    _log.info("%s is drained: %s", node.address, result.quorum_state)
     return result
 
 
@@ -99,7 +99,7 @@ def _record(plan: Plan, node: Member) -> DrainRecord:
     return record
 
 
-def _mark(admin: Administrator, node: Member, marker: DrainMarker) -> None:
+def _mark(admin: ClusterAdmin, node: Member, marker: DrainMarker) -> None:
     """Raises Refused if a rolling restart finds another marker there: it tells a restart by the loss of its own."""
     present = admin.marker_of(node)
     if present is None:
@@ -108,7 +108,7 @@ def _mark(admin: Administrator, node: Member, marker: DrainMarker) -> None:
         raise Refused(f"not done: {node.address} was {present}", advice="Wait until that maintenance has ended.")
 
 
-def _judge(admin: Administrator, plan: Plan, node: Member) -> Drained:
+def _judge(admin: ClusterAdmin, plan: Plan, node: Member) -> DrainResult:
     """Raises Error if the node must not go down, unless forced.
 
     Looks at the members again, because somebody who had not seen the marker may have changed them. A node that was
@@ -131,15 +131,15 @@ def _judge(admin: Administrator, plan: Plan, node: Member) -> Drained:
             f"{'; '.join(dangers)}",
             advice="Check the nodes.",
         )
-    return Drained(admin.is_proven and not dangers, Standing(members))
+    return DrainResult(admin.is_proven and not dangers, QuorumState(members))
 
 
-def _changes_since_last_step(admin: Administrator, plan: Plan) -> list[str]:
+def _changes_since_last_step(admin: ClusterAdmin, plan: Plan) -> list[str]:
     """A proof holds only for the voters for which it was made, and a drained node must not lead."""
     approval = admin.approval_of(plan)
     try:
-        approval.check(admin.view, ignored=(*REACHABILITY_CHANGES, Change.DRAINED))
-    except Lapsed as error:
+        approval.check(admin.view, ignored=(*REACHABILITY_CHANGES, DifferenceKind.DRAINED))
+    except ApprovalLapsed as error:
         return list(map(str, approval.lapsed_by)) or [error.reason]
     return []
 

@@ -16,7 +16,7 @@ from ...system import clock
 from ...system.deadline import Deadline
 from ...system.shell_command import shell_command
 from ...wording import listed
-from ..membership.administrator import Administrator, still_present
+from ..membership.cluster_admin import ClusterAdmin, still_present
 from ..readiness.application import APPLICATION_WAIT_SECONDS
 from ..status import application_members
 from ..status.quorum import Member
@@ -25,21 +25,21 @@ from .drain import perhaps_shutting_down
 _POLL_SECONDS = 0.5
 
 
-def check_the_others(admin: Administrator, node: Member) -> None:
+def check_the_others(admin: ClusterAdmin, node: Member) -> None:
     """Raise Refused unless all other members are in service, by the latest look."""
     if objections := list(_objections(admin, node)):
         advice = f"Try again later. If this lasts, run `{shell_command('dqshell', 'health')}`."
         raise _refusal(node, "; ".join(objections), advice)
 
 
-def check_that_it_is_proven(admin: Administrator, node: Member) -> None:
+def check_that_it_is_proven(admin: ClusterAdmin, node: Member) -> None:
     """Raise Refused if the plan lacks a quorum check that it needs."""
     if not admin.is_proven:
         advice = "A notice says why there is no quorum check. --no-proof goes on without one."
         raise _refusal(node, "it is not proven that the others can commit without it", advice)
 
 
-def check_once_marked(admin: Administrator, node: Member) -> None:
+def check_once_marked(admin: ClusterAdmin, node: Member) -> None:
     """Raise Refused unless the latest look shows that this node is taken, and no other."""
     check_the_others(admin, node)
     # Even a node that is down needs the marker: it may be back before its machine goes down, and be counted on.
@@ -52,11 +52,11 @@ def check_once_marked(admin: Administrator, node: Member) -> None:
         return
     _wait_for_heartbeats(admin, node)
     application_members.read_anew(admin.target)
-    admin.survey()
+    admin.probe_with_leader()
     check_the_others(admin, node)
 
 
-def _wait_for_heartbeats(admin: Administrator, node: Member) -> None:
+def _wait_for_heartbeats(admin: ClusterAdmin, node: Member) -> None:
     """Wait until each other member has answered a new heartbeat. Raises Refused.
 
     After a quick reboot, a member is still online by a heartbeat from before, and offline a few seconds later.
@@ -74,7 +74,7 @@ def _wait_for_heartbeats(admin: Administrator, node: Member) -> None:
         unheard -= {member.address for member in members if member.silence is not None and member.silence < waited}
 
 
-def _objections(admin: Administrator, node: Member) -> Iterator[str]:
+def _objections(admin: ClusterAdmin, node: Member) -> Iterator[str]:
     members = admin.known_members()
     doubts = perhaps_shutting_down(members)
     states = {one.address: one.application_state for one in admin.view.nodes}

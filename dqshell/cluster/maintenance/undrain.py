@@ -8,7 +8,7 @@ from ...driver import SPARE, VOTER
 from ...driver.node.restart_marker import set_weight
 from ...errors import NOTHING_CHANGED, DatabaseError, Error, Interrupted
 from ...system.log import Logger
-from ..membership.administrator import Administrator
+from ..membership.cluster_admin import ClusterAdmin
 from ..planning import drain_records
 from ..planning import plan as plans
 from ..planning.drain_records import DrainRecord
@@ -16,7 +16,7 @@ from ..readiness.application import wait_for_heartbeat, wait_for_voters
 from ..status.drain_marker import read_marker
 from ..status.kept_connections import borrow
 from ..status.quorum import Member
-from ..status.survey import wait_until_followed
+from ..status.waiting import wait_until_followed
 from .catch_up_check import CatchUpCheck
 
 _log = Logger(__name__)
@@ -24,7 +24,7 @@ _log = Logger(__name__)
 _MAX_UNMARKING_ATTEMPTS = 3
 
 
-def wait_until_back(admin: Administrator, node: Member) -> None:
+def wait_until_back(admin: ClusterAdmin, node: Member) -> None:
     """Wait until a node that was down follows the leader again. Raises as `wait_until_followed` does."""
     record = drain_records.find(node, admin.view.members())
     had_data = _role_before(node, record) != SPARE and not admin.force
@@ -115,7 +115,7 @@ class Undrain:
         """Whether only a test write can show that the node has caught up. A spare gets no data at all."""
         return not self.has_caught_up and self.role != SPARE
 
-    def carry_out(self, admin: Administrator, check: CatchUpCheck | None, awaits_application: bool = False) -> None:
+    def carry_out(self, admin: ClusterAdmin, check: CatchUpCheck | None, awaits_application: bool = False) -> None:
         """Raises as `change.carry_out` does.
 
         `check`: None for no test write. `awaits_application`: wait until that is back, too.
@@ -139,7 +139,7 @@ class Undrain:
             self.record.forget()
         _log.info("%s is undrained", address)
 
-    def _restore_roles(self, admin: Administrator) -> None:
+    def _restore_roles(self, admin: ClusterAdmin) -> None:
         self._restore_weight(admin)  # first, because no plan relies on a node that has the marker
         try:
             admin.perform(self.plan)
@@ -148,7 +148,7 @@ class Undrain:
                 admin.weigh(self.node, self.marker.weight)
             raise
 
-    def _restore_weight(self, admin: Administrator) -> None:
+    def _restore_weight(self, admin: ClusterAdmin) -> None:
         weight = self.record.weight if self.record else 0
         if self.is_early:
             drain_records.note_early_undrain(self.node, self.members)
@@ -158,7 +158,7 @@ class Undrain:
             # A restarted node has the weight 0. Any other was set since, by its program or a person, and stays.
             admin.weigh(self.node, weight)
 
-    def _remove_marker(self, admin: Administrator, weight: int) -> None:
+    def _remove_marker(self, admin: ClusterAdmin, weight: int) -> None:
         """A node that is catching up may miss the request. With the marker, it would hold up all other maintenance."""
         for _ in range(_MAX_UNMARKING_ATTEMPTS):
             try:

@@ -13,17 +13,17 @@ from ...system.log import Logger
 from ...system.progress import ignore
 from ...wording import joined, listed
 from ..leadership import transfer
-from ..leadership.old_leader import Withheld
+from ..leadership.old_leader import TransferWithheld
 from ..leadership.quorum_check import QuorumCheckStep, check_without
 from ..leadership.transfer_guards import databases_to_await
-from ..planning.approval import TRY_AGAIN, Approval, Lapsed
+from ..planning.approval import TRY_AGAIN, Approval, ApprovalLapsed
 from ..planning.choice import best_leader
 from ..planning.plan import AddStep, AssignStep, Plan, TransferStep
 from ..planning.policy import Policy
-from ..planning.second_look import look_again, under_approval
+from ..planning.second_look import probe_again, under_approval
 from ..readiness.write_probe import check_writes_without
 from ..status.node import View
-from ..status.observer import Observer
+from ..status.poller import ClusterPoller
 from ..status.quorum import Member
 from ..status.quorum_check_result import CHECK_THE_NETWORK, IF_NOT_ELECTED
 from ..status.target import Target
@@ -119,18 +119,18 @@ class _StepRunner:
         return str(step)
 
     def _check_before_request(self, step: AssignStep | AddStep, view: View) -> None:
-        """Raises Lapsed."""
+        """Raises ApprovalLapsed."""
         self._approval.check(view)
         assert view.leader is not None
         if isinstance(step, AssignStep) and step.role != VOTER and view.leader.id == step.id and not self._force:
-            raise Lapsed(f"not done: {step}: {joined(*step.dangers(view.members()))}", advice=TRY_AGAIN)
+            raise ApprovalLapsed(f"not done: {step}: {joined(*step.dangers(view.members()))}", advice=TRY_AGAIN)
 
     def _check_quorum(self, step: QuorumCheckStep) -> str:
         try:
             return check_without(step, self._target, self._listener, self._policy)
-        except Lapsed:
+        except ApprovalLapsed:
             raise
-        except Withheld as error:
+        except TransferWithheld as error:
             if self._policy.needs_proof:
                 raise error.amended(advice=f"{error.advice} --no-proof goes on without the check.") from None
             self._check_writes_without(step.node)
@@ -180,7 +180,7 @@ class _StepRunner:
             leader, _ = transfer.move(
                 planned, self._target, self._listener, anywhere=True, policy=self._policy, few_elections=True
             )
-        except Withheld as error:  # the step is optional
+        except TransferWithheld as error:  # the step is optional
             self._listener.warning(f"the leadership was not moved: {error.message}")
             return view.leader.address
         except LeaderElsewhere as error:
@@ -198,7 +198,7 @@ class _StepRunner:
         """Give the leadership back, and raise Refused, if the new leader has a majority only with the old one."""
         assert before.leader is not None
         old = before.leader.address
-        view = Observer(self._target, self._listener, self._policy.awaited).look_with_leader()
+        view = ClusterPoller(self._target, self._listener, self._policy.awaited).probe_with_leader()
         followed = {member.address for member in before.members() if member.online}
         deaf = [node.address for node in view.cut_off if node.address in followed]
         following = [node for node in view.voters if node.named_leader == leader and node.address != old]
@@ -213,4 +213,4 @@ class _StepRunner:
         raise error.amended(detail=f"{old} leads again")
 
     def _look(self) -> View:
-        return look_again(self._target, self._listener, self._policy)
+        return probe_again(self._target, self._listener, self._policy)

@@ -32,9 +32,9 @@ from ..leadership.transfer_guards import must_not_lead_again
 from ..planning.plan import AddStep, AssignStep
 from ..status.kept_connections import borrow
 from ..status.node import Node, View
-from ..status.observer import Observer
-from ..status.survey import roles_of
+from ..status.poller import ClusterPoller
 from ..status.target import Target
+from ..status.waiting import roles_of
 
 _log = Logger(__name__)
 
@@ -60,7 +60,8 @@ _REFUSALS = frozenset(
 class MemberChange:
     """One step in progress.
 
-    `check` gets the look before each request, and raises Refused if that must not be sent. `awaited`: see Observer.
+    `check` gets the view before each request, and raises Refused if that must not be sent.
+    `awaited`: see ClusterPoller.
     `is_first`: no step came before. Otherwise, the caller lists all steps in an error, so a timeout does not name it.
 
     What is known about the requests so far decides how a failure is reported:
@@ -86,7 +87,7 @@ class MemberChange:
         self._target = target
         self._listener = listener
         self._check = check
-        self._observer = Observer(target, listener, awaited)
+        self._poller = ClusterPoller(target, listener, awaited)
         self._accepted = False
         self._has_retried = False
         self._doubt: OutcomeUnknown | None = None
@@ -100,7 +101,7 @@ class MemberChange:
             self._if_it_hangs = _about_the_disks(self._step, view)
             while not self._is_applied(view):
                 self._request_if_needed(view)
-                has_time = self._observer.countdown.keep_waiting(f"waiting to {self._step}")
+                has_time = self._poller.countdown.keep_waiting(f"waiting to {self._step}")
                 view = self._look()
                 if not has_time and not self._is_applied(view):
                     raise self._timed_out(view)
@@ -130,7 +131,7 @@ class MemberChange:
 
     def _look(self) -> View:
         try:
-            return self._observer.look_with_leader()
+            return self._poller.probe_with_leader()
         except NoLeader as error:
             if self._may_happen:
                 advice = "Check the nodes when there is a leader again."
@@ -173,7 +174,7 @@ class MemberChange:
 
     def _send_on(self, connection: Connection) -> None:
         # The answer to a promotion comes only when the node has caught up, so it gets all the time that is left.
-        timeout = max(round(self._observer.countdown.left, 1), self._target.network.timeout)
+        timeout = max(round(self._poller.countdown.left, 1), self._target.network.timeout)
         _log.info("asking %s to %s", connection.address, self._step)
         if isinstance(self._step, AssignStep) and self._step.role is None:
             self._target.cluster.forget(self._step.id)
@@ -210,7 +211,7 @@ class MemberChange:
 
     def _timed_out(self, view: View) -> Error:
         assert view.leader is not None
-        after = f"after {self._observer.countdown.elapsed:.0f} s"
+        after = f"after {self._poller.countdown.elapsed:.0f} s"
         what = f"not done {after}: {self._step}" if self._is_first else f"a step has timed out {after}"
         kind = type(self._doubt) if self._doubt else TimedOut
         is_only_late = isinstance(self._doubt, NoAnswer) and not self._accepted

@@ -26,12 +26,12 @@ from ...driver import SPARE, VOTER
 from ...errors import Error, Refused
 from ...wording import joined, listed
 from ..status.node import View
-from ..status.quorum import Member, Standing
+from ..status.quorum import Member, QuorumState
 from .differences import (
     MEMBERSHIP_CHANGES,
     REACHABILITY_CHANGES,
-    Change,
-    Difference,
+    DifferenceKind,
+    MemberDifference,
     differences,
     signs_of_another_cluster,
 )
@@ -40,15 +40,15 @@ from .plan import AssignStep, Members, Plan, TransferStep
 _CHANGED = "The cluster has changed since this was planned"
 TRY_AGAIN = f"{_CHANGED}. Check the nodes, then try again."
 
-_UNFIT = (Change.DOWN, Change.CUT_OFF, Change.DRAINED)
+_UNFIT = (DifferenceKind.DOWN, DifferenceKind.CUT_OFF, DifferenceKind.DRAINED)
 
 
-class Lapsed(Refused):
+class ApprovalLapsed(Refused):
     """The cluster is no longer as the plan has assumed."""
 
 
 @dataclass(frozen=True)
-class Scope:
+class Assumptions:
     """What a command rests on that its steps do not show.
 
     named      the addresses of members that it is about
@@ -60,7 +60,7 @@ class Scope:
     named: Collection[str] = ()
     needed: Collection[str] = ()
     on_voters: bool = False
-    ignored: Collection[Change] = ()
+    ignored: Collection[DifferenceKind] = ()
 
 
 class Approval:
@@ -77,13 +77,13 @@ class Approval:
         *,
         force: bool = False,
         was_asked: bool = False,
-        scope: Scope | None = None,
+        scope: Assumptions | None = None,
     ) -> None:
         self.plan = plan
-        self.lapsed_by: list[Difference] = []
+        self.lapsed_by: list[MemberDifference] = []
         self._force = force
         self._was_asked = was_asked
-        self._scope = scope or Scope()
+        self._scope = scope or Assumptions()
         self._leaving = next((one for one in plan.before if one.id == plan.leaves), None)
         self._states = plan.states
         self._position = 0
@@ -101,25 +101,25 @@ class Approval:
     def end_transfers(self) -> None:
         self._is_moving_leadership = False
 
-    def check(self, view: View, ignored: Collection[Change] = ()) -> None:
-        """Raise Lapsed if the cluster differs in a way that matters."""
+    def check(self, view: View, ignored: Collection[DifferenceKind] = ()) -> None:
+        """Raise ApprovalLapsed if the cluster differs in a way that matters."""
         members = _members_of(view)
         check_same_cluster(self._expected, members)
         found = [one for one in self._differences(members) if one.change not in ignored]
         dangers = self._new_dangers(members) if found else []
         mattering = [one for one in found if self._matters(one, members)]
         if dangers and not mattering:
-            mattering = [one for one in found if one.change is not Change.LEADS]
+            mattering = [one for one in found if one.change is not DifferenceKind.LEADS]
         if mattering:
             self.lapsed_by = mattering
-            raise Lapsed(f"not done: {self._task}{joined(*map(str, mattering), *dangers)}", advice=TRY_AGAIN)
+            raise ApprovalLapsed(f"not done: {self._task}{joined(*map(str, mattering), *dangers)}", advice=TRY_AGAIN)
 
     def meets_another_drain(self, view: View) -> bool:
         """Whether this is a drain, and another node has got a drain marker since it was planned."""
         if self._leaving is None:
             return False
         found = self._differences(_members_of(view))
-        return any(one.change is Change.DRAINED and one.address != self._leaving.address for one in found)
+        return any(one.change is DifferenceKind.DRAINED and one.address != self._leaving.address for one in found)
 
     def explained(self, error: Error, view: View) -> Error:
         """The error of a step that has failed, with what has happened to the members in place of a guessed cause."""
@@ -129,7 +129,7 @@ class Approval:
         found = [
             one
             for one in differences(self._expected, _members_of(view))
-            if one.change in (*MEMBERSHIP_CHANGES, Change.DOWN)
+            if one.change in (*MEMBERSHIP_CHANGES, DifferenceKind.DOWN)
             and (one.was_voter or one.address in self._subjects)
             and not self._is_planned(one)
         ]
@@ -181,19 +181,19 @@ class Approval:
         voters = {one.address for one in self.plan.before if one.role == VOTER}
         return bool(voters & self._given_up) and not self._ignores_dangers
 
-    def _differences(self, members: Members) -> list[Difference]:
+    def _differences(self, members: Members) -> list[MemberDifference]:
         ignored = set(self._scope.ignored)
         if self._is_moving_leadership:
-            ignored |= {*REACHABILITY_CHANGES, Change.LEADS}
+            ignored |= {*REACHABILITY_CHANGES, DifferenceKind.LEADS}
         elif self._force:
-            ignored.add(Change.CUT_OFF)  # as after a quorum check that has failed
+            ignored.add(DifferenceKind.CUT_OFF)  # as after a quorum check that has failed
         found = differences(self._expected, members)
         return [one for one in found if one.change not in ignored and not self._is_planned(one)]
 
-    def _is_planned(self, difference: Difference) -> bool:
+    def _is_planned(self, difference: MemberDifference) -> bool:
         """Whether it is the result of a step, which an earlier request or somebody else has brought about."""
         left = self._steps_left
-        if difference.change not in (Change.JOINED, Change.LEFT, Change.ROLE):
+        if difference.change not in (DifferenceKind.JOINED, DifferenceKind.LEFT, DifferenceKind.ROLE):
             return False
         now = None if difference.now is None else (difference.now.id, difference.now.role)
         # A later result would make a transfer needless, or would be missing from the record of a drain.
@@ -201,12 +201,12 @@ class Approval:
         planned = [{one.address: (one.id, one.role) for one in state}.get(difference.address) for state in states]
         return now in planned
 
-    def _matters(self, difference: Difference, members: Members) -> bool:
+    def _matters(self, difference: MemberDifference, members: Members) -> bool:
         if difference.change in _UNFIT:
             return self._needs_in_service(difference)
-        if difference.change is Change.BACK:
+        if difference.change is DifferenceKind.BACK:
             return self._was_asked and difference.address in self._given_up
-        if difference.change is Change.LEADS:
+        if difference.change is DifferenceKind.LEADS:
             return self._needs_another_transfer(difference.address)
         return self._changes_the_plan(difference, members)
 
@@ -220,22 +220,22 @@ class Approval:
         keeps_vote = any(one.address == leader and one.role == VOTER for one in self.plan.after)
         return self._was_asked or keeps_vote
 
-    def _needs_in_service(self, difference: Difference) -> bool:
+    def _needs_in_service(self, difference: MemberDifference) -> bool:
         address = difference.address
         if address in self._scope.needed:
             return True
         if address in self._given_up or self._ignores_dangers:
             return False
-        if difference.change is Change.DRAINED and all(one.address != address for one in self.plan.before):
+        if difference.change is DifferenceKind.DRAINED and all(one.address != address for one in self.plan.before):
             return False  # a node that we have added may still have the marker from when it was removed
         left = self._steps_left
         if (address, VOTER) in left.new_roles or address in left.next_leaders:
             return True
-        if difference.change is Change.DRAINED and self._leaving is not None:
+        if difference.change is DifferenceKind.DRAINED and self._leaving is not None:
             return True
         return difference.is_voter and self._rests_on_voters
 
-    def _changes_the_plan(self, difference: Difference, members: Members) -> bool:
+    def _changes_the_plan(self, difference: MemberDifference, members: Members) -> bool:
         """For a member that has come, has gone, or has another role."""
         changes_vote = difference.was_voter != difference.is_voter
         if changes_vote and self._is_handed_over(difference, members):
@@ -248,29 +248,29 @@ class Approval:
             return True
         if difference.address in self._subjects:
             is_removed = all(one.address != difference.address for one in self.plan.after)
-            return difference.change is not Change.ROLE or changes_vote or is_removed
+            return difference.change is not DifferenceKind.ROLE or changes_vote or is_removed
         return (difference.was_voter or difference.is_voter) and self._rests_on_voters
 
-    def _is_handed_over(self, difference: Difference, members: Members) -> bool:
+    def _is_handed_over(self, difference: MemberDifference, members: Members) -> bool:
         """Whether an application has given the vote of the drained node to another member, as the plan expects it to.
         The same voters then make a majority."""
         leaving = self._leaving
-        if leaving is None or not leaving.is_managed or difference.change is not Change.ROLE:
+        if leaving is None or not leaving.is_managed or difference.change is not DifferenceKind.ROLE:
             return False
         if difference.address == leaving.address:
             return difference.was_voter
-        return difference.is_voter and Standing(members).quorum <= Standing(self._expected).quorum
+        return difference.is_voter and QuorumState(members).quorum <= QuorumState(self._expected).quorum
 
-    def _replaces_dead_member(self, difference: Difference, members: Members) -> bool:
+    def _replaces_dead_member(self, difference: MemberDifference, members: Members) -> bool:
         """Whether the dead member that the plan gives up was demoted, or another one has got a vote in its place."""
         dead = [one for one in members if one.address in self._given_up and not one.answers]
-        if not dead or self._leaving is not None or difference.change is not Change.ROLE:
+        if not dead or self._leaving is not None or difference.change is not DifferenceKind.ROLE:
             return False
         assert difference.now is not None
         if difference.now in dead:
             return difference.was_voter or difference.now.role == SPARE
-        remaining = Standing(one for one in members if one not in dead)
-        return difference.is_voter and remaining.tolerates >= Standing(self.plan.after).tolerates
+        remaining = QuorumState(one for one in members if one not in dead)
+        return difference.is_voter and remaining.tolerates >= QuorumState(self.plan.after).tolerates
 
     def _new_dangers(self, members: Members) -> list[str]:
         if self._ignores_dangers or self._is_moving_leadership:
@@ -291,9 +291,9 @@ class Approval:
 
 
 def check_same_cluster(then: Sequence[Member], now: Sequence[Member]) -> None:
-    """Raise Lapsed if so many members are gone that these belong to another cluster."""
+    """Raise ApprovalLapsed if so many members are gone that these belong to another cluster."""
     if signs := signs_of_another_cluster(then, now):
-        raise Lapsed(
+        raise ApprovalLapsed(
             f"not done: the cluster was rebuilt, or has lost most of its members: {joined(*map(str, signs))}",
             advice=TRY_AGAIN,
         )

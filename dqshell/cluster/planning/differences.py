@@ -11,7 +11,7 @@ from ...driver.routing.cluster_identity import same_cluster
 from ..status.quorum import Member
 
 
-class Change(Enum):
+class DifferenceKind(Enum):
     """What has happened to a member."""
 
     JOINED = auto()
@@ -25,15 +25,15 @@ class Change(Enum):
     LEADS = auto()
 
 
-MEMBERSHIP_CHANGES = (Change.JOINED, Change.LEFT, Change.REPLACED, Change.ROLE)
-REACHABILITY_CHANGES = (Change.DOWN, Change.CUT_OFF, Change.BACK)
+MEMBERSHIP_CHANGES = (DifferenceKind.JOINED, DifferenceKind.LEFT, DifferenceKind.REPLACED, DifferenceKind.ROLE)
+REACHABILITY_CHANGES = (DifferenceKind.DOWN, DifferenceKind.CUT_OFF, DifferenceKind.BACK)
 
 
 @dataclass(frozen=True)
-class Difference:
+class MemberDifference:
     """One change at one address. `then` is None for a member that has joined, and `now` for one that has left."""
 
-    change: Change
+    change: DifferenceKind
     address: str
     then: Member | None
     now: Member | None
@@ -51,65 +51,65 @@ class Difference:
             return f"{self.address} is no longer a member"
         if self.then is None:
             return f"{self.address} has joined as a {role_name(self.now.role)}, with the id {self.now.id:x}"
-        if self.change is Change.DOWN and (self.now.replaced or self.now.unusable):
+        if self.change is DifferenceKind.DOWN and (self.now.replaced or self.now.unusable):
             return f"{self.now.absence} now"
         what = {
-            Change.REPLACED: f"is another member now, with the id {self.now.id:x} instead of {self.then.id:x}",
-            Change.ROLE: f"is a {role_name(self.now.role)} now, and was a {role_name(self.then.role)}",
-            Change.DOWN: "does not answer any more",
-            Change.CUT_OFF: "no longer follows the leader",
-            Change.BACK: "answers again",
-            Change.DRAINED: f"was {self.now.marker or 'drained'}, and may go down",
-            Change.LEADS: "leads now",
+            DifferenceKind.REPLACED: f"is another member now, with the id {self.now.id:x} instead of {self.then.id:x}",
+            DifferenceKind.ROLE: f"is a {role_name(self.now.role)} now, and was a {role_name(self.then.role)}",
+            DifferenceKind.DOWN: "does not answer any more",
+            DifferenceKind.CUT_OFF: "no longer follows the leader",
+            DifferenceKind.BACK: "answers again",
+            DifferenceKind.DRAINED: f"was {self.now.marker or 'drained'}, and may go down",
+            DifferenceKind.LEADS: "leads now",
         }
         return f"{self.address} {what[self.change]}"
 
 
-def differences(then: Sequence[Member], now: Sequence[Member]) -> list[Difference]:
+def differences(then: Sequence[Member], now: Sequence[Member]) -> list[MemberDifference]:
     """All that has changed. A member that has moved to another address has left, and has joined again."""
     before = {member.address: member for member in then}
     after = {member.address: member for member in now}
     return [
-        Difference(change, address, before.get(address), after.get(address))
+        MemberDifference(change, address, before.get(address), after.get(address))
         for address in before | after
         for change in _changes(before.get(address), after.get(address))
     ]
 
 
-def _changes(then: Member | None, now: Member | None) -> Iterator[Change]:
+def _changes(then: Member | None, now: Member | None) -> Iterator[DifferenceKind]:
     if then is None:
-        yield Change.JOINED
+        yield DifferenceKind.JOINED
     elif now is None:
-        yield Change.LEFT
+        yield DifferenceKind.LEFT
     elif now.id != then.id:
-        yield Change.REPLACED
+        yield DifferenceKind.REPLACED
     else:
         yield from _changes_of_state(then, now)
 
 
-def _changes_of_state(then: Member, now: Member) -> Iterator[Change]:
+def _changes_of_state(then: Member, now: Member) -> Iterator[DifferenceKind]:
     if now.role != then.role:
-        yield Change.ROLE
+        yield DifferenceKind.ROLE
     if then.answers and not now.answers:
-        yield Change.DOWN
+        yield DifferenceKind.DOWN
     if then.online and now.cut_off:
-        yield Change.CUT_OFF
+        yield DifferenceKind.CUT_OFF
     if now.answers and not then.answers:
-        yield Change.BACK
+        yield DifferenceKind.BACK
     has_other_marker = then.marker is not None and now.marker not in (None, then.marker)
     if now.drained and (not then.drained or has_other_marker):
-        yield Change.DRAINED
+        yield DifferenceKind.DRAINED
     if now.leads and not then.leads:
-        yield Change.LEADS
+        yield DifferenceKind.LEADS
 
 
-def signs_of_another_cluster(then: Sequence[Member], now: Sequence[Member]) -> list[Difference]:
+def signs_of_another_cluster(then: Sequence[Member], now: Sequence[Member]) -> list[MemberDifference]:
     """The members that are gone, if this is not the same cluster; otherwise none.
 
     Stand-bys and spares that were only removed do not count, because a script may remove many at once.
     """
-    found = [one for one in differences(then, now) if one.change in (Change.LEFT, Change.REPLACED)]
-    gone = [one for one in found if one.was_voter or one.change is Change.REPLACED]
+    found = [one for one in differences(then, now) if one.change in (DifferenceKind.LEFT, DifferenceKind.REPLACED)]
+    gone = [one for one in found if one.was_voter or one.change is DifferenceKind.REPLACED]
     only_removed = {one.address for one in found if one not in gone}
     before = [member for member in then if member.address not in only_removed]
     return [] if same_cluster(before, now) else gone

@@ -213,7 +213,7 @@ def _records(prefix: str = "") -> list[DrainRecord]:
     try:
         for name in directories.names(folder):
             if name.startswith(prefix) and name.endswith(".json"):
-                with suppress(FileNotFoundError, IsADirectoryError, state_file.Damaged):
+                with suppress(FileNotFoundError, IsADirectoryError, state_file.DamagedState):
                     records.append(state_file.load(folder / name, partial(_parse, folder / name)))
     except NotADirectoryError:
         pass  # as with HOME=/dev/null, where nothing was ever stored
@@ -229,7 +229,7 @@ def _parse(path: Path, facts: Any) -> DrainRecord:
     when = float(facts["when"])
     have_names = all(0 <= role < len(ROLE_NAMES) for both in roles.values() for role in both)
     if not (have_names and 0 <= weight < 1 << 64 and isfinite(when)):
-        raise state_file.Damaged
+        raise state_file.DamagedState
     return DrainRecord(path, int(facts["id"]), members, roles, weight, when)
 
 

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from ...driver import ROLE_NAMES, SPARE, VOTER
 from ...wording import counted, listed, plural
-from ..status.quorum import Member, Standing, without_drained
+from ..status.quorum import Member, QuorumState, without_drained
 from .choice import best_leader, leader_class, substitute
 
 Members = Sequence[Member]
@@ -56,11 +56,11 @@ class AssignStep:
 
     def _dangers_to_quorum(self, members: Members) -> list[str]:
         after = self.applied(members)
-        if not Standing(after).voters:
+        if not QuorumState(after).voters:
             return [f"{self.address} is the last voter"]
-        is_lost = Standing(members).works and not Standing(after).works
+        is_lost = QuorumState(members).works and not QuorumState(after).works
         # Drained nodes may go down at any time, so the quorum must not come to depend on them.
-        may_be_lost = Standing(without_drained(members)).works and not Standing(without_drained(after)).works
+        may_be_lost = QuorumState(without_drained(members)).works and not QuorumState(without_drained(after)).works
         if is_lost or may_be_lost:
             return [f"the quorum would be lost, because {_why_no_quorum(after)}"]
         return []
@@ -179,7 +179,7 @@ class Plan:
             found.append(f"too few voters count for a quorum, because {_why_no_quorum(self.before)}")
         for step, members in zip(self.steps, self.states, strict=False):
             found += step.dangers(members)
-        if self.leaves is not None and Standing(self.before).works and not Standing(self.meanwhile).works:
+        if self.leaves is not None and QuorumState(self.before).works and not QuorumState(self.meanwhile).works:
             address = next((member.address for member in self.before if member.id == self.leaves), "it")
             found.append(f"without {address}, the quorum is lost, because {_why_no_quorum(self.after, self.leaves)}")
         if any(member.id == self.leaves and member.leads for member in self.after):  # an election would follow
@@ -223,7 +223,7 @@ class Plan:
     def lines(self, on_terminal: bool = False) -> list[str]:
         """The plan as text: each step, and the numbers before and after. A terminal gets equal numbers only once."""
         lines = [f"{number}. {step}" for number, step in enumerate(self.steps, 1)]
-        before, after, meanwhile = (str(Standing(members)) for members in (self.before, self.after, self.meanwhile))
+        before, after, meanwhile = (str(QuorumState(members)) for members in (self.before, self.after, self.meanwhile))
         leaving = next((one.address for one in self.before if one.id == self.leaves), "")
         when = _while_down(self.after, self.leaves, leaving if on_terminal else "it")
         if before != after or not on_terminal:
@@ -285,13 +285,13 @@ def drain(members: Members, node: Member, later: Collection[int] = ()) -> Plan:
         return vote_kept
     demote = AssignStep(node.id, node.address, SPARE)
     vote_given_up = plan(*handover, demote)
-    tolerated = Standing(vote_given_up.meanwhile).tolerates
+    tolerated = QuorumState(vote_given_up.meanwhile).tolerates
     successor = substitute(members, node)
     if successor is not None and not node.online:
         return plan(demote, AssignStep(successor.id, successor.address, VOTER))
-    if successor is not None and tolerated < Standing(members).tolerates:
+    if successor is not None and tolerated < QuorumState(members).tolerates:
         return plan(*_promote_and_hand_over(members, node, successor, later), demote)
-    if tolerated > Standing(vote_kept.meanwhile).tolerates and not vote_given_up.dangers:
+    if tolerated > QuorumState(vote_kept.meanwhile).tolerates and not vote_given_up.dangers:
         return vote_given_up
     return vote_kept
 
@@ -301,7 +301,7 @@ def _leaves_roles_alone(node: Member, vote_kept: Plan) -> bool:
     cluster would otherwise stop, and no member can be left with a wrong copy of its role."""
     if not node.is_managed:
         return False
-    return Standing(vote_kept.meanwhile).works or not may_lend_vote(node, vote_kept.before)
+    return QuorumState(vote_kept.meanwhile).works or not may_lend_vote(node, vote_kept.before)
 
 
 def may_lend_vote(node: Member, members: Members) -> bool:
@@ -348,7 +348,7 @@ def undrain(members: Members, node: Member, roles: Mapping[int, int]) -> Plan:
     now: list[Member] = list(members)
     for member in changes:
         change = assign(now, _still_present(now, member), roles[member.id])
-        if member.id == node.id or Standing(change.after).tolerates >= Standing(now).tolerates:
+        if member.id == node.id or QuorumState(change.after).tolerates >= QuorumState(now).tolerates:
             steps += change.steps
             now = change.after
     return Plan(members, _with_transfer_first(members, steps))
@@ -368,7 +368,7 @@ def _with_transfer_first(members: Members, steps: list[Step]) -> list[Step]:
                 return steps
             steps = [TransferStep(voter.id, voter.address, transfer.source), promote, demote]
             is_better = not planned.avoided and leader_class(planned, members) < leader_class(voter, members)
-            if is_better and Standing(members).voters <= 3:
+            if is_better and QuorumState(members).voters <= 3:
                 steps.append(TransferStep(planned.id, planned.address, voter.id, is_optional=True))
     return steps
 
@@ -387,7 +387,7 @@ def _hand_over(members: Members, node: Member, later: Collection[int] = ()) -> l
 
 def _relies_on_replaced(members: Members) -> bool:
     """A first node that has lost its data may follow the leader, and be all that keeps its majority."""
-    return not Standing(members).works and any(member.replaced and member.role == VOTER for member in members)
+    return not QuorumState(members).works and any(member.replaced and member.role == VOTER for member in members)
 
 
 def _why_no_quorum(members: Members, leaves: int | None = None) -> str:
@@ -402,7 +402,7 @@ def _why_no_quorum(members: Members, leaves: int | None = None) -> str:
             reasons.append(member.maintenance)
         elif member.drained:
             reasons.append(f"{member.address} was drained and may go down")
-    return ", and ".join(reasons) or f"the cluster has only {counted(Standing(members).voters, 'voter')}"
+    return ", and ".join(reasons) or f"the cluster has only {counted(QuorumState(members).voters, 'voter')}"
 
 
 def _while_down(members: Members, leaves: int | None = None, called: str = "it") -> str:

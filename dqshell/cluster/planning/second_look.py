@@ -9,17 +9,17 @@ from ...driver import VOTER, Connection, Listener, Network
 from ...errors import Abandoned, DatabaseError, Error, Interrupted, NoLeader
 from ...system.deadline import Deadline
 from ..status.node import View
-from ..status.observer import Observer
+from ..status.poller import ClusterPoller
 from ..status.target import Target
-from .approval import TRY_AGAIN, Approval, Lapsed
+from .approval import TRY_AGAIN, Approval, ApprovalLapsed
 from .policy import Policy
 
 _WITHDRAWAL_SECONDS = 3.0  # for a drain that has found ours to take its own marker back
 _POLL_SECONDS = 0.1
 
 
-def look_again(target: Target, listener: Listener, policy: Policy) -> View:
-    """The cluster, with a confirmed leader. Raises Lapsed if `policy.approval` no longer holds; NoLeader."""
+def probe_again(target: Target, listener: Listener, policy: Policy) -> View:
+    """The cluster, with a confirmed leader. Raises ApprovalLapsed if `policy.approval` no longer holds; NoLeader."""
     view = _look(target, listener, policy)
     approval = policy.approval
     if approval is None:
@@ -32,8 +32,8 @@ def look_again(target: Target, listener: Listener, policy: Policy) -> View:
     return view
 
 
-def look_after_answer(approval: Approval, target: Target, listener: Listener, policy: Policy) -> View:
-    """The cluster, however long the question has waited. Raises Lapsed, NoLeader."""
+def probe_after_answer(approval: Approval, target: Target, listener: Listener, policy: Policy) -> View:
+    """The cluster, however long the question has waited. Raises ApprovalLapsed, NoLeader."""
     everyone = target.reached_through([*(member.address for member in approval.plan.before), *target.addresses])
     view = _look(everyone, listener, policy)
     approval.check(view)
@@ -41,34 +41,36 @@ def look_after_answer(approval: Approval, target: Target, listener: Listener, po
 
 
 def _look(target: Target, listener: Listener, policy: Policy) -> View:
-    """Raises Lapsed if only another cluster answers, and NoLeader."""
-    observer = Observer(target, listener, policy.awaited)
+    """Raises ApprovalLapsed if only another cluster answers, and NoLeader."""
+    poller = ClusterPoller(target, listener, policy.awaited)
     try:
-        return observer.look_with_leader()
+        return poller.probe_with_leader()
     except NoLeader:
-        view = observer.look()
+        view = poller.probe()
         if view.authority is None and any(node.is_stranger for node in view.nodes):
-            raise Lapsed(f"not done: the cluster may have been rebuilt: {view.no_members}", advice=TRY_AGAIN) from None
+            raise ApprovalLapsed(
+                f"not done: the cluster may have been rebuilt: {view.no_members}", advice=TRY_AGAIN
+            ) from None
         raise
 
 
 @contextmanager
 def under_approval(approval: Approval, target: Target, listener: Listener, policy: Policy) -> Iterator[None]:
-    """Let `look_again` check this approval. If the work fails, look at the members before a cause is named."""
+    """Let `probe_again` check this approval. If the work fails, look at the members before a cause is named."""
     policy.approval = approval
     try:
         yield
-    except (Lapsed, NoLeader, Interrupted, Abandoned):
+    except (ApprovalLapsed, NoLeader, Interrupted, Abandoned):
         raise
     except Error as error:
-        raise approval.explained(error, Observer(target, listener, policy.awaited).look()) from None
+        raise approval.explained(error, ClusterPoller(target, listener, policy.awaited).probe()) from None
     finally:
         policy.approval = None
 
 
 @contextmanager
 def noticing_a_rebuild(view: View, network: Network) -> Iterator[None]:
-    """Around a question. Raises Lapsed afterwards if every voter has ended meanwhile.
+    """Around a question. Raises ApprovalLapsed afterwards if every voter has ended meanwhile.
 
     The members do not show every rebuild: a single node always has the same id, and ids that were chosen by hand
     repeat. But a node that has kept our connection open is still the same process.
@@ -83,7 +85,7 @@ def noticing_a_rebuild(view: View, network: Network) -> Iterator[None]:
                     witnesses.append(connection)
         yield
         if witnesses and not any(connection.is_valid() for connection in witnesses):
-            raise Lapsed(
+            raise ApprovalLapsed(
                 "not done: every voter has closed its connection while the question waited, so the cluster may have "
                 "been stopped, restarted or rebuilt",
                 advice="Check the nodes, then try again.",

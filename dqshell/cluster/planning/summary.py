@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ...driver import VOTER
 from ...wording import counted, listed, plural
-from ..status.quorum import Standing
+from ..status.quorum import QuorumState
 from .plan import AssignStep, Plan, TransferStep
 
 
@@ -26,7 +26,7 @@ def about_steps(plan: Plan, subject: str = "") -> list[str]:
 
 def about_tolerance(plan: Plan) -> str:
     """How many voters may fail afterwards; "" if the plan does not change that, or loses the quorum."""
-    before, after = Standing(plan.before), Standing(plan.meanwhile)
+    before, after = QuorumState(plan.before), QuorumState(plan.meanwhile)
     is_unchanged = (after.voters, after.tolerates) == (before.voters, before.tolerates)
     voter_goes_down = any(one.id == plan.leaves and one.role == VOTER for one in plan.after)
     if not after.works or (is_unchanged and not voter_goes_down):
@@ -40,7 +40,7 @@ def about_tolerance(plan: Plan) -> str:
     return f"{voters}, and {after.tolerates or 'none'} may fail."
 
 
-def others_may_fail(standing: Standing) -> str:
-    if standing.tolerates <= 0:
+def others_may_fail(quorum_state: QuorumState) -> str:
+    if quorum_state.tolerates <= 0:
         return "no other voter may fail"
-    return f"the cluster survives the failure of {counted(standing.tolerates, 'other voter')}"
+    return f"the cluster survives the failure of {counted(quorum_state.tolerates, 'other voter')}"

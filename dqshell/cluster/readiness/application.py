@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from ...applications.facts import Listed
+from ...applications.facts import ListedMember
 from ...driver import Listener
 from ...errors import Cancelled, Error, TimedOut
 from ...system import clock
@@ -12,7 +12,7 @@ from ...system.shell_command import shell_command
 from ...wording import listed
 from ..status import application_members
 from ..status.node import View
-from ..status.observer import Observer
+from ..status.poller import ClusterPoller
 from ..status.target import Target
 from .upgrade import must_wait
 
@@ -45,7 +45,7 @@ def wait_after_restore(database: str, target: Target, listener: Listener) -> Non
     if application is None or not application.has_heartbeats or database != application.database:
         return
     try:
-        view = Observer(target, listener).look_with_leader()
+        view = ClusterPoller(target, listener).probe_with_leader()
         wait_until_online([node.address for node in view.nodes if node.is_online], target, listener)
     except Error as error:
         listener.warning(
@@ -59,10 +59,10 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
     application = target.network.application
     if application is None or not application.has_heartbeats:
         return
-    observer = Observer(target, listener, wait=max(target.wait, APPLICATION_WAIT_SECONDS))
+    poller = ClusterPoller(target, listener, wait=max(target.wait, APPLICATION_WAIT_SECONDS))
     while True:
-        view = observer.look_with_leader()
-        waited = observer.countdown.elapsed
+        view = poller.probe_with_leader()
+        waited = poller.countdown.elapsed
         found = application_members.ask(view, target.network)
         members = [member for member in found.members if member.address in addresses]
         serving = [member for member in members if not must_wait(member, found.members, application)]
@@ -70,7 +70,7 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
             problem = "after a restart, it serves no requests until all are upgraded"
         elif offline := _offline_names(serving):
             what = f"{application.title} counts {listed(offline)} as offline"
-            if not _keep_waiting(observer, what):
+            if not _keep_waiting(poller, what):
                 advice = f"To find out why, run `{shell_command('dqshell', 'health')}`. --wait allows more time."
                 raise TimedOut(f"after {waited:.0f} s, {what}", advice=advice)
             continue
@@ -81,7 +81,7 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
             if (
                 may_pass
                 and waited < APPLICATION_WAIT_SECONDS
-                and _keep_waiting(observer, f"waiting for a heartbeat of {application.title}")
+                and _keep_waiting(poller, f"waiting for a heartbeat of {application.title}")
             ):
                 continue
         listener.waiting("")
@@ -93,11 +93,11 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
         return
 
 
-def _offline_names(members: Collection[Listed]) -> list[str]:
+def _offline_names(members: Collection[ListedMember]) -> list[str]:
     return [member.name for member in members if member.is_overdue]
 
 
-def _longest_silence(members: Collection[Listed]) -> float:
+def _longest_silence(members: Collection[ListedMember]) -> float:
     return max((member.silence or 0.0 for member in members), default=0.0)
 
 
@@ -106,9 +106,9 @@ def wait_for_voters(target: Target, listener: Listener) -> None:
     application = target.network.application
     if application is None:
         return
-    observer = Observer(target, listener, wait=APPLICATION_WAIT_SECONDS)
-    while _lacks_voters(observer.look_with_leader()):
-        if not _keep_waiting(observer, f"waiting for {application.title} to choose another voter"):
+    poller = ClusterPoller(target, listener, wait=APPLICATION_WAIT_SECONDS)
+    while _lacks_voters(poller.probe_with_leader()):
+        if not _keep_waiting(poller, f"waiting for {application.title} to choose another voter"):
             listener.warning(f"{application.title} has not chosen another voter within {APPLICATION_WAIT_SECONDS:g} s")
             return
 
@@ -117,8 +117,8 @@ def _lacks_voters(view: View) -> bool:
     return len(view.voters) < _USUAL_VOTERS <= sum(member.online for member in view.members())
 
 
-def _keep_waiting(observer: Observer, what: str) -> bool:
-    if not observer.countdown.keep_waiting(what):
+def _keep_waiting(poller: ClusterPoller, what: str) -> bool:
+    if not poller.countdown.keep_waiting(what):
         return False
     clock.sleep(_POLL_SECONDS)
     return True

@@ -6,7 +6,7 @@ was refused for its hanging write would pass when it is repeated.
     with noted_if_it_hangs(session):
         session.run("PRAGMA user_version = 0")
     ...
-    Write.of(session).hangs()   # in a later run, which finds the database locked
+    PendingWrite.of(session).hangs()   # in a later run, which finds the database locked
 
 A note holds only while the same node leads, and the database has not changed: the test write raises the change counter
 in its header. A server without sqlite_dbpage cannot show that counter, so a note also expires.
@@ -34,7 +34,7 @@ _CHANGE_COUNTER = "SELECT hex(substr(data, 25, 4)) FROM sqlite_dbpage WHERE pgno
 
 
 @dataclass(frozen=True)
-class Write:
+class PendingWrite:
     """A test write on the node `leader`. `counter`: the change counter before it; "" if that cannot be read."""
 
     path: str
@@ -42,7 +42,7 @@ class Write:
     counter: str
 
     @classmethod
-    def of(cls, session: Session) -> Write:
+    def of(cls, session: Session) -> PendingWrite:
         """The write that this session would make now. Raises DatabaseError."""
         counter = ""
         with suppress(ProgrammingError):
@@ -64,7 +64,7 @@ class Write:
         """Whether the same write was noted before, and nothing shows that it has ended."""
         try:
             return state_file.load(self.path, self._is_noted_in)
-        except (OSError, state_file.Damaged):
+        except (OSError, state_file.DamagedState):
             return False
 
     def _is_noted_in(self, facts: dict[str, Any]) -> bool:
@@ -78,7 +78,7 @@ def noted_if_it_hangs(session: Session) -> Iterator[None]:
     write = None
     try:
         with session.atomic(write=True):
-            write = Write.of(session)
+            write = PendingWrite.of(session)
             yield
     except OutcomeUnknown as error:
         if write is not None:

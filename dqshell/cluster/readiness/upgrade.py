@@ -13,17 +13,17 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 from ...applications import Application
-from ...applications.facts import Listed
+from ...applications.facts import ListedMember
 from ...driver import Listener
 from ...errors import TimedOut
 from ...wording import listed, plural
 from ..status import application_members
 from ..status.node import View
-from ..status.observer import Observer
+from ..status.poller import ClusterPoller
 from ..status.target import Target
 
 
-class Versions:
+class MemberVersions:
     """The versions of the members at the start of a command.
 
     behind  the members that had an older release than another
@@ -33,7 +33,7 @@ class Versions:
         self._target = target
         self._listener = listener
         self._application: Application | None = None
-        self._members: Sequence[Listed] = ()
+        self._members: Sequence[ListedMember] = ()
         application = target.network.application
         if application is not None and application.has_heartbeats:  # the others do not list versions either
             self._application = application
@@ -58,10 +58,10 @@ class Versions:
         application = self._application
         if application is None:
             return
-        observer = Observer(self._target, self._listener)
+        poller = ClusterPoller(self._target, self._listener)
         members = self._target.application_list.members
         while True:
-            found = application_members.ask(observer.look_with_leader(), self._target.network)
+            found = application_members.ask(poller.probe_with_leader(), self._target.network)
             if found.tables:  # otherwise the leader has not answered, and what was known still counts
                 members = found.members
             behind = not_upgraded(members)
@@ -70,24 +70,24 @@ class Versions:
                 self._listener.waiting("")
                 return
             what = f"{member.name} still has the old release of {application.title}"
-            if not observer.countdown.keep_waiting(what):
+            if not poller.countdown.keep_waiting(what):
                 raise TimedOut(
-                    f"after {observer.countdown.seconds:g} s {what}, so it serves no requests",
+                    f"after {poller.countdown.seconds:g} s {what}, so it serves no requests",
                     advice=f"Finish the upgrade on {_names(behind)}, by hand or with an --exec that upgrades.",
                 )
 
-    def _was_downgraded(self, member: Listed) -> bool:
+    def _was_downgraded(self, member: ListedMember) -> bool:
         """Then it waits for the others to follow, as the first member of an upgrade does."""
         return any(one.address == member.address and _release(member) < _release(one) for one in self._members)
 
 
-def not_upgraded(members: Sequence[Listed]) -> list[Listed]:
+def not_upgraded(members: Sequence[ListedMember]) -> list[ListedMember]:
     """The members with an older release than another. One that has not finished joining does not count."""
     joined = [member for member in members if not member.is_pending]
     return [member for member in joined if any(_release(member) < _release(other) for other in joined)]
 
 
-def must_wait(member: Listed, members: Sequence[Listed], application: Application) -> bool:
+def must_wait(member: ListedMember, members: Sequence[ListedMember], application: Application) -> bool:
     """Whether the others' versions keep this member from serving after a restart."""
     if member.is_pending:
         return False
@@ -96,9 +96,9 @@ def must_wait(member: Listed, members: Sequence[Listed], application: Applicatio
     return any(other.version.get(name) != member.version[name] for other in counted for name in compared)
 
 
-def _release(member: Listed) -> list[int]:
+def _release(member: ListedMember) -> list[int]:
     return list(member.version.values())
 
 
-def _names(members: Sequence[Listed]) -> str:
+def _names(members: Sequence[ListedMember]) -> str:
     return listed([member.name for member in members])

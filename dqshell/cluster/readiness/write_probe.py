@@ -16,7 +16,7 @@ from ..planning.policy import Policy
 from ..status.absences import about_lone_first_node
 from ..status.node import View
 from ..status.target import Target
-from .hanging_write import Write, noted_if_it_hangs
+from .hanging_write import PendingWrite, noted_if_it_hangs
 
 _log = Logger(__name__)
 
@@ -75,7 +75,7 @@ def check_writes_without(stopped: str, database: str, target: Target, listener: 
                 _write_nothing(session, target)
                 return ""
             except Busy:  # somebody else's commit that hangs looks the same, but a long transaction is far more common
-                if not Write.of(session).hangs():
+                if not PendingWrite.of(session).hangs():
                     return f"{database!r} stays locked, by a transaction or a commit that hangs"
         problem = f"an earlier test write got no answer, and {database!r} is still locked"
     except Refused as error:  # the database may have been deleted since it was found

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from ...applications import Application
-from ...applications.facts import Phase
+from ...applications.facts import MemberPhase
 from ...driver import VOTER
 from ...driver.routing.advice.absent import Absent, health_elsewhere
 from ...driver.routing.advice.finding import Fact, Finding
@@ -74,7 +74,7 @@ def how_a_vote_returns(view: View) -> str:
             aim = f", so that {application.title} can make it a voter" if len(view.nodes) > 2 else ""
             return f"Start {name}, which does not answer{aim}"
         step = f"{application.title} gives {name} no vote until its evacuation has ended"
-        if node.application_state and node.application_state.phase is Phase.EVACUATED:
+        if node.application_state and node.application_state.phase is MemberPhase.EVACUATED:
             start = "" if node.is_online else "First start it. "
             step += f". {start}{how_to_end_evacuation(application, name)}"
         return step

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from ...applications import Application
-from ...applications.facts import Heartbeat, Listed, Phase
+from ...applications.facts import Heartbeat, ListedMember, MemberPhase
 from ...driver.routing.advice.finding import Fact, Finding
 from ...driver.transport import certificate
 from ...errors import ConfigurationError, reason_of
@@ -38,9 +38,9 @@ class MemberFindings(HealthFindings):
     names: Mapping[str, str] = field(default_factory=dict)
     named: list[str] = field(default_factory=list)
     application: Application | None = None
-    members: list[Listed] = field(default_factory=list)
+    members: list[ListedMember] = field(default_factory=list)
     mismatched: set[str] = field(default_factory=set)
-    behind: list[Listed] = field(default_factory=list)
+    behind: list[ListedMember] = field(default_factory=list)
     days: dict[str, float] = field(default_factory=dict)
 
     def note_mismatch(self, address: str, text: str, cure: str) -> None:
@@ -48,12 +48,12 @@ class MemberFindings(HealthFindings):
         self.problems.append(Finding(text, cure, address, Fact.WRONGLY_LISTED))
 
     @property
-    def offline(self) -> list[Listed]:
+    def offline(self) -> list[ListedMember]:
         """The members that the application counts as offline. A pending one is reported as that."""
         return [member for member in self.members if member.state.is_offline and not member.is_pending]
 
     @property
-    def evacuated(self) -> list[Listed]:
+    def evacuated(self) -> list[ListedMember]:
         return [member for member in self.members if member.state.is_evacuated]
 
 
@@ -74,19 +74,19 @@ def judge(view: View, membership: Membership) -> MemberFindings:
     return found
 
 
-def _named(member: Listed) -> str:
+def _named(member: ListedMember) -> str:
     return f"{member.name} ({member.address})" if member.address else member.name
 
 
-def _all_named(members: Sequence[Listed]) -> str:
+def _all_named(members: Sequence[ListedMember]) -> str:
     return listed([_named(member) for member in members], _MAX_NAMED_MEMBERS)
 
 
-def _node_of(member: Listed, view: View) -> Node | None:
+def _node_of(member: ListedMember, view: View) -> Node | None:
     return next((node for node in view.nodes if is_same(member, node)), None)
 
 
-def _answers(member: Listed, view: View) -> bool:
+def _answers(member: ListedMember, view: View) -> bool:
     return any(node.is_online and is_same(member, node) for node in view.nodes)
 
 
@@ -106,7 +106,10 @@ def _compare_with_dqlite(found: MemberFindings, application: Application, view: 
                 cure = f"If that lasts longer than a minute, {remove}"
             text = f"{_named(member)} is pending: it has not finished joining"
             found.problems.append(Finding(text, cure, member.address, Fact.WRONGLY_LISTED))
-        elif node is None and member.state.phase not in (Phase.LEAVING, Phase.UNKNOWN):  # these may have left dqlite
+        elif node is None and member.state.phase not in (
+            MemberPhase.LEAVING,
+            MemberPhase.UNKNOWN,
+        ):  # these may have left dqlite
             found.note_mismatch(
                 member.address, f"{application.title} lists {_named(member)}, but dqlite does not", cure
             )
@@ -227,26 +230,26 @@ def _check_phases(found: MemberFindings, application: Application) -> None:
     """Somebody has taken these members out of service on purpose, so that is only a warning, as for a drained node."""
     for member in found.members:
         phase, text = member.state.phase, f"{_named(member)} {member.state.absence}"
-        if phase is Phase.UNKNOWN:
+        if phase is MemberPhase.UNKNOWN:
             found.unchecked.append(f"whether {member.name} is in service: it {member.state.absence}")
-        elif phase is not Phase.IN_SERVICE:
+        elif phase is not MemberPhase.IN_SERVICE:
             step = f"Take no other member down until {application.title} has finished that"
-            if phase is Phase.EVACUATED:
+            if phase is MemberPhase.EVACUATED:
                 step = how_to_end_evacuation(application, member.name)
             found.warnings.append(Finding(text, step, member.address, Fact.IN_MAINTENANCE))
 
 
-def _latest_heartbeat(members: Sequence[Listed]) -> Heartbeat:
+def _latest_heartbeat(members: Sequence[ListedMember]) -> Heartbeat:
     heartbeats = [member.state.heartbeat for member in members if member.state.heartbeat is not None]
     return min(heartbeats, key=lambda heartbeat: heartbeat.age)
 
 
-def _count_as_offline(members: Sequence[Listed], application: Application) -> str:
+def _count_as_offline(members: Sequence[ListedMember], application: Application) -> str:
     names = _all_named(members)
     return f"{application.title} counts {names} as offline: no heartbeat for {_rounded(_latest_heartbeat(members).age)}"
 
 
-def _why_offline(members: Sequence[Listed], found: MemberFindings, view: View) -> str:
+def _why_offline(members: Sequence[ListedMember], found: MemberFindings, view: View) -> str:
     """What is known about the cause if members count as offline although their nodes answer."""
     assert view.leader is not None  # the table was read there
     assert found.application is not None
@@ -268,7 +271,7 @@ def _why_offline(members: Sequence[Listed], found: MemberFindings, view: View) -
     )
 
 
-def _about_silent_leader(leader: Listed, application: Application, view: View) -> str:
+def _about_silent_leader(leader: ListedMember, application: Application, view: View) -> str:
     """A heartbeat is a write, so whatever stops writes looks like this. There is one more cause, which cannot be seen.
 
     LXD and Incus act as the leader only if their own copy of their role says voter (cluster/gateway.go, isLeader).

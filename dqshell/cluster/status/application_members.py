@@ -8,7 +8,7 @@ from typing import Any
 
 from ... import applications
 from ...applications import Application
-from ...applications.facts import Listed, Tables
+from ...applications.facts import ListedMember, Tables
 from ...data_directory.files import Folder
 from ...driver import Connection, Network
 from ...driver.routing.databases import exists
@@ -34,7 +34,7 @@ class Membership:
 
     application: Application | None
     tables: Tables = field(default_factory=dict)
-    members: list[Listed] = field(default_factory=list)
+    members: list[ListedMember] = field(default_factory=list)
     unchecked: str = ""
     is_unread: bool = False
 
@@ -80,7 +80,7 @@ def read(connection: Connection, database: str, assumed: Application | None) -> 
     return found
 
 
-def _members(connection: Connection, application: Application, tables: Tables) -> list[Listed] | None:
+def _members(connection: Connection, application: Application, tables: Tables) -> list[ListedMember] | None:
     """The application's list of members; None if its columns or values are not as we know them."""
     sql = application.members_sql(tables)
     if not sql:
@@ -108,7 +108,7 @@ def ask(view: View, network: Network) -> Membership:
         return Membership(application, unchecked=error.message)
 
 
-def recent_members(view: View, target: Target) -> Sequence[Listed]:
+def recent_members(view: View, target: Target) -> Sequence[ListedMember]:
     """The members in the application's table. If that cannot be read now, those that were read before, or none.
 
     Commands look at the cluster many times a second, so the table is read again only after some seconds. That holds
@@ -143,18 +143,18 @@ def _has_database(view: View, network: Network) -> bool:
         return False
 
 
-def add_states(view: View, members: Sequence[Listed]) -> None:
+def add_states(view: View, members: Sequence[ListedMember]) -> None:
     """Note on each node what the application's table says about it."""
     for node in view.nodes:
         node.application_state = next((member.state for member in members if is_same(member, node)), None)
 
 
-def on_this_machine(application: Application) -> list[Listed]:
+def on_this_machine(application: Application) -> list[ListedMember]:
     """The members in the application's files here; none if it has no `home`. Raises OSError."""
     return application.local_members(Folder(application.data_directory(application.home))) if application.home else []
 
 
-def is_same(member: Listed, node: Node) -> bool:
+def is_same(member: ListedMember, node: Node) -> bool:
     """Whether a member in the application's table is this node."""
     if member.id is not None:
         return member.id == node.id

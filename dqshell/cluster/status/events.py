@@ -72,7 +72,7 @@ class _Loss(NamedTuple):
     is_cut_off: bool = False
 
 
-class Watch:
+class ClusterWatch:
     """The known state of a cluster. It is empty before the first view, which therefore reports everything as an
     event."""
 

@@ -26,7 +26,7 @@ from .absences import (
 from .agreement import about, about_several_clusters, contradictions, outdated
 from .health_findings import HealthFindings
 from .node import Node, View
-from .quorum import Member, Standing, without_drained
+from .quorum import Member, QuorumState, without_drained
 from .quorum_check_result import QuorumCheckResult
 
 GREEN, DEGRADED, NO_QUORUM, UNKNOWN = "green", "degraded", "no quorum", "unknown"
@@ -59,9 +59,9 @@ class Health:
         self.leader = view.leader.address if view.leader else None
         self.is_confirmed = view.leader_is_confirmed
         self.named_leader = _named_by_a_majority(view)
-        self.standing = _standing(view, proof)
-        self._numbers = _numbers(view, self.standing)
-        self._may_have_quorum = self.standing.works or _quorum_is_unknown(view) or _needs_lone_voter(view)
+        self.quorum_state = _quorum_state(view, proof)
+        self._numbers = _numbers(view, self.quorum_state)
+        self._may_have_quorum = self.quorum_state.works or _quorum_is_unknown(view) or _needs_lone_voter(view)
         self._is_known = view.authority is not None
         self._names = names or {}
         self._to_restart = [node.address for node in view.nodes if node.restart_reason and node.is_online]
@@ -224,17 +224,17 @@ def _named_by_a_majority(view: View) -> str | None:
     return leader.address
 
 
-def _standing(view: View, proof: QuorumCheckResult | None) -> Standing:
+def _quorum_state(view: View, proof: QuorumCheckResult | None) -> QuorumState:
     """The votes that help to commit. A voter that could not take the leadership does not, although it answers."""
     if view.leader is None and (_cannot_ask_enough(view) or not _quorum_is_unknown(view)):
         return answering(view)  # these numbers tell how many must come back
     failed = proof.failed if proof else {}
-    return Standing(one.changed(online=one.online and one.address not in failed) for one in view.members())
+    return QuorumState(one.changed(online=one.online and one.address not in failed) for one in view.members())
 
 
-def answering(view: View) -> Standing:
+def answering(view: View) -> QuorumState:
     """The votes for an election. Before it, no voter names a leader, so all count that answer."""
-    return Standing(member.changed(online=member.answers) for member in view.members())
+    return QuorumState(member.changed(online=member.answers) for member in view.members())
 
 
 def _quorum_is_unknown(view: View) -> bool:
@@ -259,25 +259,25 @@ def _lacks_tunnels(view: View) -> bool:
     return bool(view.via.routes and not view.majority_answers and view.tunnels_needed)
 
 
-def _numbers(view: View, standing: Standing) -> str:
+def _numbers(view: View, quorum_state: QuorumState) -> str:
     """The votes, and what they mean. It says "NO QUORUM" only if that is certain."""
     if _needs_lone_voter(view):
-        return f"{standing.counts}: works only with a vote that cannot be trusted"
+        return f"{quorum_state.counts}: works only with a vote that cannot be trusted"
     if view.has_busy_leader:
-        return f"{standing.counts}: the leader is busy or frozen"
+        return f"{quorum_state.counts}: the leader is busy or frozen"
     if _cannot_ask_enough(view):
         unusable = view.absent(view.voters).possible_nodes
-        return f"{standing.counts}: {counted(len(unusable), 'more voter')} may be running, but cannot be asked"
+        return f"{quorum_state.counts}: {counted(len(unusable), 'more voter')} may be running, but cannot be asked"
     if view.unreached_leader is not None:
         verb = "ask" if view.absent([view.unreached_leader]).unusable else "reach"
-        return f"{standing.counts}: this machine cannot {verb} the leader"
+        return f"{quorum_state.counts}: this machine cannot {verb} the leader"
     if _lacks_tunnels(view):
-        return f"{standing.counts}: there is no tunnel to the other nodes"
+        return f"{quorum_state.counts}: there is no tunnel to the other nodes"
     if view.leader is None and view.majority_answers:
-        return f"{standing.counts}: a majority answers, but there is no leader"
+        return f"{quorum_state.counts}: a majority answers, but there is no leader"
     if view.authority is None:
         return view.no_members
-    return str(standing)
+    return str(quorum_state)
 
 
 # Problems.
@@ -322,16 +322,16 @@ def _leadership_problem(view: View, leaderless: float) -> Finding | None:
 
 
 def _why_nobody_leads(view: View, seconds: float) -> str:
-    standing = answering(view)
+    quorum_state = answering(view)
     if _cannot_ask_enough(view):
         return "no leader was found, because too few voters can be asked"
-    if not standing.voters:
+    if not quorum_state.voters:
         return "there is no leader"  # the summary says why
-    if not standing.works:
+    if not quorum_state.works:
         return "there is no leader, because too few voters are online"
     if seconds < ELECTION_SECONDS:
         return "there is no leader: an election may be in progress"
-    voters = f"{standing.online} of {standing.voters} voters"
+    voters = f"{quorum_state.online} of {quorum_state.voters} voters"
     return f"there has been no leader for {seconds:.0f} s or longer, though {voters} answer"
 
 
@@ -364,15 +364,15 @@ def _node_problem(node: Node, view: View, max_latency: float | None) -> Finding 
 
 def _before_a_restart(node: Node, view: View) -> Iterator[str]:
     """What keeps the cluster working while this node is down."""
-    standing = answering(view)
+    quorum_state = answering(view)
     crashes_in_handover = node.is_leader and node.release is not None and node.release.may(KEEPS_TRANSACTIONS)
-    if node.role == VOTER and standing.voters == standing.online == 2:
+    if node.role == VOTER and quorum_state.voters == quorum_state.online == 2:
         if crashes_in_handover:
             yield "The cluster has only two voters, so it is down during the restart."
         else:
             yield f"The quorum needs both voters, so first run `{shell_command('dqshell', 'drain', node.address)}`."
         return
-    if node.role == VOTER and standing.tolerates == 0 and standing.online < standing.voters:
+    if node.role == VOTER and quorum_state.tolerates == 0 and quorum_state.online < quorum_state.voters:
         yield "There is no quorum while it is down, so first bring the other voters back, and only then do the rest."
     if node.is_leader and len(view.voters) > 1 and not crashes_in_handover:
         yield f"Run `{shell_command('dqshell', 'transfer', '--away-from', node.address)}`."
@@ -440,7 +440,7 @@ def _about_failure_domains(view: View) -> Iterator[Finding]:
 
 
 def _about_drained_members(view: View) -> Iterator[Finding]:
-    without_them = Standing(without_drained(view.members()))
+    without_them = QuorumState(without_drained(view.members()))
     for node in view.nodes:
         if not node.is_drained or node.role is None:
             continue

@@ -1,11 +1,11 @@
 """Find the nodes, one of them, or the leader, without waiting for more than a command needs.
 
-    to show the state of nodes              look_at_all
-    to notice that a cluster is rebuilt     look_at_answering
-    to learn who leads, or who is a member  look_briefly
+    to show the state of nodes              probe_all_nodes
+    to notice that a cluster is rebuilt     probe_answering_nodes
+    to learn who leads, or who is a member  probe_majority
     to work with one node                   find_node, connect_to_leader
-    to plan a change                        survey, in survey.py
-    to wait until something has happened    Observer, in observer.py
+    to plan a change                        wait_for_confirmed_leader, in waiting.py
+    to wait until something has happened    ClusterPoller, in poller.py
 
 A probe that stops early has no answer from some healthy nodes yet, and its View lists them as offline. So no such View
 leaves this module.
@@ -20,7 +20,7 @@ from ...driver.routing.remembered_members import remembered_cluster, search_with
 from ...errors import ConfigurationError, InterfaceError, NoLeader
 from ...system.shell_command import shell_command
 from .node import Node, View
-from .probe import WaitRule, look, once_heard, once_led
+from .probe import WaitRule, once_heard, once_led, probe_nodes
 from .target import Target
 
 _BRIEF_STEP_SECONDS = 2.0  # seconds for a step with a node, if a program waits that has 4 for everything (MicroK8s)
@@ -28,7 +28,7 @@ _SHARE_OF_TIMEOUT = 0.4  # how long silent nodes are waited for after the leader
 
 
 class Leadership:
-    """Who leads, and who the members are. It does not tell which of them are online: `look_at_all` does."""
+    """Who leads, and who the members are. It does not tell which of them are online: `probe_all_nodes` does."""
 
     def __init__(self, view: View) -> None:
         self.leader = view.leader
@@ -58,7 +58,7 @@ class Leadership:
         return view.out_of_reach() or NoLeader(why_no_leader(view), view.report(), advice_without_leader(view.outage()))
 
 
-def look_at_all(listener: Listener, target: Target, *, needs_members: bool = True) -> View:
+def probe_all_nodes(listener: Listener, target: Target, *, needs_members: bool = True) -> View:
     """The cluster, with the status and the release of each node.
 
     Once the leader is known, silent nodes get only a part of the default timeout, which is meant for a busy leader.
@@ -72,12 +72,12 @@ def look_at_all(listener: Listener, target: Target, *, needs_members: bool = Tru
     return view
 
 
-def look_at_answering(target: Target) -> View:
+def probe_answering_nodes(target: Target) -> View:
     """The cluster, for a caller that needs no silent node. Those get only a moment once the leader is known."""
     return _look(target, Listener(), once_led(_BRIEF_STEP_SECONDS))
 
 
-def look_briefly(listener: Listener, target: Target) -> Leadership:
+def probe_majority(listener: Listener, target: Target) -> Leadership:
     """The leader and the members, without waiting for the other nodes once a majority has named the leader."""
     timeout = target.network.brief(_BRIEF_STEP_SECONDS)
     if timeout > _BRIEF_STEP_SECONDS and remembered_cluster(target.network, target.cluster):
@@ -93,7 +93,7 @@ def _look(
     target: Target, listener: Listener, wait_rule: WaitRule, timeout: float | None = None, with_releases: bool = False
 ) -> View:
     addresses, network, cluster = target.addresses, target.network, target.cluster
-    return look(
+    return probe_nodes(
         addresses, network, timeout, listener, wait_rule=wait_rule, with_releases=with_releases, cluster=cluster
     )
 

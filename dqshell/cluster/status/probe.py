@@ -27,7 +27,7 @@ from .node import Node, View, find_member, leads_its_own, mistaken, moved_leader
 
 # Nodes that have delayed a command, by address, with the reason. They are still asked in the background, but
 # nothing waits for them until they answer.
-Silence = dict[str, tuple[Error, "Question"]]
+Silence = dict[str, tuple[Error, "NodeProbe"]]
 
 # Gets the nodes that have answered, and those that have not. Once the answers suffice, it returns how many more
 # seconds to wait for the rest. Later answers can only shorten that.
@@ -37,7 +37,7 @@ _SLOW_FAILURE_SECONDS = 0.5  # a node that fails later than this has delayed us
 _ASK_AGAIN_SECONDS = 1.0
 
 
-class Question:
+class NodeProbe:
     """What one node is asked, in its own thread. `seconds`: how long it took; None until then."""
 
     def __init__(
@@ -75,7 +75,7 @@ class Question:
             done.put(self)
 
 
-def look(
+def probe_nodes(
     addresses: Iterable[str],
     network: Network | None = None,
     timeout: float | None = None,
@@ -136,7 +136,7 @@ def ask_nodes(
     cluster: KnownCluster | None = None,
     with_releases: bool = False,
 ) -> View:
-    """As `look`, but without what the network knows: its application, its tunnels, and remembered members."""
+    """As `probe_nodes`, but without what the network knows: its application, its tunnels, and remembered members."""
     addresses = list(addresses)
     cluster = cluster or KnownCluster(addresses)
     view, _ = _Round(cluster, network, timeout, silence, wait_rule, with_releases).view(addresses)
@@ -150,7 +150,7 @@ def _names(view: View, network: Network) -> dict[str, str]:
 
 
 class _Round:
-    """One round of questions: to some nodes, and to all members that they name. See `look` for the arguments."""
+    """One round of questions: to some nodes, and to all members that they name. See `probe_nodes` for the arguments."""
 
     def __init__(
         self,
@@ -169,7 +169,7 @@ class _Round:
         self._silence = silence
         self._wait_rule = wait_rule
         self._nodes: dict[str, Node | None] = {}  # in the order in which they were asked; None: no answer so far
-        self._pending: dict[str, Question] = {}
+        self._pending: dict[str, NodeProbe] = {}
         self._asked_again: set[str] = set()  # nodes whose next answer is welcome, but not awaited
         self._done = Inbox()
         self._deadline: Deadline | None = None  # None until the wait rule is satisfied
@@ -212,17 +212,17 @@ class _Round:
             self._give_up_on(question)
         self._pending = {}
 
-    def _next_answer(self) -> Question | None:
+    def _next_answer(self) -> NodeProbe | None:
         """Wait for an answer. A timeout of the user may outlast an election, after which the silent node is not needed.
 
         So while the answers do not suffice, the other nodes are asked again.
         """
         asks_again = self._network.is_timeout_given and self._deadline is None
-        question: Question | None = self._done.take(_ASK_AGAIN_SECONDS if asks_again else self._time_left())
+        question: NodeProbe | None = self._done.take(_ASK_AGAIN_SECONDS if asks_again else self._time_left())
         if question is None and asks_again:
             for address in {node.address for node in self._heard if node.is_online} - self._asked_again:
                 self._asked_again.add(address)
-                Question(address, self._network, self._timeout, self._done, self._with_releases)
+                NodeProbe(address, self._network, self._timeout, self._done, self._with_releases)
         return question
 
     def _ask(self, address: str) -> None:
@@ -232,7 +232,7 @@ class _Round:
             self._nodes[address] = Node(address, error=error)
         else:
             self._nodes[address] = None
-            self._pending[address] = Question(address, self._network, self._timeout, self._done, self._with_releases)
+            self._pending[address] = NodeProbe(address, self._network, self._timeout, self._done, self._with_releases)
 
     def _still_silent(self, address: str) -> Error | None:
         """The error of a node that has delayed us before, unless it has answered in the background since."""
@@ -244,10 +244,10 @@ class _Round:
         if question.node.error is None:
             del self._silence[address]
             return None
-        self._silence[address] = question.node.error, Question(address, self._network, self._timeout, Inbox())
+        self._silence[address] = question.node.error, NodeProbe(address, self._network, self._timeout, Inbox())
         return question.node.error
 
-    def _note_answer(self, question: Question) -> None:
+    def _note_answer(self, question: NodeProbe) -> None:
         node = question.node
         self._pending.pop(node.address, None)
         self._asked_again.discard(node.address)
@@ -281,7 +281,7 @@ class _Round:
             return 60.0  # any time will do, because each question ends by its own timeout
         return self._deadline.left
 
-    def _give_up_on(self, question: Question) -> None:
+    def _give_up_on(self, question: NodeProbe) -> None:
         address = question.node.address
         error = NotAwaited(f"no answer within {clock.monotonic() - question.begun:.1f} s", node=address)
         self._silence[address] = error, question

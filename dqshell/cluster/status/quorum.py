@@ -107,7 +107,7 @@ class Member:
         return replace(self, **facts)
 
 
-class Standing:
+class QuorumState:
     """The state of the votes. `tolerates`: how many more voters may fail; negative if the majority is lost."""
 
     def __init__(self, members: Iterable[Member]) -> None:

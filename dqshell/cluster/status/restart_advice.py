@@ -11,7 +11,7 @@ from ...driver import VOTER
 from ...driver.routing.advice.absent import health_elsewhere
 from ...wording import listed
 from .node import Node, View
-from .quorum import Standing, without_drained
+from .quorum import QuorumState, without_drained
 
 
 def advise_restart(view: View, node: Node | None, advice: str, *, is_fault_seen: bool) -> str:
@@ -49,5 +49,5 @@ def _stops_the_cluster(view: View, node: Node | None) -> bool:
     """Whether the others are too few without this node. A drained voter may go down at any time."""
     if node is not None and (node.role != VOTER or not node.is_online):
         return False
-    others = Standing(without_drained(view.members(), node.id if node else None))
+    others = QuorumState(without_drained(view.members(), node.id if node else None))
     return others.tolerates < 1 if node is None else not others.works

@@ -12,7 +12,7 @@ from ...driver.routing.known_cluster import KnownCluster
 from ...system.deadline import Deadline
 
 if TYPE_CHECKING:
-    from ...applications.facts import Listed
+    from ...applications.facts import ListedMember
     from ...driver import Session
 
 
@@ -20,7 +20,7 @@ class ApplicationList:
     """An application's own list of members, and when it was last asked for (by `monotonic`); None if never."""
 
     def __init__(self) -> None:
-        self.members: Sequence[Listed] = ()
+        self.members: Sequence[ListedMember] = ()
         self.asked_at: float | None = None
 
 

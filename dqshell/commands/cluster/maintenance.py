@@ -17,39 +17,39 @@ from ...cluster.maintenance.catch_up_check import (
     not_checked,
 )
 from ...cluster.maintenance.rolling.resume import give_up, stopped_at
-from ...cluster.maintenance.rolling.state import Phase, RunState, is_running
+from ...cluster.maintenance.rolling.state import RunState, TurnPhase, is_running
 from ...cluster.maintenance.undrain import Undrain, wait_until_back
-from ...cluster.membership.administrator import still_present
+from ...cluster.membership.cluster_admin import still_present
 from ...cluster.planning import drain_records
 from ...cluster.planning import plan as plans
-from ...cluster.planning.approval import Scope
+from ...cluster.planning.approval import Assumptions
 from ...cluster.planning.drain_records import DrainRecord
 from ...cluster.planning.known_databases import is_there
 from ...cluster.planning.plan import AssignStep, Members, Plan
 from ...cluster.readiness.catch_up import about_test_write
-from ...cluster.readiness.upgrade import Versions
+from ...cluster.readiness.upgrade import MemberVersions
 from ...cluster.status.drain_marker import DrainMarker
-from ...cluster.status.quorum import Member, Standing
+from ...cluster.status.quorum import Member, QuorumState
 from ...driver import ROLE_NAMES, SPARE, VOTER
 from ...driver.routing.database_names import names_at, which_databases
 from ...errors import ConfigurationError, Error, Refused
 from ...system.shell_command import shell_command
 from ...wording import counted, listed
 from ..framework.call import Call
-from ..framework.operator import Operator, member, no_proof_option
+from ..framework.interactive_admin import InteractiveAdmin, member, no_proof_option
 from ..framework.options import change_options
-from ..framework.parsing import Command, Kind
-from ..framework.result import Result
+from ..framework.parsing import Command, ValueKind
+from ..framework.result import CommandResult
 
 _OLD_RECORD_SECONDS = 86400.0  # seconds after which a record may belong to an earlier drain
 
 
 @click.command(cls=Command, changes=True)
-@click.argument("node", type=Kind("NODE"))
+@click.argument("node", type=ValueKind("NODE"))
 @change_options
 @click.option("--strict", is_flag=True, help="exit with 7 unless NODE can go down and all other members are in service")
 @no_proof_option
-def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> Result:
+def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> CommandResult:
     """Prepare NODE for maintenance. The leadership moves to another node, and a stand-by or spare becomes a voter in
     its place, if there is one. The result says "can go down" only if dqshell has checked that the other voters can
     commit without NODE.
@@ -77,104 +77,104 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> Result:
 
     The changes are recorded on this machine. Other machines see that NODE is drained until it restarts.
     """
-    operator = call.operator()
-    if strict and operator.force:
+    admin = call.admin()
+    if strict and admin.force:
         raise ConfigurationError("--strict and --force exclude each other")
-    operator.policy.needs_proof = strict
-    node, members = _look_before_drain(operator, wanted)
+    admin.policy.needs_proof = strict
+    node, members = _look_before_drain(admin, wanted)
     if strict:
-        reboot_gate.check_the_others(operator, node)
-    plan = _show_drain(operator, plans.drain(members, node), node, no_proof)
+        reboot_gate.check_the_others(admin, node)
+    plan = _show_drain(admin, plans.drain(members, node), node, no_proof)
     if strict and not no_proof:
-        reboot_gate.check_that_it_is_proven(operator, node)
-    _warn_of_offline_members(operator, node)
-    Versions(operator.view, operator.target, operator.console).warn_if_half_done([node.address])
-    uncertain = _warn_of_uncertain_voters(operator, plan)
+        reboot_gate.check_that_it_is_proven(admin, node)
+    _warn_of_offline_members(admin, node)
+    MemberVersions(admin.view, admin.target, admin.console).warn_if_half_done([node.address])
+    uncertain = _warn_of_uncertain_voters(admin, plan)
     is_marked = node.marker is not None or (node.drained and not node.answers)
     marking = [] if is_marked else [f"mark {node.address} as drained"]
-    if operator.dry_run:
+    if admin.dry_run:
         planned = [one.changed(drained=True) if one.id == node.id else one for one in plan.after]
         if strict:
-            operator.conditions.append("the other members stay in service")
-        foreseen = _drain_result(operator, node, [*marking, *plan.steps], members, planned, is_proven=False)
+            admin.conditions.append("the other members stay in service")
+        foreseen = _drain_result(admin, node, [*marking, *plan.steps], members, planned, is_proven=False)
         if strict and not node.answers:
             return foreseen.real_run_is_refused(node.absence)
         return foreseen
-    plan = operator.approve_loss(plan, _question(operator, plan, node), node, no_proof)
-    result = draining.drain(operator, plan, node, DrainMarker.new(), reboot_gate.check_once_marked if strict else None)
+    plan = admin.approve_loss(plan, _question(admin, plan, node), node, no_proof)
+    result = draining.drain(admin, plan, node, DrainMarker.new(), reboot_gate.check_once_marked if strict else None)
     text = f"{node.address} is drained, {_verdict(result, uncertain)}"
-    if operator.console.on_terminal:
-        operator.console.detail(f"right now: {result.standing}")
+    if admin.console.on_terminal:
+        admin.console.detail(f"right now: {result.quorum_state}")
         text += f". When it is back, run:\n  {shell_command('dqshell', 'undrain', node.address)}"
     else:
-        text += f"; right now: {result.standing}"
-    steps = [*marking, *operator.taken]
-    return _drain_result(operator, node, steps, members, operator.known_members(), text, is_proven=result.is_proven)
+        text += f"; right now: {result.quorum_state}"
+    steps = [*marking, *admin.taken]
+    return _drain_result(admin, node, steps, members, admin.known_members(), text, is_proven=result.is_proven)
 
 
-def _look_before_drain(operator: Operator, wanted: str) -> tuple[Member, Members]:
+def _look_before_drain(admin: InteractiveAdmin, wanted: str) -> tuple[Member, Members]:
     """The node, and all members. A voter that is needed, and may be catching up, first gets time for that."""
-    view, members = operator.members()
+    view, members = admin.members()
     node = member(view, members, wanted)
-    if plans.drain(members, node).dangers and not (operator.force or operator.dry_run):
-        operator.wait_while_cut_off([one.address for one in view.cut_off if one.id != node.id], operator.target.wait)
-        members = operator.known_members()
+    if plans.drain(members, node).dangers and not (admin.force or admin.dry_run):
+        admin.wait_while_cut_off([one.address for one in view.cut_off if one.id != node.id], admin.target.wait)
+        members = admin.known_members()
     return still_present(members, node.id, node.address), members
 
 
-def _question(operator: Operator, plan: Plan, node: Member) -> str | None:
+def _question(admin: InteractiveAdmin, plan: Plan, node: Member) -> str | None:
     """Without a terminal, a question would be a refusal, so ask there only if there is something to do."""
     lowers_tolerance = node.role == VOTER and node.online
-    if plan.steps or operator.relies_on_test_write or (lowers_tolerance and operator.console.environment.interactive):
+    if plan.steps or admin.relies_on_test_write or (lowers_tolerance and admin.console.environment.interactive):
         return f"Drain {node.address}"
     return None
 
 
 def _drain_result(
-    operator: Operator,
+    admin: InteractiveAdmin,
     node: Member,
     steps: Sequence[object],
     before: Members,
     after: Members,
     *text: str,
     is_proven: bool,
-) -> Result:
-    fields = {"node": node.address, "proven": is_proven, **Standing(after).numbers}
-    return operator.result(*text, steps=steps, before=before, after=after, **fields).with_columns(*fields).wrapped()
+) -> CommandResult:
+    fields = {"node": node.address, "proven": is_proven, **QuorumState(after).numbers}
+    return admin.result(*text, steps=steps, before=before, after=after, **fields).with_columns(*fields).wrapped()
 
 
-def _show_drain(operator: Operator, plan: Plan, node: Member, no_proof: bool) -> Plan:
+def _show_drain(admin: InteractiveAdmin, plan: Plan, node: Member, no_proof: bool) -> Plan:
     """Add the quorum check to the plan, show it, and return it. Raises Refused if it is dangerous."""
     declined = ""
     if no_proof:
         declined = "--no-proof"
-    elif not (plan.steps or operator.dry_run or operator.console.can_confirm):
+    elif not (plan.steps or admin.dry_run or admin.console.can_confirm):
         declined = "to get one, run this again with --yes"  # a drain without steps asks nothing in a script
-    plan = operator.with_quorum_check(plan, node, declined)
-    operator.show_plan(plan)
-    if node.role == VOTER and operator.is_proven and not (plan.has_check or operator.relies_on_test_write):
-        operator.explain(
+    plan = admin.with_quorum_check(plan, node, declined)
+    admin.show_plan(plan)
+    if node.role == VOTER and admin.is_proven and not (plan.has_check or admin.relies_on_test_write):
+        admin.explain(
             f"no separate quorum check is needed: these steps show that the others can commit without {node.address}"
         )
-    _report_lost_tolerance(operator, plan, node)
+    _report_lost_tolerance(admin, plan, node)
     return plan
 
 
-def _report_lost_tolerance(operator: Operator, plan: Plan, node: Member) -> None:
-    before = Standing(plan.before)
-    meanwhile = Standing(plan.meanwhile)
+def _report_lost_tolerance(admin: InteractiveAdmin, plan: Plan, node: Member) -> None:
+    before = QuorumState(plan.before)
+    meanwhile = QuorumState(plan.meanwhile)
     has_substitute = any(isinstance(step, AssignStep) and step.role == VOTER for step in plan.steps)
     if node.role != VOTER or meanwhile.tolerates >= before.tolerates or has_substitute:
         return
     text = f"no other node can become a voter in place of {node.address}"
     skipped = [one.address for one in plan.before if one.role != VOTER and one.online and one.drained]
-    application = operator.target.network.application
+    application = admin.target.network.application
     if application is not None and any(one.role != VOTER and one.online for one in plan.before):
         text = f"{node.address} keeps its vote until {application.title} gives it to another member"
     elif skipped:
         text += f" ({listed(skipped)}, which was drained, is skipped)"
-    if operator.console.on_terminal:  # the plan has the numbers
-        operator.explain(f"{text}." if text.startswith(node.address) else f"{text[0].upper()}{text[1:]}.")
+    if admin.console.on_terminal:  # the plan has the numbers
+        admin.explain(f"{text}." if text.startswith(node.address) else f"{text[0].upper()}{text[1:]}.")
         return
     if meanwhile.works:
         text += (
@@ -182,32 +182,32 @@ def _report_lost_tolerance(operator: Operator, plan: Plan, node: Member) -> None
         )
     else:
         text += ": while it is down, the cluster does not work"
-    tell = operator.console.notice if operator.dry_run else operator.console.detail
+    tell = admin.console.notice if admin.dry_run else admin.console.detail
     tell(text)
 
 
-def _warn_of_offline_members(operator: Operator, node: Member) -> None:
+def _warn_of_offline_members(admin: InteractiveAdmin, node: Member) -> None:
     """The quorum does not depend on what the application counts, but its workloads may."""
-    application = operator.target.network.application
-    for other in operator.view.nodes:
+    application = admin.target.network.application
+    for other in admin.view.nodes:
         is_offline = other.application_state is not None and other.application_state.is_offline
         if application is not None and is_offline and other.is_online and other.id != node.id:
-            operator.console.warning(f"{application.title} counts {other.address} as offline. Wait until it is back")
+            admin.console.warning(f"{application.title} counts {other.address} as offline. Wait until it is back")
 
 
-def _warn_of_uncertain_voters(operator: Operator, plan: Plan) -> list[str]:
+def _warn_of_uncertain_voters(admin: InteractiveAdmin, plan: Plan) -> list[str]:
     """The voters that may be shutting down, if the quorum depends on them while the drained node is down."""
     doubts = draining.perhaps_shutting_down(plan.before)
     uncertain = [one.address for one in plan.meanwhile if one.role == VOTER and one.online and one.address in doubts]
     without_them = [one.changed(online=False) if one.address in uncertain else one for one in plan.meanwhile]
-    if Standing(without_them).works:
+    if QuorumState(without_them).works:
         return []
     for address in uncertain:
-        operator.console.warning(f"{doubts[address]}. If so, wait until it is back, or the quorum is lost")
+        admin.console.warning(f"{doubts[address]}. If so, wait until it is back, or the quorum is lost")
     return uncertain
 
 
-def _verdict(result: draining.Drained, uncertain: Sequence[str]) -> str:
+def _verdict(result: draining.DrainResult, uncertain: Sequence[str]) -> str:
     if not result.is_proven:
         return "but it is not proven that the others can commit without it"
     if uncertain:
@@ -216,10 +216,10 @@ def _verdict(result: draining.Drained, uncertain: Sequence[str]) -> str:
 
 
 @click.command(cls=Command, changes=True)
-@click.argument("node", type=Kind("NODE"))
-@click.argument("database", type=Kind("DATABASE"), required=False)
+@click.argument("node", type=ValueKind("NODE"))
+@click.argument("database", type=ValueKind("DATABASE"), required=False)
 @change_options
-def undrain(call: Call, wanted: str, database: str | None = None) -> Result:
+def undrain(call: Call, wanted: str, database: str | None = None) -> CommandResult:
     """Take NODE back into service after maintenance. This waits until the node and its application are back, restores
     the roles that `drain` has changed, and waits until the node has caught up, if that can be seen. Run it on the
     machine where you ran `drain`.
@@ -240,53 +240,53 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> Result:
     """
     if database is None and not call.readonly and call.has_database():
         database = call.database
-    operator = call.operator()
-    view, members = operator.members(patient=not operator.dry_run)
+    admin = call.admin()
+    view, members = admin.members(patient=not admin.dry_run)
     node = member(view, members, wanted)
     stopped = stopped_at(node, members)
-    back = _decide_undrain(operator, node, members, stopped)
-    directory = operator.running_directory(node.address) if back.may_lag else ""
-    check = _choose_check(operator, back, database, directory)
-    _show_undrain(operator, back, check)
+    back = _decide_undrain(admin, node, members, stopped)
+    directory = admin.running_directory(node.address) if back.may_lag else ""
+    check = _choose_check(admin, back, database, directory)
+    _show_undrain(admin, back, check)
     if stopped is not None:
-        operator.tell("this gives up the rolling restart that has stopped here; the next one starts over")
+        admin.tell("this gives up the rolling restart that has stopped here; the next one starts over")
     was_drained = back.marker is not None or back.record is not None or stopped is not None
     unmarking = [f"take {node.address} back into service"] if was_drained else []
-    if operator.dry_run:
+    if admin.dry_run:
         steps = [*back.plan.steps, *unmarking]
-        return operator.result(steps=steps, before=members, after=back.plan.after, node=node.address, caught_up=None)
-    _approve_undrain(operator, back, check)
-    back.carry_out(operator, check, awaits_application=not back.is_early and not operator.force)
+        return admin.result(steps=steps, before=members, after=back.plan.after, node=node.address, caught_up=None)
+    _approve_undrain(admin, back, check)
+    back.carry_out(admin, check, awaits_application=not back.is_early and not admin.force)
     if stopped is not None:
         give_up(stopped, back.is_early)
     if back.record is not None:
-        _report_what_is_unknown(operator, back.record, back, database, directory)
+        _report_what_is_unknown(admin, back.record, back, database, directory)
     planned = None if node.is_managed else back.plan.after
-    text, caught_up = _result_of(operator, back)
-    if was_drained and caught_up is not False and operator.console.on_terminal:
+    text, caught_up = _result_of(admin, back)
+    if was_drained and caught_up is not False and admin.console.on_terminal:
         text += ", so it is back in service"
-    return operator.conclude(text, members, *unmarking, planned=planned, node=node.address, caught_up=caught_up)
+    return admin.conclude(text, members, *unmarking, planned=planned, node=node.address, caught_up=caught_up)
 
 
-def _approve_undrain(operator: Operator, back: Undrain, check: CatchUpCheck | None) -> None:
+def _approve_undrain(admin: InteractiveAdmin, back: Undrain, check: CatchUpCheck | None) -> None:
     """Ask before the changes. A check that can only warn is just announced, so a script needs no --yes for it."""
     address = back.node.address
     if back.plan.steps or (check is not None and check.is_required):
-        summary = operator.summary(back.plan)
+        summary = admin.summary(back.plan)
         if check is not None:
             summary.append(
                 f"A test write in {check.database!r} checks that {address} has caught up. It changes no row."
             )
-        operator.approve(back.while_marked, f"Undrain {address}", summary, Scope(needed=[address]))
+        admin.approve(back.while_marked, f"Undrain {address}", summary, Assumptions(needed=[address]))
     elif check is not None:
-        operator.tell(f"a test write in {check.database!r} checks that {address} has caught up; it changes no row")
+        admin.tell(f"a test write in {check.database!r} checks that {address} has caught up; it changes no row")
 
 
-def _result_of(operator: Operator, back: Undrain) -> tuple[str, bool | None]:
+def _result_of(admin: InteractiveAdmin, back: Undrain) -> tuple[str, bool | None]:
     """The text, and whether the node has caught up."""
     node, role, caught_up = back.node, back.role, back.has_caught_up
     if node.is_managed:  # the application may have changed it meanwhile
-        role = still_present(operator.survey().members(), node.id, node.address).role
+        role = still_present(admin.probe_with_leader().members(), node.id, node.address).role
         if role == VOTER and node.role != VOTER:  # a promotion waits until the node has everything
             caught_up = True
     result = f"{node.address} is a {ROLE_NAMES[role]}"
@@ -295,10 +295,12 @@ def _result_of(operator: Operator, back: Undrain) -> tuple[str, bool | None]:
     return result, caught_up
 
 
-def _decide_undrain(operator: Operator, node: Member, members: Sequence[Member], stopped: RunState | None) -> Undrain:
+def _decide_undrain(
+    admin: InteractiveAdmin, node: Member, members: Sequence[Member], stopped: RunState | None
+) -> Undrain:
     """Wait until the node is back, unless this is a dry run. Raises Error if its former role is unknown."""
     record = drain_records.find(node, members)
-    if node.marker is not None and node.marker.is_rolling and stopped is None and not operator.force:
+    if node.marker is not None and node.marker.is_rolling and stopped is None and not admin.force:
         _refuse_during_rolling_restart(node, members, record)
     if record is None and node.role != VOTER and not node.is_managed and stopped is None:
         raise Error(
@@ -306,24 +308,24 @@ def _decide_undrain(operator: Operator, node: Member, members: Sequence[Member],
             advice="Undrain it on the machine where it was drained, as the same user, and with sudo if the drain had "
             f"it. {_how_to_undrain_by_hand(node, members)}",
         )
-    if operator.dry_run and node.role != VOTER:  # it may get its role back
-        node, members = operator.wait_for_answer(node)
-    if not operator.dry_run:
-        operator.policy.awaited.add(node.address)
-        wait_until_back(operator, node)
-        _, members = operator.members()
+    if admin.dry_run and node.role != VOTER:  # it may get its role back
+        node, members = admin.wait_for_answer(node)
+    if not admin.dry_run:
+        admin.policy.awaited.add(node.address)
+        wait_until_back(admin, node)
+        _, members = admin.members()
         node = still_present(members, node.id, node.address)
     elif not node.online:
-        operator.conditions.append(f"{node.address} comes back with its data")
-        if operator.console.on_terminal:  # also if the plan is refused for that
-            operator.tell(f"{node.absence}, so a real run would first wait for it")
-    has_restarted = stopped is not None and stopped.turn is not None and stopped.turn.phase is Phase.RETURNING
+        admin.conditions.append(f"{node.address} comes back with its data")
+        if admin.console.on_terminal:  # also if the plan is refused for that
+            admin.tell(f"{node.absence}, so a real run would first wait for it")
+    has_restarted = stopped is not None and stopped.turn is not None and stopped.turn.phase is TurnPhase.RETURNING
     return Undrain(members, node, record, has_restarted=has_restarted)
 
 
 def _how_to_undrain_by_hand(node: Member, members: Sequence[Member]) -> str:
     """Another node may have taken its vote, and one more voter would then only make the quorum larger."""
-    voters = Standing(members).voters
+    voters = QuorumState(members).voters
     commands = []
     if node.marker is not None:
         commands.append(shell_command("dqshell", "weight", node.address, "0"))
@@ -349,64 +351,64 @@ def _refuse_during_rolling_restart(node: Member, members: Sequence[Member], reco
         )
 
 
-def _show_undrain(operator: Operator, back: Undrain, check: CatchUpCheck | None) -> None:
+def _show_undrain(admin: InteractiveAdmin, back: Undrain, check: CatchUpCheck | None) -> None:
     """Raises Refused if the plan is dangerous."""
     if back.record is not None and not back.node.is_managed:
-        _report_changed_roles(operator, back.record, back.plan)
-    if back.plan.steps or operator.dry_run:
-        operator.show_plan(back.plan)
+        _report_changed_roles(admin, back.record, back.plan)
+    if back.plan.steps or admin.dry_run:
+        admin.show_plan(back.plan)
     if back.plan.steps and not plans.may_lend_vote(back.node, back.members):
-        operator.tell("the application has not learned of the drain's changes, so it chooses the next voter itself")
+        admin.tell("the application has not learned of the drain's changes, so it chooses the next voter itself")
     for address in back.unaware:
-        operator.warn_of_unknown_vote(address)
+        admin.warn_of_unknown_vote(address)
     if check is not None:
-        operator.explain(f"test write, to see that {check.address} has caught up: {about_test_write(check.database)}")
+        admin.explain(f"test write, to see that {check.address} has caught up: {about_test_write(check.database)}")
         if check.is_required:
-            operator.conditions.append("the test write succeeds")
+            admin.conditions.append("the test write succeeds")
     if back.is_early:
-        operator.console.warning(
+        admin.console.warning(
             f"{back.node.address} has not restarted since it was {back.marker}. If its machine is still shutting down, "
             "take no other node down until it is back"
         )
 
 
-def _choose_check(operator: Operator, back: Undrain, database: str | None, directory: str) -> CatchUpCheck | None:
+def _choose_check(admin: InteractiveAdmin, back: Undrain, database: str | None, directory: str) -> CatchUpCheck | None:
     """None for no test write. Raises Error if the database does not exist."""
     if database is None or not back.may_lag:
         return None
-    if not is_there(database, operator.view, operator.target.network, operator.policy):
-        advice = which_databases(names_at(operator.target.addresses), database)
+    if not is_there(database, admin.view, admin.target.network, admin.policy):
+        advice = which_databases(names_at(admin.target.addresses), database)
         raise Error(f"the cluster has no database {database!r}, or nothing in it", advice=advice)
-    check = choose_check(back.node.address, database, directory, operator.target, operator.console)
+    check = choose_check(back.node.address, database, directory, admin.target, admin.console)
     if check is None:
-        operator.tell(not_checked([back.node.changed(role=back.role)], database))
+        admin.tell(not_checked([back.node.changed(role=back.role)], database))
     return check
 
 
-def _report_changed_roles(operator: Operator, record: DrainRecord, plan: Plan) -> None:
+def _report_changed_roles(admin: InteractiveAdmin, record: DrainRecord, plan: Plan) -> None:
     roles = record.to_restore(plan.before)
     for found in plan.after:
         if found.id != record.id and found.role not in record.roles.get(found.id, (found.role,)):
-            operator.console.notice(
+            admin.console.notice(
                 f"{found.address} stays a {ROLE_NAMES[found.role]}: its role was changed after the drain"
             )
         elif found.role != roles.get(found.id, found.role):
-            operator.console.notice(
+            admin.console.notice(
                 f"{found.address} stays a voter: the cluster was changed after the drain, and needs its vote"
             )
 
 
 def _report_what_is_unknown(
-    operator: Operator, record: DrainRecord, back: Undrain, database: str | None, directory: str
+    admin: InteractiveAdmin, record: DrainRecord, back: Undrain, database: str | None, directory: str
 ) -> None:
     node, role = back.node, back.role
     before = record.roles.get(node.id)  # None in a record of an earlier version, if the node kept its role
     if role == VOTER and before in (None, (VOTER, VOTER)) and not back.has_caught_up and database is None:
         text = f"{node.address} stayed a voter. Cannot tell whether it has caught up"
-        if needs_only_database(node.address, directory, operator.target):
+        if needs_only_database(node.address, directory, admin.target):
             text += ", because no database is named for a test write"
-        operator.console.notice(f"{text}. {how_to_check([node], '')}")
+        admin.console.notice(f"{text}. {how_to_check([node], '')}")
     # After a long time, another machine may have drained it, too.
     if role != VOTER and not node.is_managed and (before is None or time() - record.when > _OLD_RECORD_SECONDS):
         by_hand = _how_to_undrain_by_hand(node, back.plan.after)
-        operator.console.notice(f"{node.address} stays a {ROLE_NAMES[role]}, but may have voted before. {by_hand}")
+        admin.console.notice(f"{node.address} stays a {ROLE_NAMES[role]}, but may have voted before. {by_hand}")

@@ -12,7 +12,7 @@ from ...cluster.planning import plan as plans
 from ...cluster.status.agreement import possible_former_selves
 from ...cluster.status.lookup import find_node
 from ...cluster.status.node import Node, View
-from ...cluster.status.probe import look
+from ...cluster.status.probe import probe_nodes
 from ...cluster.status.quorum import DRAINED_WEIGHT, Member
 from ...driver import ROLE_NAMES, SPARE
 from ...driver.routing.cluster_identity import keys
@@ -21,10 +21,10 @@ from ...errors import ConfigurationError, InterfaceError, Refused
 from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.catalog import plannable
-from ..framework.operator import Operator, member, no_proof_option
+from ..framework.interactive_admin import InteractiveAdmin, member, no_proof_option
 from ..framework.options import change_options, dry_run_option, show_options, yes_option
-from ..framework.parsing import Command, Kind
-from ..framework.result import Result
+from ..framework.parsing import Command, ValueKind
+from ..framework.result import CommandResult
 
 ROLES = {name.replace("-", ""): role for role, name in enumerate(ROLE_NAMES)}
 
@@ -51,11 +51,11 @@ def identity(text: str) -> int:
 
 
 @click.command(cls=Command, changes=True)
-@click.argument("node", type=Kind("NODE"))
-@click.argument("role", type=Kind("voter|standby|spare"))
+@click.argument("node", type=ValueKind("NODE"))
+@click.argument("role", type=ValueKind("voter|standby|spare"))
 @change_options
 @no_proof_option
-def assign(call: Call, node: str, role: str, *, no_proof: bool) -> Result:
+def assign(call: Call, node: str, role: str, *, no_proof: bool) -> CommandResult:
     """Make NODE a voter, a standby or a spare. If NODE is the leader and stops being a voter, the leadership moves to
     another node first.
 
@@ -65,32 +65,34 @@ def assign(call: Call, node: str, role: str, *, no_proof: bool) -> Result:
       dqshell assign 10.0.0.3:9001 standby
     """
     new = _role(role)
-    operator = call.operator()
-    view, members = operator.members()
-    return _assign(operator, members, member(view, members, node), new, no_proof)
+    admin = call.admin()
+    view, members = admin.members()
+    return _assign(admin, members, member(view, members, node), new, no_proof)
 
 
-def _assign(operator: Operator, members: Sequence[Member], node: Member, new: int, no_proof: bool = False) -> Result:
+def _assign(
+    admin: InteractiveAdmin, members: Sequence[Member], node: Member, new: int, no_proof: bool = False
+) -> CommandResult:
     is_promotion = new < node.role  # the roles are numbered from the voter down
     if is_promotion:
-        node, members = operator.wait_for_answer(node)
+        node, members = admin.wait_for_answer(node)
     plan = plans.assign(members, node, new)
     if not plan.steps:
-        return operator.planned(plan, f"{node.address} is a {ROLE_NAMES[new]} already", node=node.address)
-    operator.check_new_role(node, new)
-    plan = operator.with_quorum_check(plan, node, "--no-proof" if no_proof else "")
+        return admin.planned(plan, f"{node.address} is a {ROLE_NAMES[new]} already", node=node.address)
+    admin.check_new_role(node, new)
+    plan = admin.with_quorum_check(plan, node, "--no-proof" if no_proof else "")
     question = f"Make {node.address} a {ROLE_NAMES[new]} (it is a {ROLE_NAMES[node.role]} now)"
-    if not operator.carry_out(plan, question, node, no_proof):
-        return operator.planned(plan, node=node.address)
-    return operator.conclude(f"{node.address} is a {ROLE_NAMES[new]}", members, planned=plan.after, node=node.address)
+    if not admin.carry_out(plan, question, node, no_proof):
+        return admin.planned(plan, node=node.address)
+    return admin.conclude(f"{node.address} is a {ROLE_NAMES[new]}", members, planned=plan.after, node=node.address)
 
 
 @click.command(cls=Command, changes=True)
-@click.argument("address", type=Kind("ADDRESS"))
-@click.option("--id", type=Kind("ID"), help="the id of the new node; go-dqlite keeps it in info.yaml")
-@click.option("--role", type=Kind("voter|standby|spare"), help="the role of the new node  [default: spare]")
+@click.argument("address", type=ValueKind("ADDRESS"))
+@click.option("--id", type=ValueKind("ID"), help="the id of the new node; go-dqlite keeps it in info.yaml")
+@click.option("--role", type=ValueKind("voter|standby|spare"), help="the role of the new node  [default: spare]")
 @change_options
-def add(call: Call, address: str, *, id: str | None, role: str | None) -> Result:
+def add(call: Call, address: str, *, id: str | None, role: str | None) -> CommandResult:
     """Add the node that runs at ADDRESS to the cluster, as a spare unless `--role` says otherwise.
 
     Examples:
@@ -99,12 +101,12 @@ def add(call: Call, address: str, *, id: str | None, role: str | None) -> Result
     new = SPARE if role is None else _role(role)
     number = None if id is None else identity(id)
     check_address(address)
-    operator = call.operator()
-    operator.check_addition()
-    view, members = operator.members()
-    newcomer = _look_at(address, operator)
+    admin = call.admin()
+    admin.check_addition()
+    view, members = admin.members()
+    newcomer = _look_at(address, admin)
     if number is None:
-        number = _known_identity(newcomer, operator)
+        number = _known_identity(newcomer, admin)
     there = next((found for found in members if address == found.address or number == found.id), None)
     if there is not None and (there.address, there.id) != (address, number):
         raise Refused(
@@ -112,43 +114,43 @@ def add(call: Call, address: str, *, id: str | None, role: str | None) -> Result
             advice=f"If that node is gone for good, remove {there.address} first.",
         )
     if there is not None:  # an earlier run may have ended between the two steps
-        return _assign(operator, members, there, there.role if role is None else new)
+        return _assign(admin, members, there, there.role if role is None else new)
     _check_that_it_is_free(newcomer, view)
     absent = view.absent([newcomer])
     plan = plans.add(members, number, address, new, newcomer.is_online, bool(absent.silent), bool(absent.unusable))
-    operator.show_plan(plan)
-    if operator.dry_run:
-        return operator.planned(plan, node=address)
-    operator.approve(plan, f"Add {address} as a {ROLE_NAMES[new]}, with the id {number:x}", operator.summary(plan))
+    admin.show_plan(plan)
+    if admin.dry_run:
+        return admin.planned(plan, node=address)
+    admin.approve(plan, f"Add {address} as a {ROLE_NAMES[new]}, with the id {number:x}", admin.summary(plan))
     if newcomer.is_online:
-        newcomer = _look_at_newcomer_again(address, operator)
-    operator.perform(plan)
-    _forget_drain(operator, Member(number, address, new, weight=newcomer.weight, online=newcomer.is_online))
-    return operator.conclude(f"{address} is a {ROLE_NAMES[new]}", members, planned=plan.after, node=address)
+        newcomer = _look_at_newcomer_again(address, admin)
+    admin.perform(plan)
+    _forget_drain(admin, Member(number, address, new, weight=newcomer.weight, online=newcomer.is_online))
+    return admin.conclude(f"{address} is a {ROLE_NAMES[new]}", members, planned=plan.after, node=address)
 
 
-def _look_at(address: str, operator: Operator) -> Node:
+def _look_at(address: str, admin: InteractiveAdmin) -> Node:
     """What the node at this address says. The members that it lists may be long gone, so nothing waits for them."""
 
     def once_it_has_answered(heard: Sequence[Node], _waiting: Sequence[Node]) -> float | None:
         return 0.0 if any(node.address == address for node in heard) else None
 
-    return look([address], operator.target.network, wait_rule=once_it_has_answered).find(address)
+    return probe_nodes([address], admin.target.network, wait_rule=once_it_has_answered).find(address)
 
 
-def _look_at_newcomer_again(address: str, operator: Operator) -> Node:
+def _look_at_newcomer_again(address: str, admin: InteractiveAdmin) -> Node:
     """It is no member yet, so the look after the answer has not covered it. Raises Refused."""
-    newcomer = _look_at(address, operator)
+    newcomer = _look_at(address, admin)
     if not newcomer.is_online:
         raise Refused(f"not done: {address} does not answer any more", advice="Start it, then try again.")
-    _check_that_it_is_free(newcomer, operator.view)
+    _check_that_it_is_free(newcomer, admin.view)
     return newcomer
 
 
-def _known_identity(newcomer: Node, operator: Operator) -> int:
+def _known_identity(newcomer: Node, admin: InteractiveAdmin) -> int:
     """The id that the cluster or the node itself has for this address. Raises InterfaceError, or the reason why the
     node is silent."""
-    for members in (operator.view.members(), newcomer.members):
+    for members in (admin.view.members(), newcomer.members):
         for found in members:
             if found.address == newcomer.address:
                 return found.id
@@ -156,15 +158,15 @@ def _known_identity(newcomer: Node, operator: Operator) -> int:
         raise newcomer.error
     if not newcomer.members:
         raise _unknown_id(newcomer, "it was in no cluster before")
-    return _identity_before_move(newcomer, operator)
+    return _identity_before_move(newcomer, admin)
 
 
-def _identity_before_move(newcomer: Node, operator: Operator) -> int:
+def _identity_before_move(newcomer: Node, admin: InteractiveAdmin) -> int:
     """The id of a node that has data, but does not list its present address. Raises InterfaceError."""
-    members = keys(operator.view.members())
+    members = keys(admin.view.members())
     if members.isdisjoint(keys(newcomer.members)):
         raise _unknown_id(newcomer, "it lists neither this address nor a member of this cluster")
-    candidates = possible_former_selves(newcomer, operator.view)
+    candidates = possible_former_selves(newcomer, admin.view)
     if not candidates:
         raise _unknown_id(newcomer, "it has data of this cluster, but all members that it lists answer elsewhere")
     if len(candidates) > 1:
@@ -176,7 +178,7 @@ def _identity_before_move(newcomer: Node, operator: Operator) -> int:
             f"{newcomer.address} may be {old.address} (id {old.id}) with a new address, which is still a member",
             advice=f"If so, run this first, and then try again:\n  {shell_command('dqshell', 'remove', old.address)}",
         )
-    operator.tell(f"assuming that {newcomer.address} is the former member {old.address} with a new address")
+    admin.tell(f"assuming that {newcomer.address} is the former member {old.address} with a new address")
     return old.id
 
 
@@ -208,10 +210,10 @@ def _check_that_it_is_free(newcomer: Node, view: View) -> None:
 
 
 @click.command(cls=Command, changes=True)
-@click.argument("node", type=Kind("NODE"))
+@click.argument("node", type=ValueKind("NODE"))
 @change_options
 @no_proof_option
-def remove(call: Call, node: str, *, no_proof: bool) -> Result:
+def remove(call: Call, node: str, *, no_proof: bool) -> CommandResult:
     """Remove NODE from the cluster. If NODE is the leader, the leadership moves to another node first.
 
     Before a voter is removed, a quorum check may move the leadership, to check that the remaining voters can commit.
@@ -219,37 +221,35 @@ def remove(call: Call, node: str, *, no_proof: bool) -> Result:
     Examples:
       dqshell remove 10.0.0.3:9001
     """
-    operator = call.operator()
-    view, members = operator.members()
+    admin = call.admin()
+    view, members = admin.members()
     found = view.find(node)
     if found.role is None:
-        return operator.planned(plans.Plan(members, []), f"{found.address} is not a member", node=found.address)
+        return admin.planned(plans.Plan(members, []), f"{found.address} is not a member", node=found.address)
     leaving = member(view, members, node)
-    operator.check_removal(leaving)
+    admin.check_removal(leaving)
     question = f"Remove {leaving.address} (a {ROLE_NAMES[leaving.role]}) permanently"
-    plan = operator.with_quorum_check(plans.remove(members, leaving), leaving, "--no-proof" if no_proof else "")
-    if not operator.carry_out(plan, question, leaving, no_proof):
-        return operator.planned(plan, node=leaving.address)
-    _forget_drain(operator, leaving)
-    return operator.conclude(
-        f"{leaving.address} is no longer a member", members, planned=plan.after, node=leaving.address
-    )
+    plan = admin.with_quorum_check(plans.remove(members, leaving), leaving, "--no-proof" if no_proof else "")
+    if not admin.carry_out(plan, question, leaving, no_proof):
+        return admin.planned(plan, node=leaving.address)
+    _forget_drain(admin, leaving)
+    return admin.conclude(f"{leaving.address} is no longer a member", members, planned=plan.after, node=leaving.address)
 
 
-def _forget_drain(operator: Operator, node: Member) -> None:
+def _forget_drain(admin: InteractiveAdmin, node: Member) -> None:
     """Forget that the node was drained, so that it counts normally if it is added again."""
     if node.weight == DRAINED_WEIGHT:
-        operator.weigh(node, 0)
+        admin.weigh(node, 0)
     drain_records.forget(node)
 
 
 @click.command(cls=Command, changes=True)
-@click.argument("node", type=Kind("NODE"))
-@click.argument("n", type=Kind("N"))
+@click.argument("node", type=ValueKind("NODE"))
+@click.argument("n", type=ValueKind("N"))
 @yes_option
 @dry_run_option
 @show_options
-def weight(call: Call, node: str, n: str, *, dry_run: bool) -> Result:
+def weight(call: Call, node: str, n: str, *, dry_run: bool) -> CommandResult:
     """Set the weight of NODE to N. When a new voter is needed, nodes with a lower weight are preferred. A node forgets
     its weight when it restarts.
 
@@ -277,11 +277,11 @@ def weight(call: Call, node: str, n: str, *, dry_run: bool) -> Result:
             number = connection.describe().weight
         text = f"{found.address} has the weight {number}; it was {found.weight}"
     before, after = {"weight": found.weight}, {"weight": number}
-    return Result.change(text, steps=steps, dry_run=dry_run, before=before, after=after, node=found.address)
+    return CommandResult.change(text, steps=steps, dry_run=dry_run, before=before, after=after, node=found.address)
 
 
 @click.command(cls=Command)
-@click.argument("node", type=Kind("NODE"))
+@click.argument("node", type=ValueKind("NODE"))
 @show_options
 def describe(call: Call, node: str) -> None:
     """Show the failure domain and the weight of NODE. Only the node's own program can set the failure domain.
@@ -309,8 +309,8 @@ def _answering(call: Call, wanted: str, lenient: bool = False) -> Node:
 
 
 @click.command(cls=Command)
-@click.argument("command", type=Kind("COMMAND"))
-@click.argument("argument", type=Kind("ARGUMENT"), nargs=-1)
+@click.argument("command", type=ValueKind("COMMAND"))
+@click.argument("argument", type=ValueKind("ARGUMENT"), nargs=-1)
 @show_options
 def plan(call: Call, *words: str) -> None:
     """Show the steps that a command would take, and how many failures the cluster tolerates before and after. Nothing

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import click
 
-from ...cluster.status.lookup import Leadership, connect_to_leader, look_briefly
+from ...cluster.status.lookup import Leadership, connect_to_leader, probe_majority
 from ...config.schema import MILLISECONDS, number
 from ...errors import Cancelled, ConfigurationError, Error, ExitCode, NoLeader, Refused
 from ...monitoring.node_table import show_nodes, unconfirmed
 from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.options import show_options, yes_option
-from ..framework.parsing import DIRECTORY, Command, Kind
-from ..framework.result import Result
+from ..framework.parsing import DIRECTORY, Command, ValueKind
+from ..framework.result import CommandResult
 
 _PROMETHEUS = "prometheus"
 
@@ -20,12 +20,12 @@ _PROMETHEUS = "prometheus"
 @click.command(cls=Command)
 @click.option(
     "--watch",
-    type=Kind("[SECONDS]", number(0.1, 3600).parse),
+    type=ValueKind("[SECONDS]", number(0.1, 3600).parse),
     is_flag=False,
     flag_value=1.0,
     help="show it live, until q or Ctrl-C, updated every SECONDS (default 1)",
 )
-@click.option("--exec", type=Kind("COMMAND"), help="with --watch: run this shell command once for each event")
+@click.option("--exec", type=ValueKind("COMMAND"), help="with --watch: run this shell command once for each event")
 @show_options
 def nodes(call: Call, *, watch: float | None, exec: str | None) -> None:
     """Show each node with its role and its state, including those that are down.
@@ -68,11 +68,11 @@ def nodes(call: Call, *, watch: float | None, exec: str | None) -> None:
 @click.command(cls=Command)
 @click.option("--id", is_flag=True, help="print its id instead")
 @click.option(
-    "--is", "expected", type=Kind("NODE"), help="print nothing; exit with 0 if NODE leads, and 1 if another does"
+    "--is", "expected", type=ValueKind("NODE"), help="print nothing; exit with 0 if NODE leads, and 1 if another does"
 )
 @click.option("--fresh", is_flag=True, help="exit with 3 if no majority of the voters confirms it within --wait")
 @show_options
-def leader(call: Call, *, id: bool, expected: str | None, fresh: bool, wait: float | None) -> Result | ExitCode:
+def leader(call: Call, *, id: bool, expected: str | None, fresh: bool, wait: float | None) -> CommandResult | ExitCode:
     """Print only the address of the leader. Exits with 3 if there is none.
 
     With `--is self`, the exit code tells whether the node on this machine leads. So a job that starts on every machine
@@ -92,12 +92,12 @@ def leader(call: Call, *, id: bool, expected: str | None, fresh: bool, wait: flo
     """
     console, target = call.console, call.target
     patient = wait is not None
-    view = look_briefly(console, target)
+    view = probe_majority(console, target)
     if (fresh or call.must_be_fresh or expected is not None) and not view.leader_is_confirmed:
-        from ...cluster.status.survey import survey
+        from ...cluster.status.waiting import wait_for_confirmed_leader
 
         try:
-            view = Leadership(survey(target, console, patient))
+            view = Leadership(wait_for_confirmed_leader(target, console, patient))
         except NoLeader as error:
             if expected is None or call.at_prompt or not view.has_members:  # a wrong address must not pass in silence
                 raise
@@ -121,13 +121,13 @@ def leader(call: Call, *, id: bool, expected: str | None, fresh: bool, wait: flo
     return _leader_result(view.leader.address, view.leader.id, view.leader_is_confirmed, id)
 
 
-def _leader_result(address: str, id: int | None, is_confirmed: bool | None, shows_id: bool) -> Result:
+def _leader_result(address: str, id: int | None, is_confirmed: bool | None, shows_id: bool) -> CommandResult:
     """`is_confirmed`: a majority of the voters names it; None if they were not asked."""
-    return Result.record(str(id) if shows_id else address, address=address, id=str(id), confirmed=is_confirmed)
+    return CommandResult.record(str(id) if shows_id else address, address=address, id=str(id), confirmed=is_confirmed)
 
 
 @click.command(cls=Command)
-@click.argument("database", type=Kind("DATABASE"), required=False)
+@click.argument("database", type=ValueKind("DATABASE"), required=False)
 @click.option("--until-green", is_flag=True, help="first wait until the cluster is green, for at most --wait seconds")
 @click.option(
     "--write", is_flag=True, help="also make a test write, which changes no data, in DATABASE or the configured one"
@@ -138,7 +138,9 @@ def _leader_result(address: str, id: int | None, is_confirmed: bool | None, show
     "--require-leader", is_flag=True, help="also exit with 3 if no majority of the voters confirms the leader"
 )
 @click.option(
-    "--max-latency", type=Kind("MS", MILLISECONDS.parse), help="report a voter that takes longer than this to answer"
+    "--max-latency",
+    type=ValueKind("MS", MILLISECONDS.parse),
+    help="report a voter that takes longer than this to answer",
 )
 @click.option(
     "--directory",
@@ -147,7 +149,9 @@ def _leader_result(address: str, id: int | None, is_confirmed: bool | None, show
     "election from it",
 )
 @click.option(
-    "--cluster-label", type=Kind("NAME"), help="with -f prometheus: the label `cluster`  [default: the name after -C]"
+    "--cluster-label",
+    type=ValueKind("NAME"),
+    help="with -f prometheus: the label `cluster`  [default: the name after -C]",
 )
 @show_options
 def health(
@@ -165,7 +169,7 @@ def health(
     format: str | None,
     quiet: bool,
     verbose: int,
-) -> Result | ExitCode:
+) -> CommandResult | ExitCode:
     """Check whether the cluster is green, degraded or without a quorum, and list its problems.
 
     The exit code is 0 if it is green, even with warnings. It is 3 if no leader can be reached, and 6 for any other
@@ -215,14 +219,16 @@ def health(
     finds the directory of a running program made with go-dqlite, on dqlite 1.16.5 or later. The disks of other machines
     are not checked.
     """
-    from ...cluster.leadership.quorum_check import Unproven
+    from ...cluster.leadership.quorum_check import WithheldCheck
     from ...monitoring import health_check, local_causes  # the other commands here do without the applications
 
     if format == _PROMETHEUS:
         call.values["format"] = None  # it is no format for other results
     elif cluster_label is not None:
         raise ConfigurationError("--cluster-label is only for -f prometheus")
-    request = health_check.Request(prove=prove, max_latency=max_latency, directory=directory, until_green=until_green)
+    request = health_check.HealthOptions(
+        prove=prove, max_latency=max_latency, directory=directory, until_green=until_green
+    )
     # Finding out why a node is down reads all of its data, which is too much for a probe that runs every minute.
     request.is_probe = format == _PROMETHEUS or quiet
     request.has_advice = format != _PROMETHEUS
@@ -244,7 +250,7 @@ def health(
 
     checked = health_check.check(call, target, request)
     exit_code = checked.exit_code(require_leader)
-    if exit_code is ExitCode.OK and isinstance(checked.proof, Unproven):
+    if exit_code is ExitCode.OK and isinstance(checked.proof, WithheldCheck):
         exit_code = ExitCode.REFUSED
     if format == _PROMETHEUS:
         from ...monitoring.metrics import show_metrics
@@ -260,4 +266,4 @@ def health(
     columns = list(row)  # formats without names get no further column
     row["write_succeeded"] = checked.write_time is not None if write else None
     row["local_write"] = checked.local_write.as_json() if checked.local_write else None
-    return Result([row], columns, text, wraps=not quiet, exit_code=exit_code)
+    return CommandResult([row], columns, text, wraps=not quiet, exit_code=exit_code)

@@ -10,14 +10,14 @@ from ...system.shell_command import GIVEN
 from ..framework.call import Call
 from ..framework.options import show_options
 from ..framework.parsing import DIRECTORY, Command
-from ..framework.result import Result
+from ..framework.result import CommandResult
 
 
 @click.command(cls=Command)
 @click.option("--directory", type=DIRECTORY, help="a node's data directory, to report damage and the last elections")
 @click.option("--anonymous", is_flag=True, help="replace the addresses of nodes, and paths of directories")
 @show_options
-def report(call: Call, *, directory: str | None, anonymous: bool) -> Result:
+def report(call: Call, *, directory: str | None, anonymous: bool) -> CommandResult:
     """Describe the cluster on one page of Markdown, to attach to a ticket: versions, health, nodes and their lists of
     members, sizes of databases and tables, damage, the last elections, and settings.
 
@@ -49,4 +49,4 @@ def report(call: Call, *, directory: str | None, anonymous: bool) -> Result:
             lines = sections[line.removeprefix("## ")] = []
         else:
             lines.append(line)
-    return Result.table(("section", "lines"), sections.items(), page)
+    return CommandResult.table(("section", "lines"), sections.items(), page)

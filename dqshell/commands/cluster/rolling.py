@@ -13,7 +13,7 @@ from ...cluster.leadership.old_leader import without_database
 from ...cluster.leadership.transfer import consequences
 from ...cluster.leadership.transfer_guards import databases_to_await
 from ...cluster.maintenance.catch_up_check import how_to_check, needs_only_database, not_checked
-from ...cluster.maintenance.rolling.options import Options
+from ...cluster.maintenance.rolling.options import RollingOptions
 from ...cluster.maintenance.rolling.planner import await_members
 from ...cluster.maintenance.rolling.report import NodeReport, NodeState
 from ...cluster.maintenance.rolling.run import RollingRestart
@@ -28,15 +28,15 @@ from ...errors import Cancelled, Error
 from ...output.wrapping import wrapped
 from ...wording import counted, listed, plural
 from ..framework.call import Call
-from ..framework.operator import CHECK_SUCCEEDS, Operator, member, no_proof_option
+from ..framework.interactive_admin import CHECK_SUCCEEDS, InteractiveAdmin, member, no_proof_option
 from ..framework.options import (
     connection_options,
     dry_run_option,
     format_option,
     yes_option,
 )
-from ..framework.parsing import Command, Kind
-from ..framework.result import Result
+from ..framework.parsing import Command, ValueKind
+from ..framework.result import CommandResult
 
 _REBOOT_WAIT_SECONDS = 900.0  # seconds for a node to restart, unless --wait is given
 _DEFAULT_STABLE_SECONDS = 5.0
@@ -49,15 +49,17 @@ def _command(text: str) -> str:
 
 
 @click.command(cls=Command, changes=True)
-@click.argument("node", type=Kind("NODE"), nargs=-1)
-@click.option("--exec", type=Kind("SHELL", _command), help="the shell command that restarts a node or its machine")
+@click.argument("node", type=ValueKind("NODE"), nargs=-1)
+@click.option("--exec", type=ValueKind("SHELL", _command), help="the shell command that restarts a node or its machine")
 @click.option(
-    "--ready", type=Kind("SHELL", _command), help="a shell command that succeeds once the node is ready again"
+    "--ready", type=ValueKind("SHELL", _command), help="a shell command that succeeds once the node is ready again"
 )
-@click.option("--database", type=Kind("DATABASE"), help="the application's database, instead of the configured one")
+@click.option(
+    "--database", type=ValueKind("DATABASE"), help="the application's database, instead of the configured one"
+)
 @click.option(
     "--stable",
-    type=Kind("SECONDS", SECONDS.parse),
+    type=ValueKind("SECONDS", SECONDS.parse),
     help=f"how long a node must stay up after its restart  [default: {_DEFAULT_STABLE_SECONDS:g}]",
 )
 @click.option("--start-over", is_flag=True, help="restart all nodes, instead of resuming an interrupted run")
@@ -67,7 +69,7 @@ def _command(text: str) -> str:
 @dry_run_option
 @format_option
 @connection_options
-def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> Result:
+def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> CommandResult:
     """Restart all nodes, or those named, one at a time, with as few elections as possible.
 
     Each node is drained, restarted by the command of --exec or else by you, and undrained when it is back. The
@@ -94,44 +96,42 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> Result:
     This logs in as you instead of root:
       sudo dqshell -C lxd rolling-restart --exec 'runuser -u "$SUDO_USER" -- ssh -t "$NODE_HOST" sudo reboot'
     """
-    operator = call.operator()
-    operator.force = False  # here, --force only leaves nodes out
-    members = await_members(operator)
-    named = list(dict.fromkeys(member(operator.view, members, one).address for one in wanted))
-    operator.policy.database = _database(call, operator)
+    admin = call.admin()
+    admin.force = False  # here, --force only leaves nodes out
+    members = await_members(admin)
+    named = list(dict.fromkeys(member(admin.view, members, one).address for one in wanted))
+    admin.policy.database = _database(call, admin)
     with ExitStack() as stack:
-        if not operator.dry_run:
+        if not admin.dry_run:
             stack.enter_context(only_run(members))
-        options = _options(call, operator, checks=not no_proof and _allows_checks(operator, members, named))
-        rolling = RollingRestart(operator, members, named, options)
-        if not (operator.dry_run and call.has_format):
-            _show_schedule(operator, rolling, no_proof)
+        options = _options(call, admin, checks=not no_proof and _allows_checks(admin, members, named))
+        rolling = RollingRestart(admin, members, named, options)
+        if not (admin.dry_run and call.has_format):
+            _show_schedule(admin, rolling, no_proof)
         rolling.versions.warn_if_half_done(named or [one.address for one in members])
-        if operator.dry_run:
+        if admin.dry_run:
             if any(plan.has_check for plan in rolling.schedule.drains.values()):
-                operator.conditions.append(CHECK_SUCCEEDS)
-            rows = _node_rows(operator, rolling, members, _planned_members(rolling, members), text=[])
-            return rows.real_run_would(operator.forecast)
-        _run(call, operator, rolling, members)
+                admin.conditions.append(CHECK_SUCCEEDS)
+            rows = _node_rows(admin, rolling, members, _planned_members(rolling, members), text=[])
+            return rows.real_run_would(admin.forecast)
+        _run(call, admin, rolling, members)
     if rolling.untested:
-        _report_untested(operator, rolling.untested)
+        _report_untested(admin, rolling.untested)
     if call.has_format:
-        return _node_rows(operator, rolling, members, operator.members_afterwards())
+        return _node_rows(admin, rolling, members, admin.members_afterwards())
     text = _summary(rolling)
-    return operator.conclude(text.capitalize() if operator.console.on_terminal else text, members)
+    return admin.conclude(text.capitalize() if admin.console.on_terminal else text, members)
 
 
-def _run(call: Call, operator: Operator, rolling: RollingRestart, before: Members) -> None:
+def _run(call: Call, admin: InteractiveAdmin, rolling: RollingRestart, before: Members) -> None:
     # An application moves roles at any time, and --yes approves whatever steps the nodes' turns will need.
-    is_binding = operator.console.will_ask and operator.target.network.application is None
-    operator.approve(
-        Plan(before, []), _question(rolling), _short_schedule(operator, rolling), rolling.scope(is_binding)
-    )
+    is_binding = admin.console.will_ask and admin.target.network.application is None
+    admin.approve(Plan(before, []), _question(rolling), _short_schedule(admin, rolling), rolling.scope(is_binding))
     try:
         rolling.run()
     except (Error, Cancelled):
-        operator.console.waiting("")
-        call.show(_node_rows(operator, rolling, before, None))
+        admin.console.waiting("")
+        call.show(_node_rows(admin, rolling, before, None))
         raise
 
 
@@ -142,43 +142,43 @@ def _question(rolling: RollingRestart) -> str:
     return "Finish the rolling restart, without another restart"
 
 
-def _database(call: Call, operator: Operator) -> str:
+def _database(call: Call, admin: InteractiveAdmin) -> str:
     """The application's database; "" if none is known to exist. Raises Error if that of --database does not."""
-    policy, network = operator.policy, operator.target.network
+    policy, network = admin.policy, admin.target.network
     database: str = call.values["database"] or policy.database
     if not database:
         return ""
-    if is_there(database, operator.view, network, policy):
+    if is_there(database, admin.view, network, policy):
         policy.existing = [database]
         return database
     problem = f"the cluster has no database {database!r}, or nothing in it"
     if call.values["database"]:
         raise Error(problem, advice=call.which_databases(database))
-    operator.console.notice(problem)
+    admin.console.notice(problem)
     return ""
 
 
-def _allows_checks(operator: Operator, members: Members, named: list[str]) -> bool:
+def _allows_checks(admin: InteractiveAdmin, members: Members, named: list[str]) -> bool:
     """False, with a notice, if quorum checks are needed, and the leader could not hand over safely for them."""
     nodes = [one for one in members if not named or one.address in named]
     if not any(quorum_check.is_needed(drain(members, one), one) for one in nodes):
         return True
     leaders = [one.address for one in members if one.leads]
-    lack = without_database(leaders, operator.view, operator.target.network, operator.policy)
+    lack = without_database(leaders, admin.view, admin.target.network, admin.policy)
     if lack is not None:
-        operator.console.caveat(
+        admin.console.caveat(
             f"no quorum checks ({lack.risk}), so it is not proven that the others can commit while a node is down. "
             "Name the application's database with --database."
         )
     return lack is None
 
 
-def _options(call: Call, operator: Operator, checks: bool) -> Options:
+def _options(call: Call, admin: InteractiveAdmin, checks: bool) -> RollingOptions:
     values = call.values
     wait = values["wait"]
     if not wait:  # 0 is about elections; no node restarts in no time
         wait = max(call.target.wait, _REBOOT_WAIT_SECONDS)  # the usual one is meant for an election
-    return Options(
+    return RollingOptions(
         command=values["exec"] or "",
         ready=values["ready"] or "",
         variables=call.environment.variables,
@@ -191,7 +191,7 @@ def _options(call: Call, operator: Operator, checks: bool) -> Options:
         skips_absent=bool(values["force"]),
         start_over=bool(values["start_over"]),
         is_dry_run=bool(values["dry_run"]),
-        directory_of=operator.running_directory,
+        directory_of=admin.running_directory,
         narrate=call.console.narrate,
         instruct=partial(call.console.narrate, is_needed=True),
         confirm=call.console.confirm,
@@ -209,31 +209,31 @@ def _words_to_continue(call: Call) -> Iterator[str]:
         yield "--no-proof"
 
 
-def _show_schedule(operator: Operator, rolling: RollingRestart, no_proof: bool) -> None:
+def _show_schedule(admin: InteractiveAdmin, rolling: RollingRestart, no_proof: bool) -> None:
     for number, report in enumerate(rolling.reports.values(), 1):
         role = "leader" if report.node.leads else ROLE_NAMES[report.node.role]
         heading = f"{number}. {report.called} ({role})"
         if report.state is not NodeState.PENDING:
             heading += f": {report.state.value}"
-        operator.explain(heading)
+        admin.explain(heading)
         for step in _steps(rolling, report):
-            lines = wrapped(step, operator.console.environment.width, "   ", "     ")
-            operator.explain("\n".join(lines) if operator.console.on_terminal else f"   {step}")
+            lines = wrapped(step, admin.console.environment.width, "   ", "     ")
+            admin.explain("\n".join(lines) if admin.console.on_terminal else f"   {step}")
     if rolling.schedule.last_transfer is not None:
-        operator.explain(f"in the end, {rolling.schedule.last_transfer}")
+        admin.explain(f"in the end, {rolling.schedule.last_transfer}")
     if not rolling.schedule.drains:
         return
     restart = "the command restarts it" if rolling.options.command else "you restart it"
     back = "back, and the command of --ready succeeds" if rolling.options.ready else "back"
-    operator.explain(f"each node is drained, {restart}, and it is undrained when it is {back}")
-    if application := operator.target.network.application:
-        operator.explain(f"{application.title} chooses the voters itself, so the later steps may change")
-    for remark in _about_the_cost(operator, rolling):
-        operator.explain(remark)
-    _show_the_limits(operator, rolling, no_proof)
+    admin.explain(f"each node is drained, {restart}, and it is undrained when it is {back}")
+    if application := admin.target.network.application:
+        admin.explain(f"{application.title} chooses the voters itself, so the later steps may change")
+    for remark in _about_the_cost(admin, rolling):
+        admin.explain(remark)
+    _show_the_limits(admin, rolling, no_proof)
 
 
-def _short_schedule(operator: Operator, rolling: RollingRestart) -> list[str]:
+def _short_schedule(admin: InteractiveAdmin, rolling: RollingRestart) -> list[str]:
     schedule = rolling.schedule
     if not schedule.drains:
         return []
@@ -245,7 +245,7 @@ def _short_schedule(operator: Operator, rolling: RollingRestart) -> list[str]:
     if schedule.elections:
         leaders = [address for plan in schedule.drains.values() for address in plan.former_leaders]
         lines.append(
-            f"The leadership moves {_times(schedule.elections)}. {consequences(leaders, operator.target.network)}"
+            f"The leadership moves {_times(schedule.elections)}. {consequences(leaders, admin.target.network)}"
         )
     if any(plan.takes_vote_of(rolling.reports[address].node) for address, plan in schedule.drains.items()):
         lines.append("A voter gives up its vote for its restart, and gets it back afterwards.")
@@ -272,46 +272,44 @@ def _in_short(step: object) -> str:
     return f"quorum check: move the leadership to {', then to '.join(step.next_leaders)}"
 
 
-def _about_the_cost(operator: Operator, rolling: RollingRestart) -> Iterator[str]:
+def _about_the_cost(admin: InteractiveAdmin, rolling: RollingRestart) -> Iterator[str]:
     yield f"while a node is down: {rolling.schedule.at_worst}"
     elections = rolling.schedule.elections
     if not elections:
         return
     moves = f"the leadership moves {_times(elections)}"
-    if databases := databases_to_await(operator.view, operator.target.network, operator.policy):
+    if databases := databases_to_await(admin.view, admin.target.network, admin.policy):
         yield f"{moves}, when no write transaction runs in {' or '.join(map(repr, databases))}, or after 5 s"
     else:
         yield f"{moves}, and ends the open transactions; with --database, writes may finish first"
 
 
-def _show_the_limits(operator: Operator, rolling: RollingRestart, no_proof: bool) -> None:
+def _show_the_limits(admin: InteractiveAdmin, rolling: RollingRestart, no_proof: bool) -> None:
     drains = rolling.schedule.drains
     nodes = [rolling.reports[address].node for address in drains]
     if no_proof and any(quorum_check.is_needed(drains[one.address], one) for one in nodes):
-        operator.tell(
-            "no quorum checks (--no-proof), so it is not proven that the others can commit while a node is down"
-        )
+        admin.tell("no quorum checks (--no-proof), so it is not proven that the others can commit while a node is down")
     may_lag = [one for one in nodes if one.role != SPARE and not drains[one.address].takes_vote_of(one)]
-    if may_lag and operator.policy.database:
-        operator.explain(
-            f"test write, where it can show that a node has caught up: {about_test_write(operator.policy.database)}"
+    if may_lag and admin.policy.database:
+        admin.explain(
+            f"test write, where it can show that a node has caught up: {about_test_write(admin.policy.database)}"
         )
-    elif may_lag and operator.dry_run:  # a real run says it at its end
-        _report_untested(operator, may_lag)
+    elif may_lag and admin.dry_run:  # a real run says it at its end
+        _report_untested(admin, may_lag)
     if rolling.planner.own in drains:
-        operator.tell(f"{rolling.planner.own} is on this machine: if that reboots, run the rolling restart again on it")
+        admin.tell(f"{rolling.planner.own} is on this machine: if that reboots, run the rolling restart again on it")
 
 
-def _report_untested(operator: Operator, nodes: Members) -> None:
+def _report_untested(admin: InteractiveAdmin, nodes: Members) -> None:
     """Mention --database only if it would help."""
-    database = operator.policy.database
+    database = admin.policy.database
     if not database and all(
-        needs_only_database(node.address, operator.running_directory(node.address), operator.target) for node in nodes
+        needs_only_database(node.address, admin.running_directory(node.address), admin.target) for node in nodes
     ):
         text = "not checked: whether the nodes have caught up, because that needs --database"
-        operator.tell(f"{text}. {how_to_check(nodes, '')}")
+        admin.tell(f"{text}. {how_to_check(nodes, '')}")
     else:
-        operator.tell(not_checked(nodes, database))
+        admin.tell(not_checked(nodes, database))
 
 
 def _planned_members(rolling: RollingRestart, members: Members) -> Members:
@@ -324,8 +322,12 @@ def _planned_members(rolling: RollingRestart, members: Members) -> Members:
 
 
 def _node_rows(
-    operator: Operator, rolling: RollingRestart, before: Members, after: Members | None, text: list[str] | None = None
-) -> Result:
+    admin: InteractiveAdmin,
+    rolling: RollingRestart,
+    before: Members,
+    after: Members | None,
+    text: list[str] | None = None,
+) -> CommandResult:
     """A row for each node. Its states before and after are those of the whole run."""
     columns = ["node", "name", "role", "state", "exit_code", "seconds", "steps"]
     untouched = (NodeState.PENDING, NodeState.LEFT_OUT, NodeState.DONE_EARLIER)
@@ -333,10 +335,10 @@ def _node_rows(
     for address, report in rolling.reports.items():
         role, steps = ROLE_NAMES[report.node.role], _steps(rolling, report)
         cells = address, report.name or None, role, report.state.value, report.command_exit, report.seconds, steps
-        [change] = operator.result(steps=steps, before=before, after=after).rows
-        is_changed = not operator.dry_run and report.state not in untouched  # a restart may need no steps
+        [change] = admin.result(steps=steps, before=before, after=after).rows
+        is_changed = not admin.dry_run and report.state not in untouched  # a restart may need no steps
         rows.append({**dict(zip(columns, cells, strict=True)), **change, "changed": is_changed})
-    return Result(rows, columns if operator.has_format else columns[:-1], text)
+    return CommandResult(rows, columns if admin.has_format else columns[:-1], text)
 
 
 def _summary(rolling: RollingRestart) -> str:

@@ -15,24 +15,24 @@ from ...cluster.planning.second_look import under_approval
 from ...driver import VOTER
 from ...errors import Refused
 from ..framework.call import Call
-from ..framework.operator import Operator
+from ..framework.interactive_admin import InteractiveAdmin
 from ..framework.options import dry_run_option, show_options, yes_option
-from ..framework.parsing import Command, Kind
-from ..framework.result import Result
+from ..framework.parsing import Command, ValueKind
+from ..framework.result import CommandResult
 
 _NOTICEABLE_GAP_MS = 1000.0
 
 
 @click.command(cls=Command, changes=True)
-@click.argument("voter", type=Kind("VOTER"), required=False)
-@click.option("--expect-leader", type=Kind("NODE"), help="do nothing, and exit with 7, if another node leads now")
-@click.option("--away-from", type=Kind("NODE"), help="do nothing if this node does not lead now")
+@click.argument("voter", type=ValueKind("VOTER"), required=False)
+@click.option("--expect-leader", type=ValueKind("NODE"), help="do nothing, and exit with 7, if another node leads now")
+@click.option("--away-from", type=ValueKind("NODE"), help="do nothing if this node does not lead now")
 @yes_option
 @dry_run_option
 @show_options
 def transfer(
     call: Call, voter: str | None = None, *, expect_leader: str | None, away_from: str | None
-) -> Result | None:
+) -> CommandResult | None:
     """Move the leadership to VOTER, which you name by its address, host, name or id, or as `self`. Without VOTER,
     dqshell chooses one. Open transactions may be rolled back.
 
@@ -50,44 +50,46 @@ def transfer(
     The command waits until the new leader and a majority of the voters confirm the transfer, for at most `--wait`
     seconds.
     """
-    operator = call.operator()
-    console, target = operator.console, operator.target
-    plan = moving.plan(operator.survey(), voter, expected=expect_leader, away_from=away_from, policy=operator.policy)
-    before, chosen = operator.known_members(), plan.next_leader.address
-    result = partial(operator.result, before=before, leader=chosen, leaderless_ms=None)
+    admin = call.admin()
+    console, target = admin.console, admin.target
+    plan = moving.plan(
+        admin.probe_with_leader(), voter, expected=expect_leader, away_from=away_from, policy=admin.policy
+    )
+    before, chosen = admin.known_members(), plan.next_leader.address
+    result = partial(admin.result, before=before, leader=chosen, leaderless_ms=None)
     if plan.is_done:
         return result(f"{chosen} leads already", steps=[], after=before)
-    operator.warn_if_taken_back([(chosen, VOTER)])
-    move = plan.in_words("would move" if operator.dry_run else "moves")
-    text = f"{move}; {moving.consequence(plan.leader.address, target.network, operator.dry_run)}"
+    admin.warn_if_taken_back([(chosen, VOTER)])
+    move = plan.in_words("would move" if admin.dry_run else "moves")
+    text = f"{move}; {moving.consequence(plan.leader.address, target.network, admin.dry_run)}"
     step = TransferStep(plan.next_leader.id or 0, chosen, plan.leader.id or 0)
     risk = moving.risk_to_quorum(Plan(before, [step]), target.network)
-    if operator.dry_run:
+    if admin.dry_run:
         if risk:
             text += f". {risk}"
         planned = [one.changed(leads=one.address == chosen) for one in before]
         return result(text, steps=[f"move the leadership to {chosen}"], after=planned).wrapped()
     if console.can_confirm:
-        report_choice_of_database(plan.view, target.network, operator.policy, console)
+        report_choice_of_database(plan.view, target.network, admin.policy, console)
     # Without a voter's name, --yes approves whichever one is the best when it comes to the transfer.
     is_bound = voter is not None or console.will_ask
     summary = []
     if console.will_ask:
-        summary = [operator.with_names(f"The {plan}."), moving.consequences([plan.leader.address], target.network)]
+        summary = [admin.with_names(f"The {plan}."), moving.consequences([plan.leader.address], target.network)]
         if risk:
             summary.append(risk)
-    approval = operator.approve(Plan(before, [step] if is_bound else []), text, summary)
-    plan = _from_present_leader(plan, operator, is_named=voter is not None, is_bound=is_bound)
+    approval = admin.approve(Plan(before, [step] if is_bound else []), text, summary)
+    plan = _from_present_leader(plan, admin, is_named=voter is not None, is_bound=is_bound)
     if plan.is_done:
         now = plan.leader.address
-        return result(f"{now} leads already", steps=[], after=operator.known_members(), leader=now)
+        return result(f"{now} leads already", steps=[], after=admin.known_members(), leader=now)
     approval.begin_transfers()
-    with under_approval(approval, target, console, operator.policy):
-        leader, gap = moving.move(plan, target, console, anywhere=voter is None, policy=operator.policy)
+    with under_approval(approval, target, console, admin.policy):
+        leader, gap = moving.move(plan, target, console, anywhere=voter is None, policy=admin.policy)
     moved = result(
-        _about_the_move(plan.leader.address, leader, gap, operator),
+        _about_the_move(plan.leader.address, leader, gap, admin),
         steps=[f"move the leadership to {leader}"],
-        after=operator.members_afterwards(),
+        after=admin.members_afterwards(),
         leader=leader,
         leaderless_ms=None if gap is None else round(gap),
     )
@@ -96,22 +98,22 @@ def transfer(
     return None
 
 
-def _about_the_move(former: str, leader: str, gap: float | None, operator: Operator) -> str:
+def _about_the_move(former: str, leader: str, gap: float | None, admin: InteractiveAdmin) -> str:
     """`gap`: the milliseconds without a leader, if they are known."""
     if gap is None:
         return f"{former} -> {leader}, and the time without a leader is unknown"
     text = f"{former} -> {leader}, no leader for {gap:.0f} ms"
-    if not operator.console.on_terminal:
+    if not admin.console.on_terminal:
         return text
     if gap >= _NOTICEABLE_GAP_MS:
-        operator.console.notice(f"the cluster had no leader for {gap / 1000:.0f} s")
-    operator.console.detail(text)
+        admin.console.notice(f"the cluster had no leader for {gap / 1000:.0f} s")
+    admin.console.detail(text)
     return f"{leader} leads now, instead of {former}."
 
 
-def _from_present_leader(shown: TransferPlan, operator: Operator, is_named: bool, is_bound: bool) -> TransferPlan:
+def _from_present_leader(shown: TransferPlan, admin: InteractiveAdmin, is_named: bool, is_bound: bool) -> TransferPlan:
     """The same transfer, by the look after the answer. Raises Refused if --expect-leader no longer holds."""
-    view = operator.view
+    view = admin.view
     assert view.leader is not None
     leader = view.leader.address
     wanted = shown.next_leader.address if is_bound else None
@@ -120,5 +122,5 @@ def _from_present_leader(shown: TransferPlan, operator: Operator, is_named: bool
             raise Refused(f"{leader} leads, not {shown.leader.address}", advice=TRY_AGAIN)
         if not is_named:
             wanted = leader  # any other voter was good enough
-        operator.console.notice(f"{leader} leads now instead of {shown.leader.address}")
-    return moving.plan(view, wanted, expected=leader if shown.is_guarded else None, policy=operator.policy)
+        admin.console.notice(f"{leader} leads now instead of {shown.leader.address}")
+    return moving.plan(view, wanted, expected=leader if shown.is_guarded else None, policy=admin.policy)

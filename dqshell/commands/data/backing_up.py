@@ -39,7 +39,7 @@ from ...tools.recovery.soundness import check_file
 from ...wording import readable_size
 from ..framework.call import Call
 from ..framework.juju_models import keeper
-from ..framework.result import Result
+from ..framework.result import CommandResult
 from .arguments import only_one
 from .fetching import from_leader
 
@@ -170,7 +170,7 @@ def _warn_of_staged_tables(console: Console, tables: list[str], name: str) -> No
         )
 
 
-def verify_file(console: Console, path: str) -> Result:
+def verify_file(console: Console, path: str) -> CommandResult:
     if path == "-":
         dry_run = shell_command("dqshell", "restore", "--force", "--dry-run", "-", "DATABASE")
         raise InterfaceError(
@@ -281,14 +281,14 @@ def _extract_past(console: Console, directory: str, database: str, path: str, mo
     return _Copy(manifest, caveats)
 
 
-def _result(console: Console, title: str, path: str, manifest: Manifest) -> Result:
+def _result(console: Console, title: str, path: str, manifest: Manifest) -> CommandResult:
     """A terminal gets the checksum only with -v. It is also in the manifest."""
     text = _describe(manifest)
     if console.is_for_a_person:
         console.detail(text)
         size = readable_size(manifest.size)
         text = f"{size} of {manifest.database} from {manifest.node} ({manifest.role}) at {manifest.time}"
-    return Result.record(f"{title}: {text}", file=path, **asdict(manifest)).wrapped()
+    return CommandResult.record(f"{title}: {text}", file=path, **asdict(manifest)).wrapped()
 
 
 def _describe(manifest: Manifest) -> str:

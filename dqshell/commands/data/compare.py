@@ -14,16 +14,16 @@ from ...errors import Error, ExitCode, InterfaceError, ProgrammingError
 from ...system.shell_command import shell_command
 from ...tools.backups.compressed import is_sqlite_file
 from ...tools.backups.dump import CopyOptions
-from ...tools.compare.comparison import Comparison
+from ...tools.compare.comparison import NodeComparison
 from ...tools.compare.directories import compare_directories
-from ...tools.compare.results import BEHIND, DIFFERS, PARTED, SAME, UNKNOWN, Compared
+from ...tools.compare.results import BEHIND, DIFFERS, PARTED, SAME, UNKNOWN, ComparisonResult
 from ...tools.history.lines import lines_of
 from ...tools.history.log import caveats_about
 from ...tools.recovery.data_places import find_data
 from ...wording import counted
 from ..framework.call import Call
 from ..framework.options import show_options, yes_option
-from ..framework.parsing import DIRECTORY, Command, Kind
+from ..framework.parsing import DIRECTORY, Command, ValueKind
 
 _MAX_SHOWN_ROWS_PER_NODE = 10
 
@@ -58,7 +58,7 @@ class _Compare(Command):
 
 
 @click.command(cls=_Compare)
-@click.argument("database", type=Kind("DATABASE"), required=False)
+@click.argument("database", type=ValueKind("DATABASE"), required=False)
 @click.option(
     "--directory",
     type=DIRECTORY,
@@ -125,7 +125,7 @@ def compare(
     return ExitCode.OK
 
 
-def _compare_nodes(call: Call, database: str | None) -> Iterator[Compared]:
+def _compare_nodes(call: Call, database: str | None) -> Iterator[ComparisonResult]:
     """Compare a database, or all known ones, on all nodes, one after another, with the leader. Raises Error."""
     console, target = call.console, call.target
     leader = partial(connect_to_leader, console, target)
@@ -139,7 +139,7 @@ def _compare_nodes(call: Call, database: str | None) -> Iterator[Compared]:
         raise InterfaceError("name the database", advice=f"Run:\n  {command}\n{call.which_databases()}")
     options = CopyOptions(console, call.readonly, call.known_databases(is_asked_for=bool(database)), may_lock=False)
     for name in databases:
-        with closing(Comparison(target, name, leader, console.progress, options)) as comparison:
+        with closing(NodeComparison(target, name, leader, console.progress, options)) as comparison:
             others = comparison.others()
             if not others:
                 console.notice("no other node has data")
@@ -150,7 +150,7 @@ def _compare_nodes(call: Call, database: str | None) -> Iterator[Compared]:
                     yield comparison.compare(address)
 
 
-def _row(result: Compared) -> tuple[str | int | list[str] | None, ...]:
+def _row(result: ComparisonResult) -> tuple[str | int | list[str] | None, ...]:
     rows = lines_of(result.changes[:_MAX_SHOWN_ROWS_PER_NODE])
     return (
         result.database,
@@ -164,7 +164,7 @@ def _row(result: Compared) -> tuple[str | int | list[str] | None, ...]:
     )
 
 
-def _lines(result: Compared) -> Iterator[str]:
+def _lines(result: ComparisonResult) -> Iterator[str]:
     about = f"{result.database}: {result.node}"
     if result.state == SAME:
         yield f"{about} has the same data as {result.other}"
@@ -182,7 +182,7 @@ def _lines(result: Compared) -> Iterator[str]:
         yield f"{about} was not compared: {result.problem}"
 
 
-def _advice(results: Sequence[Compared], are_stopped: bool) -> str:
+def _advice(results: Sequence[ComparisonResult], are_stopped: bool) -> str:
     """Say what to do about differences. A node is blamed only if two others agree."""
     if parted := next((result for result in results if result.problem == PARTED), None):
         inspect = shell_command("dqshell", "inspect", parted.node, parted.other)

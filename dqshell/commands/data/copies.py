@@ -13,8 +13,8 @@ from ...system.shell_command import shell_command
 from ...tools.backups.dump import CopyOptions
 from ..framework.call import Call
 from ..framework.options import busy_timeout_option, dry_run_option, exactly_once_option, show_options, yes_option
-from ..framework.parsing import DATABASE_OR_NEXT, DIRECTORY, FILE_OR_STREAM, Command, Kind
-from ..framework.result import Result
+from ..framework.parsing import DATABASE_OR_NEXT, DIRECTORY, FILE_OR_STREAM, Command, ValueKind
+from ..framework.result import CommandResult
 from .arguments import (
     are_swapped,
     chosen_database,
@@ -27,13 +27,13 @@ from .fetching import dump_files
 
 
 @click.command(cls=Command)
-@click.argument("node", type=Kind("NODE"), required=False)
+@click.argument("node", type=ValueKind("NODE"), required=False)
 @click.argument("database", type=DATABASE_OR_NEXT, required=False)
 @click.option("--leader", is_flag=True, help="copy from the current leader")
 @click.option("-o", "--output", type=DIRECTORY, default="", help="the target directory  [default: the current one]")
 @click.option("--unsafe", is_flag=True, help="ask for the files even if that may crash the node")
 @show_options
-def dump(call: Call, *words: str, leader: bool, output: str, unsafe: bool) -> Result:
+def dump(call: Call, *words: str, leader: bool, output: str, unsafe: bool) -> CommandResult:
     """Copy the main file and the WAL of DATABASE from NODE (an address, an id, or the beginning of one).
 
     For SQL text, use the dot-command .dump instead. For a single file that you can restore, use `dqshell backup`.
@@ -66,7 +66,7 @@ def dump(call: Call, *words: str, leader: bool, output: str, unsafe: bool) -> Re
     options = CopyOptions(call.console, call.readonly, call.known_databases(is_asked_for=named is not None))
     files = dump_files(call.console, call.target, database, node, options, output, unsafe=unsafe)
     rows = [{"file": path, "size": size} for path, size in files]
-    return Result(rows, ("file", "size"), [f"{path} {size}" for path, size in files])
+    return CommandResult(rows, ("file", "size"), [f"{path} {size}" for path, size in files])
 
 
 def _with_databases(call: Call, advice: str) -> str:
@@ -95,14 +95,16 @@ def _kinds_of_copies(call: Call, words: Sequence[str]) -> str:
 @click.command(cls=Command)
 @click.argument("database", type=DATABASE_OR_NEXT, metavar="[DATABASE]")
 @click.argument("file", type=FILE_OR_STREAM, required=False, metavar="FILE")
-@click.option("--node", type=Kind("NODE"), help="copy from this node, which may lag behind  [default: the leader]")
+@click.option("--node", type=ValueKind("NODE"), help="copy from this node, which may lag behind  [default: the leader]")
 @click.option("--directory", type=DIRECTORY, help="copy from the data directory of a node")
-@click.option("--at", type=Kind("ENTRY|TIME"), help="with --directory: the state after this log entry or at this time")
+@click.option(
+    "--at", type=ValueKind("ENTRY|TIME"), help="with --directory: the state after this log entry or at this time"
+)
 @click.option("--verify", is_flag=True, help="check the backup FILE; needs no cluster")
 @show_options
 def backup(
     call: Call, *words: str, node: str | None, directory: str | None, at: str | None, verify: bool
-) -> Result | ExitCode:
+) -> CommandResult | ExitCode:
     """Copy DATABASE, or the configured one, to FILE, an SQLite database. Its size and checksum go to FILE.json.
 
     A FILE that ends in .gz, .bz2, .xz or .zip is compressed. If FILE is an existing folder, the backup is made in it,
@@ -160,8 +162,8 @@ def _is_path(word: str) -> bool:
 
 @click.command(cls=Command, changes=True)
 @click.argument("file", type=FILE_OR_STREAM, metavar="[FILE]")
-@click.argument("database", type=Kind("DATABASE"), required=False, metavar="DATABASE")
-@click.option("--table", type=Kind("TABLE"), multiple=True, help="restore only this table; can be repeated")
+@click.argument("database", type=ValueKind("DATABASE"), required=False, metavar="DATABASE")
+@click.option("--table", type=ValueKind("TABLE"), multiple=True, help="restore only this table; can be repeated")
 @click.option("--force", is_flag=True, help="replace everything in the database, or the rows of each --table")
 @click.option("--save-first", is_flag=True, help="save the old content to a file, and drop it before loading")
 @click.option("--clean-up", is_flag=True, help="only drop what an unfinished restore has loaded; takes no FILE")
@@ -172,7 +174,7 @@ def _is_path(word: str) -> bool:
 @show_options
 def restore(
     call: Call, *words: str, table: Sequence[str], force: bool, save_first: bool, clean_up: bool, dry_run: bool
-) -> Result:
+) -> CommandResult:
     """Restore the SQLite database in FILE into DATABASE of the running cluster.
 
     FILE may be any SQLite file, also as .gz, .bz2, .xz or .zip, or - for standard input. Only --force replaces existing

@@ -14,10 +14,10 @@ from ...driver.quirks.releases import CRASHES_ON_DUMP
 from ...driver.quirks.shrinking import CHECKPOINT_PAGES
 from ...errors import Error, ProgrammingError
 from ...output.console import Console
-from ...sql.sizes import Sizes, can_measure, measure
+from ...sql.sizes import DatabaseSizes, can_measure, measure
 from ...system.scratch_folder import scratch_folder
 from ...tools.backups.backup import back_up
-from ...tools.backups.dump import CopyOptions, NotSafe, dump
+from ...tools.backups.dump import CopyOptions, DumpUnsafe, dump
 from ...tools.recovery.page_file import open_database
 from ...tools.recovery.unknown_schema import skip_unknown
 from ...wording import readable_size
@@ -45,7 +45,7 @@ def show_size(session: Session, console: Console) -> None:
         )
 
 
-def _show_sizes(console: Console, sizes: Sizes) -> None:
+def _show_sizes(console: Console, sizes: DatabaseSizes) -> None:
     lines: list[tuple[str, str, str | None, int | None, int]] = [
         *[(part.name, part.type, part.table, part.rows, part.pages) for part in sizes.parts],
         ("(free pages)", "free", None, None, sizes.free),
@@ -62,7 +62,7 @@ def _show_sizes(console: Console, sizes: Sizes) -> None:
         console.show(("name", "type", "table", "rows", "pages", "bytes"), full)
 
 
-def _measure_copy(session: Session, console: Console, pages: int, free: int) -> Sizes:
+def _measure_copy(session: Session, console: Console, pages: int, free: int) -> DatabaseSizes:
     """Measure a copy, because the server cannot measure itself. `pages` and `free` are the server's own numbers."""
     target, database = Target.of(session), session.database
     with (
@@ -73,7 +73,7 @@ def _measure_copy(session: Session, console: Console, pages: int, free: int) -> 
         leader.open(database)  # it exists, so the copy need not look for it
         try:
             [(path, _), _] = dump(leader, database, directory, console.progress, options=options)
-        except NotSafe:
+        except DumpUnsafe:
             console.notice("this server can only send rows, so the sizes are those that a VACUUM would leave")
             path = os.path.join(directory, "rows")
             with target.network.connect(leader.address) as again:
@@ -84,7 +84,7 @@ def _measure_copy(session: Session, console: Console, pages: int, free: int) -> 
         return _measure_file(path)
 
 
-def _measure_file(path: str) -> Sizes:
+def _measure_file(path: str) -> DatabaseSizes:
     try:
         with closing(open_database(path, "mode=rw")) as file:
             skip_unknown(file)

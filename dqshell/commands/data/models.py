@@ -13,16 +13,16 @@ from ...render.renderer import Renderer
 from ...sqltext.statement import Statement
 from ...wording import counted
 from ..framework.call import Call
-from ..framework.juju_models import Model, keeper, of_cluster, why_none
+from ..framework.juju_models import JujuModel, keeper, of_cluster, why_none
 from ..framework.options import show_options
-from ..framework.parsing import Command, Kind
-from ..framework.result import Result
+from ..framework.parsing import Command, ValueKind
+from ..framework.result import CommandResult
 
 
 @click.command(cls=Command)
-@click.option("--query", type=Kind("SQL"), help="run this query on every model, and show all rows as one result")
+@click.option("--query", type=ValueKind("SQL"), help="run this query on every model, and show all rows as one result")
 @show_options
-def models(call: Call, *, query: str | None) -> Result | ExitCode:
+def models(call: Call, *, query: str | None) -> CommandResult | ExitCode:
     """List the models of a Juju controller, each with its database.
 
     With --query, the first column of each row is its model. A model in which the query fails is named, the others are
@@ -48,13 +48,13 @@ def models(call: Call, *, query: str | None) -> Result | ExitCode:
     if not all_models:
         raise Error(why_none(application, call.target, call.console))
     if query is None:
-        return Result.table(
+        return CommandResult.table(
             ("name", "owner", "database"), [(model.name, model.owner, model.database) for model in all_models]
         )
     return _query_all(call, all_models, query)
 
 
-def _query_all(call: Call, all_models: Sequence[Model], query: str) -> ExitCode:
+def _query_all(call: Call, all_models: Sequence[JujuModel], query: str) -> ExitCode:
     """Show the rows of a query on each model as one table. Raises Error at the end if it has failed in some."""
     console = call.console
     names = [model.name for model in all_models]

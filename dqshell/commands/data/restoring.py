@@ -29,17 +29,17 @@ from ...tools.backups.obstacles import check_restorable, refusal
 from ...tools.backups.sql_dump import refuse_sql_dump
 from ...tools.backups.sqlite_file import SqliteFile
 from ...tools.backups.unfinished import restore_command
-from ...tools.import_export.importing.tokens import Tokens
+from ...tools.import_export.importing.tokens import UsingTokens
 from ...tools.kube.guards import RESTORES
 from ...tools.kube.kine import is_kine
 from ...wording import counted, listed, plural
 from ..framework.call import Call
-from ..framework.result import Result
+from ..framework.result import CommandResult
 from ..sql.kubernetes import is_kubernetes
 from .backing_up import from_cluster
 
 
-def restore_file(call: Call, file: str, database: str, force: bool, dry_run: bool, save_first: bool) -> Result:
+def restore_file(call: Call, file: str, database: str, force: bool, dry_run: bool, save_first: bool) -> CommandResult:
     console, _ = call.console, call.target  # a read-only cluster is refused before the file is read
     with _open(call, file, database) as source, _session(call, database) as session:
         _check_may_create(call, session)
@@ -61,7 +61,7 @@ def restore_file(call: Call, file: str, database: str, force: bool, dry_run: boo
         plan.prepare()
         saved = _save_old_content(call, database) if plan.must_save else ""
         # Batches need commit tokens, so that each one is applied exactly once even if the leader changes.
-        with Tokens(session) if plan.in_batches else nullcontext():
+        with UsingTokens(session) if plan.in_batches else nullcontext():
             rows = plan.carry_out(console.progress, saved)
         count = f"{rows} {plural(rows, 'row')}"
         text = f"{source.name} was restored into {database}: {count} in {console.clock() - begun:.1f} s"
@@ -69,7 +69,9 @@ def restore_file(call: Call, file: str, database: str, force: bool, dry_run: boo
     return _result(text, plan, file, dry_run=False, saved=saved).with_exit_code(_report_changed_values(console, plan))
 
 
-def restore_tables(call: Call, file: str, database: str, tables: Sequence[str], force: bool, dry_run: bool) -> Result:
+def restore_tables(
+    call: Call, file: str, database: str, tables: Sequence[str], force: bool, dry_run: bool
+) -> CommandResult:
     console, _ = call.console, call.target
     with _open(call, file, database) as source, _session(call, database) as session:
         _check_may_create(call, session)
@@ -84,7 +86,7 @@ def restore_tables(call: Call, file: str, database: str, tables: Sequence[str], 
         _confirm(console, session, plan, is_backup, may_be_mistyped=is_new)
         plan.prepare()
         # Without commit tokens, a failover could leave an unknown outcome, which is hard to tell from rows alone.
-        with Tokens(session):
+        with UsingTokens(session):
             plan.carry_out(console.progress)
     verb = plural(len(plan.chosen), "was", "were")
     text = f"{plan.row_counts()} {verb} restored from {source.name} into {database}"
@@ -136,13 +138,13 @@ def _check_may_create(call: Call, session: Session) -> None:
         )
 
 
-def _result(text: str, plan: restore.Restore, file: str, dry_run: bool, saved: str = "") -> Result:
+def _result(text: str, plan: restore.Restore, file: str, dry_run: bool, saved: str = "") -> CommandResult:
     before: dict[str, object] = {"tables": plan.replaces, "unfinished": len(plan.unfinished)}
     after: dict[str, object] = {"tables": plan.source.content, "unfinished": 0}
     if isinstance(plan, TableRestore):
         before["rows"] = {table.name: table.rows_before if table.exists else None for table in plan.chosen}
         after["rows"] = {table.name: table.stored.count for table in plan.chosen}
-    return Result.change(
+    return CommandResult.change(
         text,
         steps=list(plan.steps()),
         dry_run=dry_run,
@@ -155,7 +157,7 @@ def _result(text: str, plan: restore.Restore, file: str, dry_run: bool, saved: s
     ).wrapped()
 
 
-def clean_up(call: Call, database: str, dry_run: bool) -> Result:
+def clean_up(call: Call, database: str, dry_run: bool) -> CommandResult:
     """Drop the tables of unfinished restores. None of them is the user's, so nobody is asked."""
     with _session(call, database) as session:
         markers, tables = restore.unfinished_restores(session), restore.content_of(session)
@@ -165,7 +167,7 @@ def clean_up(call: Call, database: str, dry_run: bool) -> Result:
     if markers:
         verb = "would be" if dry_run else "were"
         text = f"the tables of {counted(len(markers), 'unfinished restore')} {verb} dropped from {database}"
-    return Result.change(
+    return CommandResult.change(
         text,
         steps=[restore.CLEANING_UP] if markers else [],
         dry_run=dry_run,
@@ -244,7 +246,7 @@ def _warn_of_kubernetes(console: Console, session: Session) -> None:
         console.tell("hint", RESTORES.advice, shown=True)
 
 
-def _dry_run(console: Console, session: Session, plan: restore.Restore, file: str) -> Result:
+def _dry_run(console: Console, session: Session, plan: restore.Restore, file: str) -> CommandResult:
     result = _result(plan.summary("would"), plan, file, dry_run=True)
     if unchecked := plan.try_out():
         console.notice(f"did not check that the server accepts {unchecked}")

@@ -19,8 +19,8 @@ from ...wording import counted, on_one_line
 from ..framework.call import Call
 from ..framework.journal_location import journal, words_of
 from ..framework.options import show_options, yes_option
-from ..framework.parsing import DATABASE_OR_NEXT, Command, Kind
-from ..framework.result import Result
+from ..framework.parsing import DATABASE_OR_NEXT, Command, ValueKind
+from ..framework.result import CommandResult
 from .arguments import chosen_database, typed_options
 
 _COLUMNS = ("id", "client", "sequence", "applied", "begun", "used")
@@ -31,13 +31,15 @@ _EXIT_CODES = {Fate.APPLIED: ExitCode.OK, Fate.NOT_APPLIED: ExitCode.NOT_APPLIED
 @click.argument("database", type=DATABASE_OR_NEXT, required=False)
 @click.option(
     "--expire",
-    type=Kind("DAYS", number(0, 100000.0).parse),
+    type=ValueKind("DAYS", number(0, 100000.0).parse),
     help="remove sessions that were not used for this many days",
 )
-@click.option("--remove", type=Kind("ID"), help="remove the session with this id, or with this beginning of its id")
+@click.option(
+    "--remove", type=ValueKind("ID"), help="remove the session with this id, or with this beginning of its id"
+)
 @yes_option
 @show_options
-def sessions(call: Call, named: str | None = None, *, expire: float | None, remove: str | None) -> Result:
+def sessions(call: Call, named: str | None = None, *, expire: float | None, remove: str | None) -> CommandResult:
     """Show or remove the sessions that --exactly-once has left behind in DATABASE, or in the configured one.
 
     A session that writes with --exactly-once has a row in the table dqshell_sessions. The row stays if the session does
@@ -61,7 +63,7 @@ def sessions(call: Call, named: str | None = None, *, expire: float | None, remo
         if not where:
             if not rows and console.is_for_a_person:
                 console.notice(f"{database} has no sessions")
-            return Result.table(_COLUMNS, [_row(*row) for row in rows])
+            return CommandResult.table(_COLUMNS, [_row(*row) for row in rows])
         if remove is not None and len(rows) != 1:
             raise ConfigurationError(f"{len(rows)} sessions have an id that begins with {remove!r}")
         removed = 0
@@ -75,7 +77,7 @@ def sessions(call: Call, named: str | None = None, *, expire: float | None, remo
     steps = [f"remove {counted(removed, 'session')}"] if removed else []
     before, after = {"selected": len(rows)}, {"selected": max(len(rows) - removed, 0)}
     text = f"{counted(removed, 'session') if console.is_for_a_person else removed} removed"
-    return Result.change(text, steps=steps, dry_run=False, before=before, after=after).with_columns()
+    return CommandResult.change(text, steps=steps, dry_run=False, before=before, after=after).with_columns()
 
 
 def _where_clause(expire: float | None, remove: str | None) -> str:
@@ -152,7 +154,7 @@ def settle(call: Call) -> ExitCode:
             )
     finally:  # report settled transactions even after an interrupt
         columns = ["session", "number", "database", "since", "statement", "outcome", "error"]
-        call.show(Result.table(columns, rows) if rows else Result([], [], text=[]))
+        call.show(CommandResult.table(columns, rows) if rows else CommandResult([], [], text=[]))
     for flaw in flaws:
         console.error(flaw)
         worst = ExitCode.UNKNOWN

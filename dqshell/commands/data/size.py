@@ -13,14 +13,14 @@ from ...tools.backups.compressed import check_head, is_sqlite_file, why_not_sqli
 from ...tools.history.opened import session_on
 from ..framework.call import Call
 from ..framework.options import show_options
-from ..framework.parsing import DIRECTORY, Command, Kind
+from ..framework.parsing import DIRECTORY, Command, ValueKind
 from ..sql.offline import open_offline
 from .arguments import configured_database
 from .measuring import show_size
 
 
 @click.command(cls=Command)
-@click.argument("database", type=Kind("DATABASE"), required=False)
+@click.argument("database", type=ValueKind("DATABASE"), required=False)
 @click.option("--directory", type=DIRECTORY, help="read a node's data directory, or an SQLite file, instead")
 @show_options
 def size(call: Call, database: str | None = None, *, directory: str | None) -> None:

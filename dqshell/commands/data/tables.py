@@ -25,7 +25,7 @@ from ...tools.import_export.importing.reading import form_of
 from ...tools.import_export.importing.run import Import
 from ...tools.import_export.importing.source import ImportSource
 from ...tools.import_export.importing.table import TargetTable
-from ...tools.import_export.importing.tokens import Tokens
+from ...tools.import_export.importing.tokens import UsingTokens
 from ...tools.import_export.marks import EXACT, HEADERLESS, set_mark
 from ..framework.call import Call
 from ..framework.options import (
@@ -39,7 +39,7 @@ from ..framework.options import (
     statement_timeout_option,
     yes_option,
 )
-from ..framework.parsing import DATABASE_OR_NEXT, FILE_OR_STREAM, Command, Kind, PathKind
+from ..framework.parsing import DATABASE_OR_NEXT, FILE_OR_STREAM, Command, PathKind, ValueKind
 from ..sql.kubernetes import warn_of_import
 from .arguments import are_swapped, chosen_database, is_database, typed_options, wrong_order
 
@@ -61,10 +61,10 @@ _WITH_HEADER = ("csv", "tsv", "tabs", "list", "xlsx")  # the modes that have a h
 @click.command("import", cls=Command, changes=True)
 @click.argument("database", type=DATABASE_OR_NEXT, metavar="[DATABASE]")
 @click.argument("file", type=FILE_OR_STREAM, required=False, metavar="FILE")
-@click.argument("table_argument", type=Kind("TABLE"), required=False)
+@click.argument("table_argument", type=ValueKind("TABLE"), required=False)
 @click.option(
     "--table",
-    type=Kind("TABLE"),
+    type=ValueKind("TABLE"),
     help="the target table, created if it is missing  [default: a new one, named after FILE]",
 )
 @click.option(
@@ -74,31 +74,38 @@ _WITH_HEADER = ("csv", "tsv", "tabs", "list", "xlsx")  # the modes that have a h
     help="the file's format  [default: by its extension, or csv]",
 )
 @click.option("-H", "--headers", is_flag=True, help="the first record names the columns")
-@click.option("--columns", type=Kind("NAME,NAME"), default="", help="the table's columns, in the order of the fields")
-@click.option("--skip", type=Kind("N", number(0, of=int).parse), default=0, help="skip the first N records")
-@click.option("--skip-lines", type=Kind("N", number(0, of=int).parse), default=0, help="skip N lines above the table")
 @click.option(
-    "--delimiter", type=Kind("CHAR"), help="the character between fields: ';', '\\t', ...  [default: detected]"
+    "--columns", type=ValueKind("NAME,NAME"), default="", help="the table's columns, in the order of the fields"
 )
-@click.option("--quote", type=Kind("CHAR"), help='the quote character; none for no quotes  [default: "]')
+@click.option("--skip", type=ValueKind("N", number(0, of=int).parse), default=0, help="skip the first N records")
 @click.option(
-    "--encoding", type=Kind("NAME"), default="", help="the file's encoding: utf-8, cp1252, ...  [default: detected]"
+    "--skip-lines", type=ValueKind("N", number(0, of=int).parse), default=0, help="skip N lines above the table"
+)
+@click.option(
+    "--delimiter", type=ValueKind("CHAR"), help="the character between fields: ';', '\\t', ...  [default: detected]"
+)
+@click.option("--quote", type=ValueKind("CHAR"), help='the quote character; none for no quotes  [default: "]')
+@click.option(
+    "--encoding",
+    type=ValueKind("NAME"),
+    default="",
+    help="the file's encoding: utf-8, cp1252, ...  [default: detected]",
 )
 @click.option(
     "--sheet",
-    type=Kind("NAME"),
+    type=ValueKind("NAME"),
     default="",
     help="a sheet's name or number, or the key of JSON records  [default: the first one]",
 )
 @click.option(
     "--types",
-    type=Kind("detected|text|numeric"),
+    type=ValueKind("detected|text|numeric"),
     multiple=True,
     help="the types of a new table's columns, or of some: price=numeric,zip=text  [default: detected]",
 )
-@click.option("--null", type=Kind("TEXT"), help="read a field that equals TEXT as NULL")
+@click.option("--null", type=ValueKind("TEXT"), help="read a field that equals TEXT as NULL")
 @click.option(
-    "--batch", type=Kind("N", number(1, of=int).parse), default=10000, help="the most rows in one transaction"
+    "--batch", type=ValueKind("N", number(1, of=int).parse), default=10000, help="the most rows in one transaction"
 )
 @click.option(
     "--on-conflict",
@@ -224,7 +231,7 @@ def import_(
         if must_be_new:
             _check_new_table(call, session, plan, [*options, *typed_options(call, "skip")])
         warn_of_import(call.console, session, table, plan.updates)
-        with Tokens(session):
+        with UsingTokens(session):
             return Import(session, call.console, plan, resuming).run(source)
 
 
@@ -349,10 +356,10 @@ def settings_for(path: str, mode: str = "") -> Settings:
 
 @click.command(cls=Command)
 @click.argument("database", type=DATABASE_OR_NEXT, required=False)
-@click.argument("table_argument", type=Kind("TABLE"), required=False)
+@click.argument("table_argument", type=ValueKind("TABLE"), required=False)
 @click.argument("file", type=FILE_OR_STREAM, required=False)
-@click.option("--table", type=Kind("TABLE"), help="the table, instead of the argument TABLE")
-@click.option("--query", type=Kind("SQL"), help="export the result of this query instead of a table")
+@click.option("--table", type=ValueKind("TABLE"), help="the table, instead of the argument TABLE")
+@click.option("--query", type=ValueKind("SQL"), help="export the result of this query instead of a table")
 @click.option("-o", "--output", type=FILE_OR_STREAM, help="the target file  [default: -, standard output]")
 @click.option("--private", is_flag=True, help="only the owner may read the file")
 @statement_timeout_option

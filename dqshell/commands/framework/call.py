@@ -23,7 +23,7 @@ from ...system.shell_command import GIVEN, shell_command
 from .command_target import CommandTarget
 from .options import choose, is_to_be_run
 from .parsing import Command, Values, read
-from .result import Result, conclude_dry_run
+from .result import CommandResult, conclude_dry_run
 
 if TYPE_CHECKING:
     from ...cluster.planning.policy import Policy
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from ...driver import Session
     from ...driver.sessions.exactly_once.journal import Journal
     from .dot_command import Shell
-    from .operator import Operator
+    from .interactive_admin import InteractiveAdmin
 
 
 _READONLY = KEYS["read_only"].variable
@@ -52,7 +52,7 @@ class OpenPrompt(Protocol):
 
 
 class Call:
-    """A command that was called on the command line. At the prompt, it gets an `AtPrompt`, which has the same.
+    """A command that was called on the command line. At the prompt, it gets an `PromptCall`, which has the same.
 
     values   all options by name
     named    whether the command's name was given, which "sql" does without
@@ -115,7 +115,7 @@ class Call:
         """Whether -f was given, so that nothing but the result may go to stdout. A dot-command never has it."""
         return self.values.get("format") is not None
 
-    def show(self, result: Result) -> None:
+    def show(self, result: CommandResult) -> None:
         """Print a result. A command returns its result instead, unless something must follow it."""
         if result.would:
             has_cluster = "chosen" in vars(self)  # `recover` needs none
@@ -171,9 +171,9 @@ class Call:
         Raises Refused if the user does not, and ConfigurationError, which lists what is known, if nobody can be asked,
         or if we may not read the files.
         """
-        from ...applications import survey
+        from ...applications import find_installed
 
-        here, denied = survey(self.environment.variables)
+        here, denied = find_installed(self.environment.variables)
         known: dict[str, str] = {}  # a description for each name
         if file is not None:
             known = {name: f"{name!r} in the configuration file" for name in file.clusters}
@@ -274,23 +274,23 @@ class Call:
         """Whether `database` is one to work on without being asked: it is configured, or known to exist."""
         return self.database is not None
 
-    def operator(self) -> Operator:
+    def admin(self) -> InteractiveAdmin:
         """Changes the cluster, with a plan and a question, as --yes, --force and --dry-run say."""
         from ...cluster.status.kept_connections import reusing_connections
-        from .operator import Operator
+        from .interactive_admin import InteractiveAdmin
 
         force, dry_run = (bool(self.values.get(name)) for name in ("force", "dry_run"))
         console = self.console
         target = self.resources.enter_context(reusing_connections(self.target))
-        operator = Operator(
+        admin = InteractiveAdmin(
             console, target, policy=self.policy(), force=force, dry_run=dry_run, has_format=self.has_format
         )
-        operator.servers = self.chosen.text("servers") or ""
-        return operator
+        admin.servers = self.chosen.text("servers") or ""
+        return admin
 
     def policy(self) -> Policy:
         """Which nodes should lead, and which database is the application's, according to the settings."""
-        from .operator import policy_of
+        from .interactive_admin import policy_of
 
         policy = policy_of(self.chosen, self.known_databases())
         policy.database = self.database or ""
@@ -398,7 +398,7 @@ class Call:
         return self.chosen.flag("create")
 
 
-class AtPrompt(Call):
+class PromptCall(Call):
     """A command that was called at the prompt. It works on the session's cluster."""
 
     at_prompt = True
@@ -449,7 +449,7 @@ class AtPrompt(Call):
 
 def run_at_prompt(command: Command, shell: Shell, *words: str, **values: object) -> object:
     """Run a command of the command line on the session's cluster. Options that are not given have their defaults."""
-    return command.run(AtPrompt(shell, {**read(command.options, []).params, **values}), words)
+    return command.run(PromptCall(shell, {**read(command.options, []).params, **values}), words)
 
 
 def remembered_clusters() -> Remembered:

@@ -16,8 +16,8 @@ from ...config.settings import ChosenSettings
 from ...driver import Session, Value
 from ...errors import InterfaceError, Refused
 from ...output.console import Console
-from ...output.recent import Recent
-from ...sql.failures import Failures, Position
+from ...output.recent import RecentStatements
+from ...sql.failures import Failures, InputPosition
 from ...sql.parameters import Parameters
 from ...sql.switches import RunOptions
 from ...system.progress import ignore
@@ -37,9 +37,9 @@ class Shell(Protocol):
     is_on_files: bool
     left_with: int | None
     failures: Failures
-    position: Position
+    position: InputPosition
     options: RunOptions
-    recent: Recent
+    recent: RecentStatements
     script: str
 
     @property

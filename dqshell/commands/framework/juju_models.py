@@ -15,7 +15,7 @@ from ...output.console import Console
 
 
 @dataclass(frozen=True)
-class Model:
+class JujuModel:
     """A model of Juju, and the name of its database."""
 
     owner: str
@@ -36,16 +36,16 @@ def keeper(application: Application | None, databases: Sequence[str] = ()) -> Ap
     return next((candidate for candidate in candidates if candidate.model_tables), None)
 
 
-def read(application: Application, session: Session) -> list[Model]:
+def read(application: Application, session: Session) -> list[JujuModel]:
     """The models, from a session on the application's own database. Empty if its tables are unknown. Raises Error."""
     sql = application.models_sql(tables_of(session.run(tables_sql(application.model_tables)).fetchall()))
     if not sql:
         return []
     rows = session.run(sql).fetchall()
-    return [Model(str(owner or ""), str(name), str(database)) for owner, name, database in rows]
+    return [JujuModel(str(owner or ""), str(name), str(database)) for owner, name, database in rows]
 
 
-def of_cluster(application: Application, target: Target, console: Console) -> list[Model]:
+def of_cluster(application: Application, target: Target, console: Console) -> list[JujuModel]:
     """The models of a running cluster. Raises Error."""
     with target.session(application.database, console, readonly=True, create=True) as session:
         return read(application, session)
@@ -77,7 +77,7 @@ def for_session(name: str, session: Session, console: Console, is_guess: bool = 
     return choose(name, of_cluster(application, Target.of(session), console), console, is_guess)
 
 
-def in_directory(name: str, application: Application, directory: str, console: Console) -> list[Model]:
+def in_directory(name: str, application: Application, directory: str, console: Console) -> list[JujuModel]:
     """The models by the newest data in a directory; none if `name` is that of a database there."""
     from ...tools.history.log import open_newest
     from ...tools.history.opened import open_moment, session_on
@@ -94,7 +94,7 @@ def in_directory(name: str, application: Application, directory: str, console: C
             return read(application, session)
 
 
-def choose(name: str, models: Sequence[Model], console: Console, is_guess: bool) -> str:
+def choose(name: str, models: Sequence[JujuModel], console: Console, is_guess: bool) -> str:
     """The database of the model with this name, or else the name itself. Raises InterfaceError.
 
     NAME, OWNER/NAME and model-NAME are accepted, as in Juju's own shell.

@@ -17,7 +17,7 @@ from ...config.schema import SECONDS
 from ...errors import InterfaceError
 from ...render.settings import Settings
 from ...system.shell_command import shell_command
-from .parsing import DIRECTORY, FILE_OR_STREAM, Decorator, Kind, PathKind, given_options, together
+from .parsing import DIRECTORY, FILE_OR_STREAM, Decorator, PathKind, ValueKind, given_options, together
 from .words import split_words
 
 MAX_PARAMETER_NUMBER = 32766  # the highest number that SQLite accepts by default
@@ -34,9 +34,9 @@ _MESSAGE_FILE = PathKind("FILE", "standard output is only for results; /dev/stde
 NO_KEY_FROM_STDIN = "standard input is kept for SQL, data and answers"
 
 
-def one_of(words: str) -> Kind:
+def one_of(words: str) -> ValueKind:
     """The type of a value that is one of these words, which are given as in "json|text"."""
-    return Kind(words, setting_types.choice(*words.split("|")).parse)
+    return ValueKind(words, setting_types.choice(*words.split("|")).parse)
 
 
 def dot_option(usage: str) -> click.Option:
@@ -47,8 +47,8 @@ def dot_option(usage: str) -> click.Option:
     if "|" in value:
         return click.Option([flag], type=one_of(value))
     if value == "N":
-        return click.Option([flag], type=Kind(value, _NUMBER.parse))
-    return click.Option([flag], type=Kind(value.removesuffix("...")), multiple=value.endswith("..."))
+        return click.Option([flag], type=ValueKind(value, _NUMBER.parse))
+    return click.Option([flag], type=ValueKind(value.removesuffix("...")), multiple=value.endswith("..."))
 
 
 def _setting_option(usage: str, read: Callable[[str], object] | None = None) -> Decorator:
@@ -64,7 +64,7 @@ def _setting_option(usage: str, read: Callable[[str], object] | None = None) -> 
     if isinstance(key.default, float):
         help += f"  [default: {key.default:g}]"
     read = read or key.kind.parse
-    kind = PathKind(value, NO_KEY_FROM_STDIN, read) if key.kind.is_path else Kind(value, read)
+    kind = PathKind(value, NO_KEY_FROM_STDIN, read) if key.kind.is_path else ValueKind(value, read)
     return click.option(*flags, type=kind, help=help)
 
 
@@ -158,13 +158,13 @@ def _read_mode(text: str) -> str:
 cluster_option = click.option(
     "-C",
     "--cluster",
-    type=Kind("CLUSTER"),
+    type=ValueKind("CLUSTER"),
     help="a cluster by its name, as `dqshell profiles` shows it (DQSHELL_CLUSTER)",
 )
 format_option = click.option(
     "-f",
     "--format",
-    type=Kind("MODE", _read_mode),
+    type=ValueKind("MODE", _read_mode),
     help="table, csv, json, list, line, markdown and others. The formats are those of .mode",
 )
 directory_option = click.option(
@@ -180,7 +180,7 @@ force_option = click.option(
 busy_timeout_option = _setting_option("--busy-timeout SECONDS")
 statement_timeout_option = click.option(
     "--statement-timeout",
-    type=Kind("SECONDS", SECONDS.parse),
+    type=ValueKind("SECONDS", SECONDS.parse),
     help="stop waiting for a statement after this time; the node may keep running it. By default, there is no limit, "
     "but a script gives up after 600 s without any answer",
 )
@@ -240,7 +240,9 @@ readonly_options = together(
 connection_options = together(
     cluster_option,
     _setting_option("-s --servers SERVERS"),
-    click.option("--via", type=Kind("MEMBER=ADDRESS", _KEYS["via"].kind.parse), multiple=True, help=_KEYS["via"].help),
+    click.option(
+        "--via", type=ValueKind("MEMBER=ADDRESS", _KEYS["via"].kind.parse), multiple=True, help=_KEYS["via"].help
+    ),
     _setting_option("--transport TRANSPORT"),
     _setting_option("-c --cert FILE", _read_certificate),
     _setting_option("-k --key FILE"),
@@ -260,12 +262,12 @@ sql_options = together(
     connection_options,
     output_options,
     click.option(
-        "-e", "--execute", type=Kind("SQL"), multiple=True, help="run this SQL or dot-command and exit; repeatable"
+        "-e", "--execute", type=ValueKind("SQL"), multiple=True, help="run this SQL or dot-command and exit; repeatable"
     ),
     directory_option,
     click.option(
         "--at",
-        type=Kind("ENTRY|TIME"),
+        type=ValueKind("ENTRY|TIME"),
         help="with --directory: the databases as they were then, after an entry or at a time",
     ),
     click.option(
@@ -273,7 +275,7 @@ sql_options = together(
     ),
     click.option(
         "--param",
-        type=Kind("NAME=VALUE", parameter),
+        type=ValueKind("NAME=VALUE", parameter),
         multiple=True,
         help="a value for :NAME, @NAME, $NAME or ?N in the SQL. VALUE is taken as text, unless it is a "
         "plain number (7 or 1.5, but not 007) or an SQL literal ('text' or x'blob'). "
@@ -282,7 +284,7 @@ sql_options = together(
     click.option("--transaction", is_flag=True, help="run all statements in one transaction. All are applied, or none"),
     click.option(
         "--resume-from",
-        type=Kind("N", setting_types.number(1, of=int).parse),
+        type=ValueKind("N", setting_types.number(1, of=int).parse),
         default=1,
         help="begin with the Nth statement of the input. This works only if the earlier ones can be skipped exactly",
     ),

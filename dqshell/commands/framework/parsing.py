@@ -13,7 +13,7 @@ import click
 from ...errors import Cancelled, Error, InterfaceError
 from ...system.shell_command import GIVEN, shell_command
 from ...wording import did_you_mean, mistyped
-from .result import Result
+from .result import CommandResult
 
 if TYPE_CHECKING:
     from click.shell_completion import CompletionItem
@@ -27,7 +27,7 @@ ORDER = "order"  # among the values: the name of each option that was given, in 
 OVERRIDDEN = "overridden"  # in a context's `meta`: a notice for each option of which only the last value is used
 
 
-class Kind(click.ParamType):  # type: ignore[type-arg]
+class ValueKind(click.ParamType):  # type: ignore[type-arg]
     """The type of a value: "NODE", "FILE", "json|text". The name selects what Tab offers.
 
     `read` raises ValueError with what was expected, and perhaps with advice.
@@ -55,7 +55,7 @@ class Kind(click.ParamType):  # type: ignore[type-arg]
         return candidates
 
 
-class PathKind(Kind):
+class PathKind(ValueKind):
     """The type of every value that names a file or a directory, so that "-" is never taken for a name.
 
     With a `refusal`, which gives the reason, "-" is an error. Otherwise the command gets it, and uses stdin or stdout.
@@ -78,7 +78,7 @@ FILE_OR_STREAM = PathKind("FILE", None)
 DIRECTORY = PathKind("DIR", "standard input or output cannot stand for a directory")
 
 # A database whose place among the arguments varies, as in "[DATABASE] FILE". The command itself looks it up.
-DATABASE_OR_NEXT = Kind("DATABASE")
+DATABASE_OR_NEXT = ValueKind("DATABASE")
 
 _FORMATS_OF_OTHER_TOOLS = ("csv", "json")
 
@@ -170,7 +170,7 @@ class Command(click.Command):
         return self.run(ctx.obj.call(self, ctx), words)
 
     def run(self, call: Any, words: Sequence[str]) -> object:
-        """Call the function, and print the Result that it returns. Returns its exit code, if any. Raises Error."""
+        """Call the function, and print its CommandResult. Returns its exit code, if any. Raises Error."""
         assert self.callback is not None
         keywords = inspect.getfullargspec(self.callback).kwonlyargs
         words = list(words)
@@ -185,7 +185,7 @@ class Command(click.Command):
         except (Error, Cancelled) as error:
             call.end_with(error)
             raise
-        if isinstance(result, Result):
+        if isinstance(result, CommandResult):
             call.show(result)
             return result.exit_code
         return result
@@ -312,7 +312,7 @@ def is_among(option: click.Option, decorator: Decorator) -> bool:
 
 
 def takes_value(option: click.Parameter) -> bool:
-    return isinstance(option.type, Kind)
+    return isinstance(option.type, ValueKind)
 
 
 def long(option: click.Option) -> str:

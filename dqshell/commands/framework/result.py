@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 Row = Mapping[str, Any]  # its values are those that JSON has
 
 
-class Result(NamedTuple):
+class CommandResult(NamedTuple):
     """What the function of a command returns. With `-f json`, it is an array with an object for each row.
 
     rows     all have the same keys, whatever has happened; a value that is not known is None
@@ -35,19 +35,19 @@ class Result(NamedTuple):
     @classmethod
     def table(
         cls, columns: Sequence[str], rows: Iterable[Sequence[object]], text: Sequence[str] | None = None
-    ) -> Result:
+    ) -> CommandResult:
         """Any number of rows."""
         return cls([dict(zip(columns, row, strict=True)) for row in rows], columns, text)
 
     @classmethod
-    def record(cls, *text: str, **fields: object) -> Result:
+    def record(cls, *text: str, **fields: object) -> CommandResult:
         """One row, and the lines that say the same to a person."""
         return cls([fields], list(fields), text)
 
     @classmethod
     def change(
         cls, *text: str, steps: Sequence[str], dry_run: bool, before: Row | None, after: Row | None, **fields: object
-    ) -> Result:
+    ) -> CommandResult:
         """The result of a command that changes something. It has no `steps` if there was nothing to do.
 
         Of a dry run, `steps` and `after` are what is planned. A state that is not known is None.
@@ -58,21 +58,21 @@ class Result(NamedTuple):
             return result
         return result.real_run_would("go ahead" if steps else "have nothing to do")
 
-    def real_run_would(self, outcome: str) -> Result:
+    def real_run_would(self, outcome: str) -> CommandResult:
         """Give a dry run another answer, such as "go ahead if the quorum check succeeds"."""
         return self._replace(would=outcome, rows=[{**row, "would": outcome} for row in self.rows])
 
-    def real_run_is_refused(self, reason: str) -> Result:
+    def real_run_is_refused(self, reason: str) -> CommandResult:
         """Give a dry run a refusal as its answer, which a script gets, too."""
         return self.real_run_would(f"be refused, because {reason}")._replace(warns=True)
 
-    def with_exit_code(self, code: ExitCode) -> Result:
+    def with_exit_code(self, code: ExitCode) -> CommandResult:
         return self._replace(exit_code=code)
 
-    def with_columns(self, *columns: str) -> Result:
+    def with_columns(self, *columns: str) -> CommandResult:
         return self._replace(columns=columns)
 
-    def wrapped(self) -> Result:
+    def wrapped(self) -> CommandResult:
         return self._replace(wraps=True)
 
     def show(self, console: Console, has_format: bool) -> None:

@@ -10,7 +10,7 @@ from io import BufferedReader
 from ...config.settings import ChosenSettings
 from ...driver.transport import Tls, certificate
 from ...errors import ConfigurationError
-from ...system.environment import Reader
+from ...system.environment import InputFile
 from ...system.shell_command import shell_command
 
 
@@ -47,7 +47,7 @@ def ask_passphrase(key: str) -> str:
         try:
             termios.tcsetattr(terminal, termios.TCSAFLUSH, silent)
             terminal.write(f"Passphrase of {key}: ".encode())
-            line = BufferedReader(Reader(terminal.fileno(), closefd=False)).readline()
+            line = BufferedReader(InputFile(terminal.fileno(), closefd=False)).readline()
         finally:
             termios.tcsetattr(terminal, termios.TCSAFLUSH, before)
             terminal.write(b"\n")

@@ -23,12 +23,12 @@ from ...system.atomic_file import explained
 from ...system.deadline import Deadline
 from ...system.shell_command import shell_command
 from ...tools.archive.accepted_gaps import accept, lacking
-from ...tools.archive.checking import Problems, check_archive
+from ...tools.archive.checking import ArchiveProblems, check_archive
 from ...tools.archive.copying import ArchiveRun, copy_new
 from ...tools.archive.member import FlawedMember, LiveMember
 from ...tools.archive.retention import remove_old, why_too_seldom
-from ...tools.archive.store import MOVE_IT, Store, note_run
-from ...tools.archive.survey import Survey, survey
+from ...tools.archive.store import MOVE_IT, ArchiveStore, note_run
+from ...tools.archive.summary import ArchiveSummary, summarize_archive
 from ...tools.history.log import caveats_about
 from ...tools.history.reach import shown_time
 from ...tools.recovery.data_places import DataPlace, find_data
@@ -39,8 +39,8 @@ from ...wording import counted, listed, readable_size
 from ..data.arguments import only_one
 from ..framework.call import Call
 from ..framework.options import data_options, one_of, yes_option
-from ..framework.parsing import DIRECTORY, Command, Kind, PathKind
-from ..framework.result import Result, Row
+from ..framework.parsing import DIRECTORY, Command, PathKind, ValueKind
+from ..framework.result import CommandResult, Row
 
 _FILE_TIME_RESOLUTION_SECONDS = 0.1  # several writes in less time may leave the same time
 _UNITS = (
@@ -58,8 +58,10 @@ _UNITS = (
 @click.argument("dir", type=DIRECTORY, required=False)
 @click.argument("to", type=PathKind("TO", DIRECTORY.refusal), required=False, metavar="TO")
 @click.option("--directory", type=DIRECTORY, help="the directory to read, instead of the argument DIR")
-@click.option("--every", type=Kind("SECONDS", number(1, of=int).parse), help="keep running, and copy at this interval")
-@click.option("--keep", type=Kind("AGE"), help="remove history older than this, such as 12h, 30d, 8w or 6mo")
+@click.option(
+    "--every", type=ValueKind("SECONDS", number(1, of=int).parse), help="keep running, and copy at this interval"
+)
+@click.option("--keep", type=ValueKind("AGE"), help="remove history older than this, such as 12h, 30d, 8w or 6mo")
 @click.option("--with-keys", is_flag=True, help="also keep the member's private keys and other secret files")
 @click.option("--verify", is_flag=True, help="check that every point in time in the archive TO can be restored")
 @click.option("--status", is_flag=True, help="only describe the archive TO; exit with 1 if it has a gap")
@@ -78,7 +80,7 @@ def archive(
     status: bool,
     accept_gaps: bool,
     form: str | None,
-) -> Result | ExitCode:
+) -> CommandResult | ExitCode:
     """Keep a continuous backup: copy what is new in a node's data directory to the folder TO.
 
     The node may be running. Only its files are read. Nodes remove old entries from their log, so run this command
@@ -174,7 +176,7 @@ def _archive(call: Call, directory: str, to: str, keep: float | None, every: int
             raise ConfigurationError(f"{directory} is not the data directory of a node")
         if os.path.realpath(to).startswith(os.path.join(os.path.realpath(place.path), "")):
             raise ConfigurationError(f"{to} is inside {directory}, and would be lost with it")
-        store = stack.enter_context(Store(to))
+        store = stack.enter_context(ArchiveStore(to))
         copied = ArchiveRun()
         previous_last = store.last.entry if store.last else None
         oldest = 0.0 if keep is None else time() - keep
@@ -233,7 +235,7 @@ def _keep_member(console: Console, member: LiveMember, to: str, with_keys: bool)
 def _accept_gaps(console: Console, to: str) -> None:
     """Accept the present gaps of an archive, and say which they are. Raises Error."""
     with explained("read", to):
-        overview = survey(PackedFolder(to))
+        overview = summarize_archive(PackedFolder(to))
     if not overview.gaps:
         console.notice(f"{to} has no gap")
         return
@@ -248,7 +250,7 @@ def _accept_gaps(console: Console, to: str) -> None:
         console.notice(f"accepted a gap in the archive: {lacking(gap)}")
 
 
-def _advise_on_gaps(console: Console, to: str, overview: Survey) -> None:
+def _advise_on_gaps(console: Console, to: str, overview: ArchiveSummary) -> None:
     if len(overview.accepted) < len(overview.gaps):
         command = shell_command("dqshell", "archive", "--accept-gaps", "--", to)
         console.tell("hint", f"If no other node has these entries, accept the gap with:\n  {command}", shown=True)
@@ -257,7 +259,7 @@ def _advise_on_gaps(console: Console, to: str, overview: Survey) -> None:
 def _describe(console: Console, to: str, form: str | None, copied: ArchiveRun | None) -> ExitCode:
     """Describe an archive, after a run or by itself. Returns FAILED if it lacks something. Raises Error."""
     with explained("read", to):
-        overview = survey(PackedFolder(to))
+        overview = summarize_archive(PackedFolder(to))
     unaccepted = [gap for gap in overview.gaps if gap not in overview.accepted]
     for gap in unaccepted:
         if copied is None or copied.gap != gap[0]:  # the run has explained a new gap already
@@ -278,7 +280,7 @@ def _describe(console: Console, to: str, form: str | None, copied: ArchiveRun | 
     return ExitCode.OK
 
 
-def _summary_line(overview: Survey) -> str:
+def _summary_line(overview: ArchiveSummary) -> str:
     """Describe the part of an archive after its last gap in one line.
 
     Its entries may begin earlier than the moments that can be rebuilt.
@@ -296,7 +298,7 @@ def _summary_line(overview: Survey) -> str:
     return f"{line}, {readable_size(overview.size)}"
 
 
-def _figures(overview: Survey) -> list[tuple[str, str, float]]:
+def _figures(overview: ArchiveSummary) -> list[tuple[str, str, float]]:
     """Return the name, the help text and the value of each figure, for JSON and for Prometheus."""
     part = overview.parts[-1]
     missing = sum(last - first + 1 for first, last in overview.gaps)
@@ -313,7 +315,7 @@ def _figures(overview: Survey) -> list[tuple[str, str, float]]:
     ]
 
 
-def _metrics(to: str, overview: Survey) -> Iterator[str]:
+def _metrics(to: str, overview: ArchiveSummary) -> Iterator[str]:
     """Yield the figures in the text format of Prometheus."""
     # Prometheus escapes quotes and backslashes in a label as JSON does.
     label = json.dumps(sanitize(os.path.abspath(to)), ensure_ascii=False)
@@ -339,10 +341,10 @@ def _directory_state(directory: str, named: str | None) -> object:
     return times
 
 
-def _verify(call: Call, path: str) -> Result:
+def _verify(call: Call, path: str) -> CommandResult:
     """Check everything in an archive. It fails if anything is damaged or missing. Raises Error."""
     console = call.console
-    problems = Problems()
+    problems = ArchiveProblems()
     restorable = []
     with explained("read", path):
         for first, last, begin, end in check_archive(PackedFolder(path), problems, console.progress):
@@ -355,10 +357,10 @@ def _verify(call: Call, path: str) -> Result:
     for problem in dict.fromkeys(problems.texts):
         console.tell("warning", problem, shown=True)
     with suppress(OSError):  # damage has been reported above
-        _advise_on_gaps(console, path, survey(PackedFolder(path)))
+        _advise_on_gaps(console, path, summarize_archive(PackedFolder(path)))
     if problems.has_damaged_file:
         console.tell("hint", MOVE_IT, shown=True)
-    return Result.record(
+    return CommandResult.record(
         archive=path,
         sound=not problems.texts,
         restorable=restorable,
@@ -368,7 +370,7 @@ def _verify(call: Call, path: str) -> Result:
     ).with_exit_code(ExitCode.FAILED if problems.texts else ExitCode.OK)
 
 
-def _verify_member(call: Call, path: str, problems: Problems) -> Row | None:
+def _verify_member(call: Call, path: str, problems: ArchiveProblems) -> Row | None:
     """Say whether the application could be brought back. Returns None if none is known. Raises OSError."""
     saved = None
     try:
@@ -403,7 +405,7 @@ def _verify_member(call: Call, path: str, problems: Problems) -> Row | None:
     return {"name": application.name or None, "member": address or None, "lacks": lacks}
 
 
-def _verify_contents(console: Console, saved: SavedMember, problems: Problems) -> None:
+def _verify_contents(console: Console, saved: SavedMember, problems: ArchiveProblems) -> None:
     """Report the flaws of the saved files. One in a form that we do not know is no damage."""
     for name, flaw in saved.flaws().items():
         problem = f"the saved {name} {flaw.text}"

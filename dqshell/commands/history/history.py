@@ -30,7 +30,7 @@ from ...tools.recovery.packed import PackedFolder
 from ...wording import did_you_mean, plural, similar
 from ..framework.call import Call
 from ..framework.options import data_options, directory_option, one_of, output_options
-from ..framework.parsing import Command, Kind
+from ..framework.parsing import Command, ValueKind
 from .summary import show_summary
 from .undo import print_undo, read_span
 
@@ -40,23 +40,25 @@ _PASS_ON_AFTER_SECONDS = 0.2  # seconds until the first rows that were found are
 
 
 @click.command(cls=Command)
-@click.argument("database", type=Kind("DATABASE"), required=False)
-@click.option("--table", type=Kind("TABLE"), help="only this table")
-@click.option("--key", type=Kind("KEY"), help="only the row with this primary key (its rowid, if it has none)")
-@click.option("--grep", type=Kind("TEXT"), help="only rows with this text in a value, in any letter case")
+@click.argument("database", type=ValueKind("DATABASE"), required=False)
+@click.option("--table", type=ValueKind("TABLE"), help="only this table")
+@click.option("--key", type=ValueKind("KEY"), help="only the row with this primary key (its rowid, if it has none)")
+@click.option("--grep", type=ValueKind("TEXT"), help="only rows with this text in a value, in any letter case")
 @click.option(
     "--only", type=one_of("insert|update|delete|schema"), multiple=True, help="only this kind of change; repeatable"
 )
-@click.option("--without", type=Kind("TABLE"), multiple=True, help="leave this table out; repeatable")
+@click.option("--without", type=ValueKind("TABLE"), multiple=True, help="leave this table out; repeatable")
 @click.option("--heartbeats", is_flag=True, help="also list an application's periodic heartbeat updates")
-@click.option("--since", type=Kind("ENTRY|TIME"), help="start at this entry or time, such as 02:13 or '2 hours ago'")
-@click.option("--until", type=Kind("ENTRY|TIME"), help="end at this entry or time")
-@click.option("--last", type=Kind("N", number(1, of=int).parse), help="only the last N transactions")
+@click.option(
+    "--since", type=ValueKind("ENTRY|TIME"), help="start at this entry or time, such as 02:13 or '2 hours ago'"
+)
+@click.option("--until", type=ValueKind("ENTRY|TIME"), help="end at this entry or time")
+@click.option("--last", type=ValueKind("N", number(1, of=int).parse), help="only the last N transactions")
 @click.option("--summary", is_flag=True, help="show which tables and rows are written most")
 @click.option("--show-secrets", is_flag=True, help="do not mask known applications' secrets on a terminal")
 @click.option(
     "--undo",
-    type=Kind("ENTRY[..ENTRY]", read_span),
+    type=ValueKind("ENTRY[..ENTRY]", read_span),
     multiple=True,
     help="print SQL that undoes these transactions, all or nothing; repeatable",
 )

@@ -14,12 +14,12 @@ from ...tools.history.changes import UPDATE, Change
 from ...tools.history.lines import masked
 from ...tools.history.log import open_newest
 from ...tools.history.selection import application_of, during, is_noise
-from ...tools.history.undo import Span, Undone, read_undone, undo, undo_with_advice
+from ...tools.history.undo import Span, UndoneChanges, read_undone, undo, undo_with_advice
 from ...tools.kube.guards import check_undo
 from ...tools.recovery.data_places import find_data
 from ...tools.recovery.packed import PackedFolder
 from ..framework.call import Call
-from ..framework.result import Result
+from ..framework.result import CommandResult
 
 
 def read_span(text: str) -> Span:
@@ -57,13 +57,13 @@ def print_undo(
             warning = "later entries are damaged or missing, so the SQL can only check the current values of the rows"
             console.tell("warning", warning, shown=True)
     script = "".join(f"{line}\n" for line in lines) if call.has_format else ""  # it can be large
-    call.show(Result([{"database": undone.database, "sql": script}], [], lines))
+    call.show(CommandResult([{"database": undone.database, "sql": script}], [], lines))
     if undone.left_out:
         console.notice(f"the heartbeat updates in {undone.left_out} of these entries are not undone")
     _warn_of_restart(console, undone, directory)
 
 
-def _warn_of_restart(console: Console, undone: Undone, directory: str) -> None:
+def _warn_of_restart(console: Console, undone: UndoneChanges, directory: str) -> None:
     application = application_of(undone.tables)
     if application is None or not any(map(application.caches, {row.table for row in undone.rows})):
         return

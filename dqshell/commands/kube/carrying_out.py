@@ -16,27 +16,27 @@ from ...tools.kube.writing import plans, second_look
 from ...tools.kube.writing.draft import Draft
 from ...tools.kube.writing.old_policies import policy_advice
 from ...tools.kube.writing.ownership import adoption
-from ...tools.kube.writing.statements import Written, write
-from ...tools.kube.writing.steps import Action, Step
-from ...tools.kube.writing.volumes import Retained, named_volumes
+from ...tools.kube.writing.statements import WriteResult, write
+from ...tools.kube.writing.steps import WriteAction, WriteStep
+from ...tools.kube.writing.volumes import RetainedVolume, named_volumes
 from ...wording import counted, listed
 from ..framework.call import Call
-from ..framework.result import Result
+from ..framework.result import CommandResult
 from . import options
 
 _MAX_SHOWN_PLAN_LINES = 40  # lines of a plan on a terminal; --dry-run shows all
 
 # The phrases for each action: in the plan, and afterwards.
 _PHRASES = {
-    Action.RETAIN: ("set {} to Retain", "set {} to Retain"),
-    Action.CANCEL: ("cancel the deletion of {}", "cancelled the deletion of {}"),
-    Action.DELETE: ("delete {}", "deleted {}"),
-    Action.CHANGE: ("change {}", "changed {}"),
-    Action.CREATE: ("create {}", "created {}"),
+    WriteAction.RETAIN: ("set {} to Retain", "set {} to Retain"),
+    WriteAction.CANCEL: ("cancel the deletion of {}", "cancelled the deletion of {}"),
+    WriteAction.DELETE: ("delete {}", "deleted {}"),
+    WriteAction.CHANGE: ("change {}", "changed {}"),
+    WriteAction.CREATE: ("create {}", "created {}"),
 }
 
 
-def carry_out(call: Call, kine: Kine, make_draft: Callable[[], Draft]) -> Result:
+def carry_out(call: Call, kine: Kine, make_draft: Callable[[], Draft]) -> CommandResult:
     """Carry out the steps that `make_draft` chooses. It may be called twice. Raises Error."""
     console = call.console
     is_dry = call.values["dry_run"]
@@ -49,37 +49,37 @@ def carry_out(call: Call, kine: Kine, make_draft: Callable[[], Draft]) -> Result
         call.tell("nothing to do")
     if steps and not is_dry:
         confirm_for_database(_question(plan), console, kine.session)
-        written = Written()
+        written = WriteResult()
         plan = _write(call, kine, plan, make_draft, written)
         steps = [one.step for one in written.done]
     # The states list which of the affected objects exist.
-    before = {"objects": sorted({str(step.key) for step in steps if step.action is not Action.CREATE})}
-    after = {"objects": sorted({str(step.key) for step in steps if step.action is not Action.DELETE})}
-    result = Result.change(steps=_in_words(steps), dry_run=is_dry, before=before, after=after)
+    before = {"objects": sorted({str(step.key) for step in steps if step.action is not WriteAction.CREATE})}
+    after = {"objects": sorted({str(step.key) for step in steps if step.action is not WriteAction.DELETE})}
+    result = CommandResult.change(steps=_in_words(steps), dry_run=is_dry, before=before, after=after)
     if is_dry and plan.is_partial:
         result = result.real_run_would("do only a part: see the warnings" if steps else "fail: see the warnings")
     return result.with_exit_code(ExitCode.FAILED if plan.is_partial else ExitCode.OK)
 
 
-def _actions(step: Step) -> tuple[Action, ...]:
-    if step.action is Action.REPLACE:
-        return Action.DELETE, Action.CREATE
+def _actions(step: WriteStep) -> tuple[WriteAction, ...]:
+    if step.action is WriteAction.REPLACE:
+        return WriteAction.DELETE, WriteAction.CREATE
     return (step.action,)
 
 
-def _tally(steps: Iterable[Step], is_done: bool) -> str:
+def _tally(steps: Iterable[WriteStep], is_done: bool) -> str:
     """Count the steps in a phrase such as "deleted 2 objects, created 1 object"."""
     counts = Counter(action for step in steps for action in _actions(step))
     parts = []
     for action, (planned, done) in _PHRASES.items():
         phrase = done if is_done else planned
-        noun = "volume" if action is Action.RETAIN else "object"
+        noun = "volume" if action is WriteAction.RETAIN else "object"
         if counts[action]:
             parts.append(phrase.format(counted(counts[action], noun)))
     return ", ".join(parts)
 
 
-def _in_words(steps: Iterable[Step]) -> list[str]:
+def _in_words(steps: Iterable[WriteStep]) -> list[str]:
     return [_PHRASES[action][0].format(step.key) for step in steps for action in _actions(step)]
 
 
@@ -98,7 +98,7 @@ def _show(call: Call, plan: plans.WritePlan, is_dry: bool) -> None:
         options.warn(console, warning)
     for volume in plan.erased:
         options.warn(console, f"Kubernetes may erase the data of the volume {volume}")
-    if any(step.action is Action.RETAIN for step in plan.steps):
+    if any(step.action is WriteAction.RETAIN for step in plan.steps):
         call.tell("Retain keeps Kubernetes from erasing the data of a volume without a claim.", wraps=True)
     if plan.steps:
         bypasses = "would bypass" if is_dry else "bypasses"
@@ -113,7 +113,7 @@ def _question(plan: plans.WritePlan) -> str:
 
 
 def _write(
-    call: Call, kine: Kine, plan: plans.WritePlan, make_draft: Callable[[], Draft], written: Written
+    call: Call, kine: Kine, plan: plans.WritePlan, make_draft: Callable[[], Draft], written: WriteResult
 ) -> plans.WritePlan:
     """Write the plan, and report on it. Returns the last plan that was written. Raises Error."""
     console = call.console
@@ -146,7 +146,7 @@ def _advise(call: Call, lines: Iterable[str]) -> None:
         show(line)
 
 
-def _advice_after(error: Error, kine: Kine, volumes: list[Retained]) -> list[str]:
+def _advice_after(error: Error, kine: Kine, volumes: list[RetainedVolume]) -> list[str]:
     """Without another look at the claims, no command for their volumes is known to be safe."""
     if isinstance(error, Interrupted):  # after other errors, the cluster may not answer
         with suppress(Cancelled, Error):
@@ -154,12 +154,12 @@ def _advice_after(error: Error, kine: Kine, volumes: list[Retained]) -> list[str
     return [f"Retain remains the reclaim policy of {named_volumes([volume.key.name for volume in volumes])}."]
 
 
-def _done_so_far(written: Written) -> str:
+def _done_so_far(written: WriteResult) -> str:
     return _tally((one.step for one in written.done), is_done=True)
 
 
 @contextmanager
-def _after_the_controllers(console: Console, written: Written, purpose: str) -> Iterator[None]:
+def _after_the_controllers(console: Console, written: WriteResult, purpose: str) -> Iterator[None]:
     """Give Kubernetes' controllers their turn. An interrupt or an error from now on says what was written."""
     console.progress("waiting for Kubernetes' controllers")
     try:
@@ -172,7 +172,7 @@ def _after_the_controllers(console: Console, written: Written, purpose: str) -> 
 
 
 def _remainder(
-    call: Call, first: plans.WritePlan, make_draft: Callable[[], Draft], written: Written
+    call: Call, first: plans.WritePlan, make_draft: Callable[[], Draft], written: WriteResult
 ) -> plans.WritePlan:
     """Plan to bring back what a controller has deleted before it saw that the deletion was cancelled."""
     console = call.console
@@ -185,22 +185,22 @@ def _remainder(
     return plan
 
 
-def _set_owners(console: Console, kine: Kine, written: Written) -> None:
+def _set_owners(console: Console, kine: Kine, written: WriteResult) -> None:
     """Give the objects that were written without their owners these back, once the garbage collector knows them."""
     if not written.without_owners:
         return
-    adopted = Written()  # the report counts each object once
+    adopted = WriteResult()  # the report counts each object once
     with _after_the_controllers(console, written, "setting the owners of objects"):
         write(kine, adoption(kine, written.without_owners), adopted, console.progress)
     if left := adopted.skipped | adopted.held_back:
         _warn_of_missing_owners(console, left.values())
 
 
-def _warn_of_missing_owners(console: Console, steps: Iterable[Step]) -> None:
+def _warn_of_missing_owners(console: Console, steps: Iterable[WriteStep]) -> None:
     options.warn(console, f"{_keys(steps)} came back without ownerReferences, and may still lack them")
 
 
-def _report(call: Call, kine: Kine, written: Written, retained: list[Retained]) -> list[str]:
+def _report(call: Call, kine: Kine, written: WriteResult, retained: list[RetainedVolume]) -> list[str]:
     """Say what is still true after the controllers have had their turn. Returns what they have undone."""
     console = call.console
     with _after_the_controllers(console, written, "checking that Kubernetes has kept the changes"):
@@ -214,7 +214,7 @@ def _report(call: Call, kine: Kine, written: Written, retained: list[Retained]) 
     return look.undone
 
 
-def _check_complete(written: Written, undone: Sequence[str]) -> None:
+def _check_complete(written: WriteResult, undone: Sequence[str]) -> None:
     problems = []
     if written.skipped:
         problems.append(f"not written, because it has changed since the plan: {_keys(written.skipped.values())}")
@@ -231,5 +231,5 @@ def _check_complete(written: Written, undone: Sequence[str]) -> None:
     raise kind("; ".join(problems), advice=advice)
 
 
-def _keys(steps: Iterable[Step]) -> str:
+def _keys(steps: Iterable[WriteStep]) -> str:
     return listed([str(step.key) for step in steps], _MAX_SHOWN_PLAN_LINES)

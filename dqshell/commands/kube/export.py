@@ -19,12 +19,12 @@ from ...tools.kube.caveats import MAX_NAMED_OBJECTS
 from ...tools.kube.dependencies import NamespaceExport
 from ...tools.kube.etcd import Etcd
 from ...tools.kube.resources import DEFINITIONS, NAMESPACES, SERVICES
-from ...tools.kube.sources import Source
+from ...tools.kube.sources import KineSource
 from ...wording import counted, listed
 from ..framework.call import Call
 from ..framework.options import NO_KEY_FROM_STDIN, show_options, yes_option
-from ..framework.parsing import DIRECTORY, Command, Kind, PathKind
-from ..framework.result import Result
+from ..framework.parsing import DIRECTORY, Command, PathKind, ValueKind
+from ..framework.result import CommandResult
 from . import options
 
 _PEM_FILE = PathKind("FILE", NO_KEY_FROM_STDIN)
@@ -34,7 +34,7 @@ _PEM_FILE = PathKind("FILE", NO_KEY_FROM_STDIN)
 @click.argument("dir", type=DIRECTORY, required=False)
 @options.namespace_option
 @options.all_namespaces_option
-@click.option("--etcd", type=Kind("URL"), help="in place of DIR: copy all keys into this empty etcd")
+@click.option("--etcd", type=ValueKind("URL"), help="in place of DIR: copy all keys into this empty etcd")
 @click.option("--etcd-ca", type=_PEM_FILE, help="the CA certificate that signed etcd's")
 @click.option("--etcd-cert", type=_PEM_FILE, help="the client certificate for etcd")
 @click.option("--etcd-key", type=_PEM_FILE, help="the key of the client certificate")
@@ -51,7 +51,7 @@ def export(
     etcd_ca: str | None,
     etcd_cert: str | None,
     etcd_key: str | None,
-) -> Result:
+) -> CommandResult:
     """Write manifests for a new cluster into DIR, or copy all keys into an empty etcd.
 
     Afterwards, it prints the steps that remain for you to do. The manifests include Secrets, so only the files' owner
@@ -81,14 +81,16 @@ def export(
     return result
 
 
-def _result(console: Console, done: str, to: str, count: int, steps: list[NextStep], is_complete: bool) -> Result:
-    result = Result.record(
+def _result(
+    console: Console, done: str, to: str, count: int, steps: list[NextStep], is_complete: bool
+) -> CommandResult:
+    result = CommandResult.record(
         *step_lines(done, steps, console), to=to, exported=count, complete=is_complete, next_steps=list(map(str, steps))
     )
     return result.with_exit_code(ExitCode.OK if is_complete else ExitCode.FAILED)
 
 
-def _to_manifests(console: Console, source: Source, path: str, namespace: str | None) -> Result:
+def _to_manifests(console: Console, source: KineSource, path: str, namespace: str | None) -> CommandResult:
     """Write the manifests, and say how to apply them."""
     catalog = ObjectCatalog(source.kine)
     part = None
@@ -132,7 +134,7 @@ def _tell_how_to_read(console: Console, path: str) -> None:
         console.notice(f"to let your kubectl read the files, first run:\n  {chown}")
 
 
-def _tell_about_the_rest(console: Console, part: NamespaceExport, exported: manifests.Exported) -> None:
+def _tell_about_the_rest(console: Console, part: NamespaceExport, exported: manifests.ExportResult) -> None:
     """Say what an export of one namespace has from outside it, and what it lacks."""
     included = [key for key in exported.cluster_wide if key.path != NAMESPACES.path]
     for resource, keys in groupby(included, lambda key: key.resource.name):
@@ -147,7 +149,7 @@ def _tell_about_the_rest(console: Console, part: NamespaceExport, exported: mani
         options.warn(console, f"{key} refers to {name}, which is in another namespace and not included")
 
 
-def _to_etcd(console: Console, source: Source, etcd: Etcd) -> Result:
+def _to_etcd(console: Console, source: KineSource, etcd: Etcd) -> CommandResult:
     """Copy all keys, and say how to start Kubernetes on them. An incomplete copy is an error."""
     revision = source.kine.revision()
     copied = etcd.copy(source.kine, console.progress)

@@ -7,12 +7,12 @@ import click
 from ...errors import InterfaceError
 from ..framework.call import Call
 from ..framework.options import connection_options
-from ..framework.parsing import Command, Kind
+from ..framework.parsing import Command, ValueKind
 from . import options
 
 
 @click.command(cls=Command)
-@click.argument("words", type=Kind("WORD"), nargs=-1, metavar="COMMAND")
+@click.argument("words", type=ValueKind("WORD"), nargs=-1, metavar="COMMAND")
 @options.namespace_option
 @options.database_option
 @options.directory_option

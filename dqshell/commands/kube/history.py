@@ -18,11 +18,11 @@ from ...system.shell_command import shell_command
 from ...tools.history.lines import shorten_pair
 from ...tools.kube import printing
 from ...tools.kube.catalog import ObjectCatalog
-from ...tools.kube.changes import CHANGED, Choice, Difference, ObjectChange, changes
-from ...tools.kube.sources import Past, moment
+from ...tools.kube.changes import CHANGED, FieldDifference, ObjectChange, ObjectFilter, changes
+from ...tools.kube.sources import HistoryLimits, moment
 from ..framework.call import Call
 from ..framework.options import one_of, show_options
-from ..framework.parsing import Command, Kind
+from ..framework.parsing import Command, ValueKind
 from . import options
 
 _MAX_VALUE_CHARACTERS = 60  # characters of a value on a terminal
@@ -31,12 +31,12 @@ _COLUMNS = ("revision", "entry", "time", "change", "resource", "namespace", "nam
 
 @click.command(cls=Command)
 @options.resource_argument(required=False)
-@click.argument("name", type=Kind("NAME"), required=False)
+@click.argument("name", type=ValueKind("NAME"), required=False)
 @options.namespace_option
 @options.all_namespaces_option
 @click.option("--all", is_flag=True, help="also list leases and events, if no RESOURCE is named")
-@click.option("--since", type=Kind("TIME"), help="only from this time on, such as 02:13 or '2 hours ago'")
-@click.option("--last", type=Kind("N", number(1, of=int).parse), help="only the last N changes")
+@click.option("--since", type=ValueKind("TIME"), help="only from this time on, such as 02:13 or '2 hours ago'")
+@click.option("--last", type=ValueKind("N", number(1, of=int).parse), help="only the last N changes")
 @click.option("-o", "--output", type=one_of("yaml|json"), help="print the changes in this format, for programs")
 @options.secrets_option
 @options.database_option
@@ -67,13 +67,13 @@ def history(
         raise InterfaceError("-o and -f exclude each other")
     console = call.console
     begin = None if since is None else moment(since)
-    with options.chosen_source(call, Past(since=begin)) as source:
+    with options.chosen_source(call, HistoryLimits(since=begin)) as source:
         if not source.has_revisions:
             advice = f"This lists its objects:\n  {shell_command('dqshell', 'kube', 'get')}"
             raise InterfaceError("a backup of `microk8s dbctl` has no history", advice=advice)
         resources, names = options.resources_and_names(ObjectCatalog(source.kine), words)
         namespace = options.chosen_namespace(call, resources)
-        rows = Choice(tuple(resources), namespace, next(iter(names), None), all).rows(source.kine, last)
+        rows = ObjectFilter(tuple(resources), namespace, next(iter(names), None), all).rows(source.kine, last)
         selected = changes(source.kine, rows, show_secrets)
         if begin is not None:
             selected = _since(selected, begin)
@@ -212,7 +212,7 @@ def _lines(change: ObjectChange, entries: Mapping[int, int], width: int | None) 
         yield from wrapped(f"({change.note})", width, "    ", "    ") if width else [f"    ({change.note})"]
 
 
-def _old_and_new(difference: Difference, width: int | None) -> list[str]:
+def _old_and_new(difference: FieldDifference, width: int | None) -> list[str]:
     """The lines for "field: old -> new". Long values are shown from shortly before the place where they differ."""
     old, new = ("(none)" if value is None else _json_text(value) for value in (difference.old, difference.new))
     old, new = shorten_pair(old, new, _MAX_VALUE_CHARACTERS if width else None)

@@ -14,7 +14,7 @@ from ...errors import DataError, Error, ExitCode, InterfaceError
 from ...output.console import Cell, Console
 from ...system.shell_command import shell_command
 from ...tools.kube import printing
-from ...tools.kube.catalog import ObjectCatalog, Stored, hide_secrets
+from ...tools.kube.catalog import ObjectCatalog, StoredObject, hide_secrets
 from ...tools.kube.columns import kubectl_age, status
 from ...tools.kube.protobuf import Object
 from ...tools.kube.resources import Resource, split
@@ -22,7 +22,7 @@ from ...tools.kube.values import Encrypted, dig, seconds
 from ...wording import counted, readable_size
 from ..framework.call import Call
 from ..framework.options import one_of, show_options
-from ..framework.parsing import Command, Kind
+from ..framework.parsing import Command, ValueKind
 from . import options
 
 _COLUMNS = ("resource", "namespace", "name", "status", "created", "revision", "bytes")
@@ -31,7 +31,7 @@ _PRINTERS = {"yaml": (printing.as_yaml, printing.list_as_yaml), "json": (printin
 
 @click.command(cls=Command)
 @options.resource_argument(required=False)
-@click.argument("names", type=Kind("NAME"), nargs=-1)
+@click.argument("names", type=ValueKind("NAME"), nargs=-1)
 @options.namespace_option
 @options.all_namespaces_option
 @click.option(
@@ -65,7 +65,7 @@ def get(
         namespace = options.chosen_namespace(call, resources)
         display = _ObjectDisplay(console, catalog, show_managed_fields, show_secrets, source.has_revisions)
         is_single = len(resources) == len(names) == 1
-        objects: Iterable[Stored]
+        objects: Iterable[StoredObject]
         if names:
             objects = _objects_named(catalog, resources, namespace, names)
             if is_single and output in ("yaml", "json"):
@@ -97,7 +97,7 @@ def get(
 
 def _objects_named(
     catalog: ObjectCatalog, resources: Sequence[Resource], namespace: str | None, names: Sequence[str]
-) -> list[Stored]:
+) -> list[StoredObject]:
     """Return the objects with these names. Raises Error if one of them is missing."""
     objects = []
     for key in [options.key_of(resource, namespace, name) for resource in resources for name in names]:
@@ -113,12 +113,12 @@ def _objects_named(
     return objects
 
 
-def _is_damaged(stored: Stored) -> bool:
+def _is_damaged(stored: StoredObject) -> bool:
     """Whether the value cannot be decoded. An encrypted one cannot be read either, but nothing is wrong with it."""
     return stored.problem is not None and not isinstance(stored.problem, Encrypted)
 
 
-def _check_readable(stored: Stored) -> None:
+def _check_readable(stored: StoredObject) -> None:
     if _is_damaged(stored):
         raise DataError(f"{stored.key} cannot be decoded: {stored.problem}")
 
@@ -139,7 +139,7 @@ class _ObjectDisplay:
         self._warnings: Counter[str] = Counter()  # each with the number of objects that it concerns
         self.has_failed = False
 
-    def watch(self, objects: Iterable[Stored]) -> Iterator[Stored]:
+    def watch(self, objects: Iterable[StoredObject]) -> Iterator[StoredObject]:
         """Yield the same objects, and note for `finish` how many there are, and which are damaged."""
         for stored in objects:
             self._count += 1
@@ -158,7 +158,7 @@ class _ObjectDisplay:
         if not self._count:
             self._console.notice(options.nothing_found("objects", namespace))
 
-    def documents(self, objects: Iterable[Stored], output: str, is_single: bool) -> None:
+    def documents(self, objects: Iterable[StoredObject], output: str, is_single: bool) -> None:
         """Write the objects as YAML or JSON: a single one by itself, and any other number as a List."""
         readable = (self._document_of(stored) for stored in objects if not _is_damaged(stored))
         as_document, as_list = _PRINTERS[output]
@@ -170,7 +170,7 @@ class _ObjectDisplay:
         for piece in pieces:
             self._console.write(piece)
 
-    def _document_of(self, stored: Stored) -> Object:
+    def _document_of(self, stored: StoredObject) -> Object:
         """Return the object as it is to be shown. Of an encrypted one, only what its key tells is known."""
         obj, key = stored.object, stored.key
         if isinstance(stored.problem, Encrypted):
@@ -190,7 +190,7 @@ class _ObjectDisplay:
             self._hidden += 1
         return obj
 
-    def names(self, objects: Iterable[Stored]) -> None:
+    def names(self, objects: Iterable[StoredObject]) -> None:
         for stored in objects:
             resource = self._catalog.at(stored.key.path)
             kind = resource.kind.lower() or resource.plural
@@ -198,7 +198,7 @@ class _ObjectDisplay:
                 kind += f".{resource.group}"
             self._console.line(f"{kind}/{stored.key.name}")
 
-    def table(self, objects: Iterable[Stored], has_resource: bool, has_namespace: bool, is_wide: bool) -> None:
+    def table(self, objects: Iterable[StoredObject], has_resource: bool, has_namespace: bool, is_wide: bool) -> None:
         """Write the objects as a table. Programs get fixed columns, and people only those that tell something."""
         console = self._console
         rows = [self._row(stored) for stored in objects]
@@ -223,7 +223,7 @@ class _ObjectDisplay:
             renderer.rows([tuple(cell or "" for cell in row) for row in zip(*map(columns.get, shown), strict=True)])
             renderer.finish()
 
-    def _row(self, stored: Stored) -> list[Cell]:
+    def _row(self, stored: StoredObject) -> list[Cell]:
         key, head = stored.key, stored.head
         created = dig(stored.object, "metadata", "creationTimestamp", of=str) or None
         revision = head.id if self._has_revisions else None

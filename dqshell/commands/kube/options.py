@@ -13,25 +13,25 @@ from ...sql.executor import check_reads
 from ...tools.kube.catalog import ObjectCatalog
 from ...tools.kube.kine import Kine
 from ...tools.kube.resources import BUILT_IN, Resource
-from ...tools.kube.sources import Past, Source, open_source
+from ...tools.kube.sources import HistoryLimits, KineSource, open_source
 from ..framework.call import Call
-from ..framework.parsing import Kind, PathKind
+from ..framework.parsing import PathKind, ValueKind
 
 DATABASE = "k8s"
 SOURCE = PathKind("FILE", "it is not read from start to end, as a pipe must be")
 
 database_option = click.option(
-    "--database", type=Kind("DATABASE"), help=f"Kubernetes' database  [default: the configured one, or {DATABASE}]"
+    "--database", type=ValueKind("DATABASE"), help=f"Kubernetes' database  [default: the configured one, or {DATABASE}]"
 )
 directory_option = click.option(
     "--directory", type=SOURCE, help="read a node's data directory, an archive or a backup, not a running cluster"
 )
 at_option = click.option(
     "--at",
-    type=Kind("ENTRY|TIME"),
+    type=ValueKind("ENTRY|TIME"),
     help="read a directory or an archive as it was after this log entry, or at this time",
 )
-namespace_option = click.option("-n", "--namespace", type=Kind("NAMESPACE"), help="this namespace")
+namespace_option = click.option("-n", "--namespace", type=ValueKind("NAMESPACE"), help="this namespace")
 all_namespaces_option = click.option("-A", "--all-namespaces", is_flag=True, help="all namespaces")
 secrets_option = click.option("--show-secrets", is_flag=True, help="show the data of Secrets")
 
@@ -40,7 +40,7 @@ def resource_argument(required: bool) -> Callable[[Callable[..., object]], Calla
     def complete(_context: click.Context, _parameter: click.Parameter, begun: str) -> list[str]:
         return sorted(resource.plural for resource in BUILT_IN.values() if resource.plural.startswith(begun))
 
-    return click.argument("resource", type=Kind("RESOURCE"), required=required, shell_complete=complete)
+    return click.argument("resource", type=ValueKind("RESOURCE"), required=required, shell_complete=complete)
 
 
 @contextmanager
@@ -53,7 +53,7 @@ def cluster_table(call: Call) -> Iterator[Kine]:
 
 
 @contextmanager
-def file_source(call: Call, path: str, past: Past | None = None) -> Iterator[Source]:
+def file_source(call: Call, path: str, past: HistoryLimits | None = None) -> Iterator[KineSource]:
     """The table at a path, as of --at. See `open_source`."""
     console = call.console
     console.progress(f"reading {path}")
@@ -73,7 +73,7 @@ def file_source(call: Call, path: str, past: Past | None = None) -> Iterator[Sou
 
 
 @contextmanager
-def chosen_source(call: Call, past: Past | None = None) -> Iterator[Source]:
+def chosen_source(call: Call, past: HistoryLimits | None = None) -> Iterator[KineSource]:
     """The table in --directory, or else that of the cluster. Raises Error."""
     if (path := chosen_path(call)) is not None:
         with file_source(call, path, past) as source:
@@ -81,7 +81,7 @@ def chosen_source(call: Call, past: Past | None = None) -> Iterator[Source]:
         return
     try:
         with cluster_table(call) as kine:
-            yield Source(kine, is_running=True)
+            yield KineSource(kine, is_running=True)
             check_reads(kine.session, call.console)
     except NoLeader as error:
         advice = f"{error.advice} With --directory, it reads a node's data or a backup instead."

@@ -14,16 +14,16 @@ from ...errors import ExitCode, InterfaceError
 from ...output.console import Cell, Console
 from ...output.wrapping import wrapped
 from ...tools.kube import printing
-from ...tools.kube.contents import Contents, read_contents
+from ...tools.kube.contents import ValueFindings, read_contents
 from ...tools.kube.kine import NewestRow
 from ...tools.kube.resources import split
-from ...tools.kube.usage import MAX_SHOWN_KEYS, Share, Usage, survey
+from ...tools.kube.usage import MAX_SHOWN_KEYS, SpaceUsed, Usage, measure_usage
 from ...tools.kube.values import short_size
-from ...tools.kube.verdict import MAX_SINGLE_FINDINGS, Verdict, judge
+from ...tools.kube.verdict import MAX_SINGLE_FINDINGS, KubeVerdict, judge
 from ...wording import counted, listed, on_one_line
 from ..framework.call import Call
 from ..framework.options import one_of, show_options
-from ..framework.parsing import Command, Kind
+from ..framework.parsing import Command, ValueKind
 from . import options
 from .watch import aligned, watch_writes
 
@@ -33,7 +33,7 @@ _LINES_PER_LIST = 5  # in each list for people
 @click.command(cls=Command)
 @click.option(
     "--watch",
-    type=Kind("[SECONDS]", number(0.1, 3600).parse),
+    type=ValueKind("[SECONDS]", number(0.1, 3600).parse),
     is_flag=False,
     flag_value=2.0,
     help="show the writes live, until q or Ctrl-C, updated every SECONDS (default 2)",
@@ -69,7 +69,7 @@ def top(call: Call, *, watch: float | None, output: str | None, format: str | No
         if watch is not None:
             watch_writes(console, source.kine, watch, is_for_a_person=console.is_for_a_person and not output)
             return ExitCode.OK
-        usage = survey(source.kine, source.is_running, console.progress, has_revisions=source.has_revisions)
+        usage = measure_usage(source.kine, source.is_running, console.progress, has_revisions=source.has_revisions)
         is_text = not (output or format or console.settings.mode in ("json", "jsonl"))
         if is_text:
             _show_usage(console, usage)
@@ -88,14 +88,14 @@ def top(call: Call, *, watch: float | None, output: str | None, format: str | No
         return ExitCode.FAILED if source.is_damaged else ExitCode.OK
 
 
-def _largest(shares: Mapping[str, Share]) -> list[tuple[str, Share]]:
+def _largest(shares: Mapping[str, SpaceUsed]) -> list[tuple[str, SpaceUsed]]:
     return sorted(shares.items(), key=lambda item: -item[1].bytes)
 
 
-def _as_object(usage: Usage, contents: Contents, verdict: Verdict) -> dict[str, Any]:
+def _as_object(usage: Usage, contents: ValueFindings, verdict: KubeVerdict) -> dict[str, Any]:
     """Return all measurements as one object, for YAML and JSON."""
 
-    def shares(by_name: Mapping[str, Share]) -> list[dict[str, Any]]:
+    def shares(by_name: Mapping[str, SpaceUsed]) -> list[dict[str, Any]]:
         return [{"name": name, **asdict(share)} for name, share in _largest(by_name)]
 
     def keys(heads: Iterable[NewestRow]) -> list[dict[str, Any]]:
@@ -130,7 +130,7 @@ def _as_object(usage: Usage, contents: Contents, verdict: Verdict) -> dict[str, 
     }
 
 
-def _rows(usage: Usage, contents: Contents, verdict: Verdict) -> list[Sequence[Cell]]:
+def _rows(usage: Usage, contents: ValueFindings, verdict: KubeVerdict) -> list[Sequence[Cell]]:
     """Return all measurements as one table, for -f. The first column says what a row is about."""
     summary = "; ".join(_summary(usage) + _unreadable(usage, contents))
     rows: list[Sequence[Cell]] = [("total", None, *astuple(usage.total), summary)]
@@ -164,7 +164,7 @@ def _summary(usage: Usage) -> list[str]:
     return lines
 
 
-def _unreadable(usage: Usage, contents: Contents) -> list[str]:
+def _unreadable(usage: Usage, contents: ValueFindings) -> list[str]:
     lines = []
     for title, counts in (("encrypted", contents.encrypted), ("with unknown kinds or fields", contents.unknown)):
         if counts:
@@ -183,7 +183,7 @@ def _show_usage(console: Console, usage: Usage) -> None:
     console.flush()  # the values take longer
 
 
-def _show_verdict(console: Console, usage: Usage, contents: Contents, verdict: Verdict) -> None:
+def _show_verdict(console: Console, usage: Usage, contents: ValueFindings, verdict: KubeVerdict) -> None:
     for line in _unreadable(usage, contents):
         console.paragraph(line)
     if len(contents.undecodable) > MAX_SINGLE_FINDINGS:  # the verdict names only so many

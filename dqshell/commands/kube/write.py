@@ -11,15 +11,15 @@ from ...errors import InterfaceError, ProgrammingError
 from ...tools.backups import backup
 from ...tools.kube.catalog import ObjectCatalog
 from ...tools.kube.kine import Kine
-from ...tools.kube.sources import Past
+from ...tools.kube.sources import HistoryLimits
 from ...tools.kube.writing.deletion import deletion
 from ...tools.kube.writing.draft import Draft
 from ...tools.kube.writing.restoration import restoration
-from ...tools.kube.writing.undeletion import NotThere, PartlyThere, undeletion
+from ...tools.kube.writing.undeletion import NotInSource, PartlyInSource, undeletion
 from ..framework.call import Call
 from ..framework.options import dry_run_option, show_options, yes_option
-from ..framework.parsing import Command, Kind
-from ..framework.result import Result
+from ..framework.parsing import Command, ValueKind
+from ..framework.result import CommandResult
 from . import options
 from .carrying_out import carry_out
 
@@ -32,14 +32,14 @@ erase_option = click.option(
 
 @click.command(cls=Command, changes=True)
 @options.resource_argument(required=True)
-@click.argument("name", type=Kind("NAME"), required=False, metavar="NAME")
+@click.argument("name", type=ValueKind("NAME"), required=False, metavar="NAME")
 @options.namespace_option
 @options.database_option
 @erase_option
 @yes_option
 @dry_run_option
 @show_options
-def delete(call: Call, *words: str) -> Result:
+def delete(call: Call, *words: str) -> CommandResult:
     """Delete an object that is stuck or damaged, directly in the datastore. This bypasses admission and finalizers.
 
     Prefer kubectl wherever it works. This command shows its plan and asks, and then deletes the object only if it has
@@ -55,7 +55,7 @@ def delete(call: Call, *words: str) -> Result:
 
 @click.command(cls=Command, changes=True)
 @options.resource_argument(required=True)
-@click.argument("name", type=Kind("NAME"), required=False, metavar="NAME")
+@click.argument("name", type=ValueKind("NAME"), required=False, metavar="NAME")
 @options.namespace_option
 @click.option(
     "--directory",
@@ -68,7 +68,7 @@ def delete(call: Call, *words: str) -> Result:
 @yes_option
 @dry_run_option
 @show_options
-def undelete(call: Call, *words: str) -> Result:
+def undelete(call: Call, *words: str) -> CommandResult:
     """Bring back a deleted object, or cancel a deletion that is in progress. This bypasses admission.
 
     What was deleted with the object comes back, too: the contents of a namespace, the objects of a
@@ -95,7 +95,7 @@ def _undeletion_from(call: Call, kine: Kine, path: str, words: Sequence[str]) ->
     """Plan to undelete from a path. An archive may hold weeks, so read its end first, and more only if needed."""
     entries = _RECENT_ARCHIVE_ENTRIES
     while True:
-        with options.file_source(call, path, Past(entries=entries)) as source:
+        with options.file_source(call, path, HistoryLimits(entries=entries)) as source:
             try:
                 name = _key(call, source.kine, words)
                 return undeletion(
@@ -106,7 +106,7 @@ def _undeletion_from(call: Call, kine: Kine, path: str, words: Sequence[str]) ->
                     is_last=not source.has_earlier,
                     removals=source.removals,
                 )
-            except (NotThere, PartlyThere, ProgrammingError):
+            except (NotInSource, PartlyInSource, ProgrammingError):
                 if not source.has_earlier:
                     raise
         entries *= 4
@@ -121,7 +121,7 @@ def _undeletion_from(call: Call, kine: Kine, path: str, words: Sequence[str]) ->
 @yes_option
 @dry_run_option
 @show_options
-def restore(call: Call, file: str, *, namespace: str | None) -> Result:
+def restore(call: Call, file: str, *, namespace: str | None) -> CommandResult:
     """Restore objects to their desired state in FILE, while Kubernetes runs. This bypasses admission and finalizers.
 
     FILE is a backup made by dqshell or by `microk8s dbctl backup`, a node's data directory, or an archive. Objects that

@@ -14,17 +14,17 @@ from ..framework import parsing
 from ..framework.call import Call
 from ..framework.help import ALL_EXIT_CODES
 from ..framework.options import message_options, output_options
-from ..framework.parsing import Kind
-from ..framework.result import Result
+from ..framework.parsing import ValueKind
+from ..framework.result import CommandResult
 
 _COLUMNS = ("code", "source", "name", "condition", "meaning", "outcome", "exit_code", "advice")
 
 
 @click.command(cls=parsing.Command)
-@click.argument("code", type=Kind("CODE"), required=False)
+@click.argument("code", type=ValueKind("CODE"), required=False)
 @output_options
 @message_options
-def errors(call: Call, code: str | None = None) -> Result:
+def errors(call: Call, code: str | None = None) -> CommandResult:
     """Explain CODE: an exit code of dqshell, or the code of a server's failure. Without CODE, list all.
 
     Examples:
@@ -32,13 +32,13 @@ def errors(call: Call, code: str | None = None) -> Result:
       dqshell errors 10506
     """
     if code is None:
-        return Result.table(_COLUMNS, _rows(ALL_EXIT_CODES, known_codes()), _lines(call, _overview()))
+        return CommandResult.table(_COLUMNS, _rows(ALL_EXIT_CODES, known_codes()), _lines(call, _overview()))
     if not code.isdecimal():
         raise InterfaceError(f"{code!r} is not a code", advice="Codes are numbers; `dqshell errors` lists them.")
     lines = _lines(call, _explanations(int(code)))
     if not lines:
         raise InterfaceError(f"{code} is neither an exit code nor a code that servers send")
-    return Result.table(_COLUMNS, _rows([int(code)], [int(code)]), lines[:-1])
+    return CommandResult.table(_COLUMNS, _rows([int(code)], [int(code)]), lines[:-1])
 
 
 def _lines(call: Call, parts: Iterable[tuple[str, str]]) -> list[str]:

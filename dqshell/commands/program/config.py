@@ -10,8 +10,8 @@ import click
 
 from ... import applications
 from ...config import settings
-from ...config.profiles import Absent, Denied, Profile
-from ...config.schema import CLUSTER, SHELL, Key, Setting
+from ...config.profiles import AccessDenied, NotInstalled, Profile
+from ...config.schema import CLUSTER, SHELL, Setting, SettingKey
 from ...driver.routing.from_settings import select
 from ...driver.transport.certificate import described
 from ...errors import ConfigurationError, ExitCode
@@ -20,13 +20,13 @@ from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.options import message_options, output_options, show_options
 from ..framework.parsing import Command
-from ..framework.result import Result, Row
+from ..framework.result import CommandResult, Row
 from .config_mistakes import mistakes, mistakes_of_machine, settings_left_out
 
 
 @click.command(cls=Command)
 @show_options
-def config(call: Call) -> Result:
+def config(call: Call) -> CommandResult:
     """Show the settings for the selected cluster, and where each comes from: an option, a variable, a line of a
     configuration file, or a profile. `config check` looks for mistakes in the files.
 
@@ -63,7 +63,7 @@ def config(call: Call) -> Result:
     for name, text in prompt.queries.items():
         origin = next(file.where("queries", name) for file in files if name in file.queries)
         rows.append(("queries", name, text, origin))
-    result = Result.table(("section", "key", "value", "origin"), rows)
+    result = CommandResult.table(("section", "key", "value", "origin"), rows)
     if console.fits_tables:
         folder = os.path.join(os.path.dirname(files[0].path), "") if len(files) == 1 else ""  # the notice has named it
         return result._replace(text=list(_setting_lines(result.rows, folder, call.environment.width)))
@@ -94,7 +94,7 @@ def _in_words(key: str, value: Setting) -> str:
     return str(value)
 
 
-def _printable(value: Setting | None, key: Key) -> Setting | None:
+def _printable(value: Setting | None, key: SettingKey) -> Setting | None:
     """A value for the table. A certificate or key that was given as text is only described: it may be secret."""
     if value and key.kind.is_path:
         return described(str(value))
@@ -105,7 +105,7 @@ def _printable(value: Setting | None, key: Key) -> Setting | None:
 
 @click.command(cls=Command)
 @show_options
-def check(call: Call) -> Result:
+def check(call: Call) -> CommandResult:
     """Look for mistakes in the configuration files, and print each with its line. Exits with 1 if there are any.
 
     The machine's file, and the keys that it names, may be meant for root alone. If you may not read them, a notice says
@@ -132,7 +132,7 @@ def check(call: Call) -> Result:
     for notice in settings_left_out(variables):
         call.console.notice(notice)
     messages = [row["mistake"] for row in rows]
-    return Result(rows, [], messages, wraps=True, exit_code=ExitCode.FAILED if messages else ExitCode.OK)
+    return CommandResult(rows, [], messages, wraps=True, exit_code=ExitCode.FAILED if messages else ExitCode.OK)
 
 
 @click.command(cls=Command)
@@ -151,9 +151,9 @@ def profiles(call: Call) -> None:
         values = dict(profile.static)
         try:
             values = profile.find(call.environment.variables)
-        except Absent as error:
+        except NotInstalled as error:
             state, reason = "not found", str(error)
-        except Denied as error:
+        except AccessDenied as error:
             state, reason = "permission denied", f"{error} (try sudo)"
         rows.append((profile.name, state, *map(values.get, ("servers", "transport", "database")), reason))
         if reason is None:
@@ -166,14 +166,14 @@ def profiles(call: Call) -> None:
     if absent:
         lines.append(("not found:", ", ".join(absent)))
     text = list(aligned(lines, call.environment.width)) if call.console.fits_tables else None
-    call.show(Result.table(("name", "state", "servers", "transport", "database", "reason"), rows, text))
+    call.show(CommandResult.table(("name", "state", "servers", "transport", "database", "reason"), rows, text))
     _tell_of_named_clusters(call)
 
 
 def _has_data(call: Call, profile: Profile) -> bool:
     try:
         return bool(profile.data_directories(call.environment.variables))
-    except (Absent, Denied):
+    except (NotInstalled, AccessDenied):
         return False
 
 

@@ -14,12 +14,12 @@ import click
 
 from ... import applications
 from ...cluster.status.health import GREEN
-from ...cluster.status.lookup import look_at_all
+from ...cluster.status.lookup import probe_all_nodes
 from ...config import settings
 from ...driver.routing.reply import are_compiled
 from ...errors import ConfigurationError, Error, ExitCode, Interrupted
 from ...monitoring.examination import Examination, gather
-from ...monitoring.scope import Scope
+from ...monitoring.scope import CheckScope
 from ...output.fitting import aligned
 from ...sandbox.forming import HOST
 from ...sandbox.local import Sandbox
@@ -29,13 +29,13 @@ from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.options import connection_options, format_option
 from ..framework.parsing import Command
-from ..framework.result import Result
+from ..framework.result import CommandResult
 from .config_mistakes import mistakes
 
 OK, WARNING, BAD = "ok", "warning", "bad"
 
 
-class Finding(NamedTuple):
+class CheckResult(NamedTuple):
     """The result of one check."""
 
     state: str  # OK, WARNING or BAD
@@ -76,7 +76,7 @@ def doctor(call: Call, *, cluster: str | None, servers: str | None) -> ExitCode:
         findings["cluster"] = _check_cluster(call)
     rows = [(name, finding.state, finding.found) for name, finding in findings.items()]
     text = list(aligned(rows, call.environment.width)) if call.console.fits_tables else None
-    call.show(Result.table(("check", "state", "found"), rows, text))
+    call.show(CommandResult.table(("check", "state", "found"), rows, text))
     for name, finding in findings.items():
         if finding.advice:
             call.console.notice(f"{name}: {finding.advice}")
@@ -90,48 +90,48 @@ def doctor(call: Call, *, cluster: str | None, servers: str | None) -> ExitCode:
     return ExitCode.OK
 
 
-def _check_python(call: Call) -> Finding:
+def _check_python(call: Call) -> CheckResult:
     description = f"{'.'.join(map(str, sys.version_info[:3]))}, {sys.executable}"
     if _OLDEST_PYTHON <= sys.version_info[:2] <= _NEWEST_PYTHON:
-        return Finding(OK, description)
-    return Finding(WARNING, description, "dqshell is tested with Python 3.10 to 3.15.")
+        return CheckResult(OK, description)
+    return CheckResult(WARNING, description, "dqshell is tested with Python 3.10 to 3.15.")
 
 
-def _check_terminal(call: Call) -> Finding:
+def _check_terminal(call: Call) -> CheckResult:
     if not call.environment.stdout_is_terminal:
-        return Finding(OK, "standard output is not a terminal")
+        return CheckResult(OK, "standard output is not a terminal")
     description = f"{call.environment.variables.get('TERM') or 'TERM is not set'}, {call.environment.width} columns"
     if call.environment.variables.get("NO_COLOR"):
         description += ", no colours (NO_COLOR)"
     if call.environment.is_dumb:
-        return Finding(WARNING, description, "The prompt is plain on such a terminal.")
-    return Finding(OK, description)
+        return CheckResult(WARNING, description, "The prompt is plain on such a terminal.")
+    return CheckResult(OK, description)
 
 
-def _check_encoding(call: Call) -> Finding:
+def _check_encoding(call: Call) -> CheckResult:
     variables = call.environment.variables
     locale = variables.get("LC_ALL") or variables.get("LC_CTYPE") or variables.get("LANG") or "C"
     if call.environment.stdout_is_terminal and "utf" not in locale.lower():
         advice = "dqshell writes UTF-8: if your terminal does not show it correctly, set LC_ALL=C.UTF-8."
-        return Finding(WARNING, locale, advice)
-    return Finding(OK, locale)
+        return CheckResult(WARNING, locale, advice)
+    return CheckResult(OK, locale)
 
 
-def _check_library(call: Call) -> Finding:
+def _check_library(call: Call) -> CheckResult:
     try:
         version = library_version()
     except NodeError as error:
         advice = "Only the sandbox needs it. On Debian and Ubuntu:\n  apt-get install libdqlite0"
-        return Finding(WARNING, str(error), advice)
+        return CheckResult(WARNING, str(error), advice)
     if version == WITHOUT_VERSION:
-        return Finding(OK, f"a release {version}")
-    return Finding(OK, f"reports version {version} (some releases report an older number)")
+        return CheckResult(OK, f"a release {version}")
+    return CheckResult(OK, f"reports version {version} (some releases report an older number)")
 
 
-def _check_sandbox(call: Call) -> Finding:
+def _check_sandbox(call: Call) -> CheckResult:
     """Start a sandbox of one node in a temporary directory, and remove it again."""
     if _check_library(call).state != OK:
-        return Finding(WARNING, "cannot start without libdqlite")
+        return CheckResult(WARNING, "cannot start without libdqlite")
     unaffected = "This does not affect the work with other clusters."
     try:
         # Not the sandbox's usual port, which may belong to a real node that is just restarting.
@@ -143,32 +143,32 @@ def _check_sandbox(call: Call) -> Finding:
     except Interrupted:
         raise
     except Error as error:
-        return Finding(WARNING, error.message, error.advice or unaffected)
+        return CheckResult(WARNING, error.message, error.advice or unaffected)
     except Exception as error:  # whatever this Python or this machine lacks is a finding
-        return Finding(WARNING, f"cannot start: {type(error).__name__}: {error}", unaffected)
-    return Finding(OK, "a test node started and answered")
+        return CheckResult(WARNING, f"cannot start: {type(error).__name__}: {error}", unaffected)
+    return CheckResult(OK, "a test node started and answered")
 
 
-def _check_compiled(call: Call) -> Finding:
+def _check_compiled(call: Call) -> CheckResult:
     """Whether the module that writes long results was built (see packages/hatch_build.py)."""
     if are_compiled():
-        return Finding(OK, "compiled")
-    return Finding(OK, "slower than they could be: the compiled module is not installed")
+        return CheckResult(OK, "compiled")
+    return CheckResult(OK, "slower than they could be: the compiled module is not installed")
 
 
-def _check_state_directory(call: Call) -> Finding:
+def _check_state_directory(call: Call) -> CheckResult:
     """Check the directory of the history and the sandbox."""
     path = Path(directories.state())
     # The directory is made on first use, so its nearest existing parent decides until then.
     nearest = next(parent for parent in (path, *path.parents) if os.path.exists(parent))
     if not os.access(nearest, os.W_OK | os.X_OK, effective_ids=True):
         problem = f"{nearest} cannot be written to, so the prompt keeps no history."
-        return Finding(BAD, str(path), _with_remedy(problem, str(nearest)))
+        return CheckResult(BAD, str(path), _with_remedy(problem, str(nearest)))
     if denied := _first_denied(directories.state()) or _first_denied(directories.data()):
-        return Finding(WARNING, str(path), _with_remedy(f"{denied} cannot be read or changed.", denied))
+        return CheckResult(WARNING, str(path), _with_remedy(f"{denied} cannot be read or changed.", denied))
     if path.exists() and path.stat().st_mode & (stat.S_IWGRP | stat.S_IWOTH):
-        return Finding(WARNING, str(path), f"Others may write to it:\n  {shell_command('chmod', '700', str(path))}")
-    return Finding(OK, str(path))
+        return CheckResult(WARNING, str(path), f"Others may write to it:\n  {shell_command('chmod', '700', str(path))}")
+    return CheckResult(OK, str(path))
 
 
 def _first_denied(directory: str) -> str | None:
@@ -187,10 +187,10 @@ def _with_remedy(problem: str, path: str) -> str:
     return f"{problem} {remedy}" if remedy else problem
 
 
-def _check_configuration(call: Call) -> Finding:
+def _check_configuration(call: Call) -> CheckResult:
     own = settings.locate(call.environment.variables)
     if own is None:
-        return Finding(OK, f"none: {settings.CONFIG} is empty")
+        return CheckResult(OK, f"none: {settings.CONFIG} is empty")
     paths = settings.paths(call.environment.variables)
     for path in paths:
         # The machine's file, or a key that it names, may be meant for root alone.
@@ -198,35 +198,37 @@ def _check_configuration(call: Call) -> Finding:
         try:
             messages = mistakes(call, path)
         except ConfigurationError as error:
-            return Finding(state, error.message, error.advice)
+            return CheckResult(state, error.message, error.advice)
         if messages:
             check = shell_command("dqshell", "config", "check")
-            return Finding(state, messages[0], f"`{check}` shows all mistakes in it.")
-    return Finding(OK, ", ".join(paths) or f"{own} (not there)")
+            return CheckResult(state, messages[0], f"`{check}` shows all mistakes in it.")
+    return CheckResult(OK, ", ".join(paths) or f"{own} (not there)")
 
 
-def _check_profiles(call: Call) -> Finding:
+def _check_profiles(call: Call) -> CheckResult:
     """The applications whose clusters are on this machine."""
-    here, denied = applications.survey(call.environment.variables)
+    here, denied = applications.find_installed(call.environment.variables)
     names = [profile.name for profile in here] + [f"{profile.name} (permission denied)" for profile, _ in denied]
     if denied:
-        return Finding(WARNING, ", ".join(names), "Try sudo; `dqshell profiles` names the files.")
-    return Finding(OK, ", ".join(names) or "none")
+        return CheckResult(WARNING, ", ".join(names), "Try sudo; `dqshell profiles` names the files.")
+    return CheckResult(OK, ", ".join(names) or "none")
 
 
-def _check_cluster(call: Call) -> Finding:
+def _check_cluster(call: Call) -> CheckResult:
     """Whether the cluster can be reached, and its health."""
     try:
         target = call.target
     except Error as error:
-        return Finding(BAD, error.message, error.advice)
-    view = look_at_all(call.console, target, needs_members=False)
-    examination = Examination(call, view, gather(call, view, Scope(reads_stopped_node=not view.leader_is_confirmed)))
+        return CheckResult(BAD, error.message, error.advice)
+    view = probe_all_nodes(call.console, target, needs_members=False)
+    examination = Examination(
+        call, view, gather(call, view, CheckScope(reads_stopped_node=not view.leader_is_confirmed))
+    )
     health, line = examination.health, examination.line(call.console.is_for_a_person)
     more = f"`{shell_command('dqshell', 'health')}` tells more."
     if health.state == GREEN:
-        return Finding(OK, line, "" if line == health.summary else more)
+        return CheckResult(OK, line, "" if line == health.summary else more)
     if any(node.is_online for node in view.nodes):
-        return Finding(WARNING, line, health.hint or more)
+        return CheckResult(WARNING, line, health.hint or more)
     advice = next((node.error.advice for node in view.nodes if node.error and node.error.advice), more)
-    return Finding(BAD, line, health.hint or advice)
+    return CheckResult(BAD, line, health.hint or advice)

@@ -19,8 +19,8 @@ from ..framework.call import Call
 from ..framework.catalog import COMMANDS as DECLARED
 from ..framework.dot_command import DotCommandSpec as DotCommand
 from ..framework.options import message_options, output_options, sql_options, yes_option
-from ..framework.parsing import DIRECTORY, Command, Kind, options_of, read, together
-from ..framework.result import Result, Row
+from ..framework.parsing import DIRECTORY, Command, ValueKind, options_of, read, together
+from ..framework.result import CommandResult, Row
 from ..prompt.catalog import COMMANDS, ClusterCommand
 from ..sql import run as sql
 from ..sql.interpreter import Interpreter
@@ -29,15 +29,15 @@ DATABASE = "demo"
 LATENCY_MS = 100  # a new leader is found within about 2 s, instead of up to 10 s with dqlite's own timing
 
 _nodes_options = together(
-    click.option("--nodes", type=Kind("N", number(1, 9, int).parse), default=3, help="how many voters"),
+    click.option("--nodes", type=ValueKind("N", number(1, 9, int).parse), default=3, help="how many voters"),
     click.option(
         "--spares",
-        type=Kind("N", number(0, 9, int).parse),
+        type=ValueKind("N", number(0, 9, int).parse),
         default=0,
         help="how many spares, in addition to the voters",
     ),
     click.option(
-        "--port", type=Kind("PORT", number(1, 65535, int).parse), help="the first node's port; the others follow"
+        "--port", type=ValueKind("PORT", number(1, 65535, int).parse), help="the first node's port; the others follow"
     ),
     click.option("--tls", is_flag=True, help="nodes use TLS, with a generated certificate"),
 )
@@ -106,14 +106,16 @@ def playground(directory: str) -> dict[str, DotCommand]:
 @click.command(cls=Command)
 @click.option(
     "--latency",
-    type=Kind("MS", number(0, of=int).parse),
+    type=ValueKind("MS", number(0, of=int).parse),
     default=LATENCY_MS,
     help="milliseconds of latency to expect; an election takes 15 times that (0: dqlite's own timing)",
 )
 @_nodes_options
 @yes_option
 @_common_options
-def up(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool, latency: int, dir: str | None) -> Result:
+def up(
+    call: Call, *, nodes: int, spares: int, port: int | None, tls: bool, latency: int, dir: str | None
+) -> CommandResult:
     """Start a cluster that stays until `sandbox down`, and print its addresses.
 
     Examples:
@@ -127,7 +129,7 @@ def up(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool, late
     return _result(cluster, "start the sandbox", {}, cluster.states(), ",".join(cluster.addresses))
 
 
-def _result(cluster: Sandbox, step: str, before: dict[int, str], after: dict[int, str], *text: str) -> Result:
+def _result(cluster: Sandbox, step: str, before: dict[int, str], after: dict[int, str], *text: str) -> CommandResult:
     """`before` and `after` have the state of each node. Without a `step`, nothing was changed."""
 
     def state(states: dict[int, str]) -> Row:
@@ -135,7 +137,7 @@ def _result(cluster: Sandbox, step: str, before: dict[int, str], after: dict[int
 
     fields = {"directory": cluster.directory, "servers": cluster.addresses}
     steps = [step] if step else []
-    return Result.change(*text, steps=steps, dry_run=False, before=state(before), after=state(after), **fields)
+    return CommandResult.change(*text, steps=steps, dry_run=False, before=state(before), after=state(after), **fields)
 
 
 def _home(call: Call, directory: str | None) -> str:
@@ -149,7 +151,7 @@ def _open_sandbox(call: Call, directory: str | None) -> Sandbox:
 
 @click.command(cls=Command)
 @_common_options
-def status(call: Call, *, dir: str | None) -> Result:
+def status(call: Call, *, dir: str | None) -> CommandResult:
     """Show the nodes and their status.
 
     Examples:
@@ -161,13 +163,13 @@ def status(call: Call, *, dir: str | None) -> Result:
         node_id = f"{node.id:x}" if console.is_for_a_person else str(node.id)  # the same as in `nodes`
         role = None if node.role is None else role_name(node.role)
         rows.append((node.number, node_id, node.address, node.pid, node.state, role, node.is_leader))
-    return Result.table(("node", "id", "address", "pid", "state", "role", "leader"), rows)
+    return CommandResult.table(("node", "id", "address", "pid", "state", "role", "leader"), rows)
 
 
 @click.command(cls=Command)
 @yes_option
 @_common_options
-def down(call: Call, *, dir: str | None) -> Result:
+def down(call: Call, *, dir: str | None) -> CommandResult:
     """Kill all nodes and remove their data.
 
     Examples:
@@ -180,11 +182,11 @@ def down(call: Call, *, dir: str | None) -> Result:
 
 
 @click.command(cls=Command)
-@click.argument("n", type=Kind("N"))
-@click.option("--address", type=Kind("127.0.0.1:PORT"), help="its new address, after `dqshell recover --move`")
+@click.argument("n", type=ValueKind("N"))
+@click.option("--address", type=ValueKind("127.0.0.1:PORT"), help="its new address, after `dqshell recover --move`")
 @yes_option
 @_common_options
-def start(call: Call, number: str, *, address: str | None, dir: str | None) -> Result:
+def start(call: Call, number: str, *, address: str | None, dir: str | None) -> CommandResult:
     """Start node N again, with its data. N counts from 1.
 
     Examples:
@@ -193,7 +195,7 @@ def start(call: Call, number: str, *, address: str | None, dir: str | None) -> R
     return _act_on_node(call, "start", number, dir, address or None)
 
 
-def _act_on_node(call: Call, name: str, number: str, directory: str | None, *more: str | None) -> Result:
+def _act_on_node(call: Call, name: str, number: str, directory: str | None, *more: str | None) -> CommandResult:
     """Call the sandbox's method `name` for a node."""
     if ":" in number and number in (addresses := _open_sandbox(call, directory).addresses):
         number = str(addresses.index(number) + 1)
@@ -221,10 +223,10 @@ def _act_on_node(call: Call, name: str, number: str, directory: str | None, *mor
 def _node_command(name: str) -> Command:
     """The command that does this to node N. These differ only in their help."""
 
-    @click.argument("n", type=Kind("N"))
+    @click.argument("n", type=ValueKind("N"))
     @yes_option
     @_common_options
-    def act(call: Call, number: str, *, dir: str | None) -> Result:
+    def act(call: Call, number: str, *, dir: str | None) -> CommandResult:
         return _act_on_node(call, name, number, dir)
 
     help = DECLARED[f"sandbox {name}"].help

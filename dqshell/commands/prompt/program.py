@@ -9,7 +9,7 @@ from ...errors import Cancelled, Error, InterfaceError
 from ...sql.script import is_complete
 from ...sql.script_file import open_script
 from ...system import clock
-from ...system.environment import Reader
+from ...system.environment import InputFile
 from ...system.interrupts import raise_if_interrupted, wait_for_end
 from ..framework.call import Quit
 from ..framework.dot_command import Shell, dot_command, named, no_standard_input, on_off
@@ -158,7 +158,7 @@ def _run_script(shell: Shell, path: str) -> bool:
     process = subprocess.Popen(path[1:], shell=True, stdout=subprocess.PIPE)
     assert process.stdout is not None
     with process.stdout as output:
-        goes_on = shell.run_lines(BufferedReader(Reader(output.fileno(), closefd=False)), path)
+        goes_on = shell.run_lines(BufferedReader(InputFile(output.fileno(), closefd=False)), path)
     code = wait_for_end(process)
     if goes_on and code:
         raise Error(f"{path[1:]!r} ended with {code}")

@@ -15,7 +15,7 @@ from ...sqltext.patterns import CLOSED_STRING
 from ...sqltext.quoting import quoted, unquoted
 from ...system.shell_command import shell_command
 from ...tools.import_export.importing.delimited import DelimitedRecords, Separators
-from ...tools.import_export.importing.loading import Loading
+from ...tools.import_export.importing.loading import FileLoader
 from ...tools.import_export.importing.rows import RowMaker
 from ...tools.import_export.importing.source import ImportSource
 from ...tools.import_export.importing.table import TargetTable
@@ -103,7 +103,7 @@ def _copy_from(shell: Shell, target: str, path: str) -> None:
         )
         shell.commands["import"].run(shell, ["--schema", schema or "main", "--", path, name])
         return
-    loading = Loading(table, int(console.settings.headers), None)
+    loading = FileLoader(table, int(console.settings.headers), None)
     is_in_transaction = session.transaction.in_progress
     with ImportSource.open(path) as source:
         # A large transaction would block all other writers, and endangers a node if the leader changes.
@@ -121,7 +121,7 @@ def _copy_from(shell: Shell, target: str, path: str) -> None:
         console.notice(f"{counted(loading.read - loading.skipped, 'row')} copied into {table.shown}")
 
 
-def _load(loading: Loading, table: TargetTable, source: ImportSource, console: Console) -> None:
+def _load(loading: FileLoader, table: TargetTable, source: ImportSource, console: Console) -> None:
     """Unlike `import`, this guesses nothing. Unlike `.import`, it knows NULL, and stops at a bad record."""
     columns = table.ordinary_columns() or []
     records = DelimitedRecords(source, Separators(console.settings.separator))
@@ -131,7 +131,7 @@ def _load(loading: Loading, table: TargetTable, source: ImportSource, console: C
     loading.run(rows, source, console, columns=[quoted(name) for name, _ in columns], is_view=table.is_view)
 
 
-def _failure(cause: Error | Cancelled, loading: Loading, is_atomic: bool) -> Error:
+def _failure(cause: Error | Cancelled, loading: FileLoader, is_atomic: bool) -> Error:
     error = cause if isinstance(cause, Error) else Interrupted("interrupted")
     if loading.bulk is not None and loading.bulk.stopped_at is not None:
         error = error.amended(context=f"line {loading.bulk.stopped_at.line} of the file")

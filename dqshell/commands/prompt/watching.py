@@ -21,7 +21,7 @@ def watch(shell: Shell, seconds: str, sql: str, values: Sequence[Value] | None =
         pause = 0.0  # refused below
     if not 0.1 <= pause <= 1e6:
         raise InterfaceError(f"{seconds!r}: expected a number of seconds, 0.1 or more")
-    rounds = Watch(shell, sql.rstrip().rstrip(";"), values)
+    rounds = WatchedStatement(shell, sql.rstrip().rstrip(";"), values)
     shell.console.is_watching = True
     try:
         while True:
@@ -39,7 +39,7 @@ def watch(shell: Shell, seconds: str, sql: str, values: Sequence[Value] | None =
         shell.console.is_watching = False
 
 
-class Watch:
+class WatchedStatement:
     """One statement that is run again and again."""
 
     def __init__(self, shell: Shell, sql: str, values: Sequence[Value] | None = None) -> None:

@@ -16,7 +16,7 @@ from ...output.wrapping import between_words, wrapped
 from ...sandbox.node import installed_version
 from ...system.atomic_file import cannot
 from ...system.shell_command import shell_command
-from ...tools.history.reach import Reach, reach_of
+from ...tools.history.reach import LogReach, reach_of
 from ...tools.recovery.data_owner import application_of, owner_of
 from ...tools.recovery.data_places import find_data
 from ...tools.recovery.diagnosis import Diagnosis
@@ -26,7 +26,7 @@ from ...wording import counted, readable_size
 from ..framework.call import Call
 from ..framework.options import data_options, output_options
 from ..framework.parsing import DIRECTORY, Command
-from ..framework.result import Result
+from ..framework.result import CommandResult
 
 _WIDTH_COLUMNS = 80
 _MAX_DESCRIBED_FILES = 10  # damaged files that are described
@@ -38,7 +38,7 @@ _SNAPSHOT_KEYS = ("file", "index", "size", "compressed", "wal", "sound")
 @click.option("--directory", "more_directories", type=DIRECTORY, multiple=True, help="the same as DIR; repeatable")
 @output_options
 @data_options
-def inspect(call: Call, *directories: str, more_directories: list[str]) -> Result:
+def inspect(call: Call, *directories: str, more_directories: list[str]) -> CommandResult:
     """Check a node's data directory for damage, without changing anything. DIR may also be a copy, or a .tar.gz
     archive. With -C, dqshell finds the directory of an application on this machine.
 
@@ -81,17 +81,17 @@ def inspect(call: Call, *directories: str, more_directories: list[str]) -> Resul
         lines += ["If a majority is lost for good, run this on the machine with the newest data:", f"  {command}"]
     rows = list(map(_row, inspections, reaches))
     is_damaged = any(inspection.damage for inspection in inspections)
-    return Result(rows, list(rows[0]), lines, exit_code=ExitCode.FAILED if is_damaged else ExitCode.OK)
+    return CommandResult(rows, list(rows[0]), lines, exit_code=ExitCode.FAILED if is_damaged else ExitCode.OK)
 
 
-def _reach(inspection: Inspection) -> Reach | None:
+def _reach(inspection: Inspection) -> LogReach | None:
     """How far back the history of a directory goes; None if that is unknown."""
     if inspection.directory.damage:  # then the names of the files do not tell which entries can be read
         return None
     return reach_of(inspection.place.files)
 
 
-def _row(inspection: Inspection, reach: Reach | None) -> dict[str, Cell]:
+def _row(inspection: Inspection, reach: LogReach | None) -> dict[str, Cell]:
     """The row for one directory, if a format is chosen. All rows have the same columns."""
     directory = inspection.directory
     node: dict[str, Cell] = {"id": None, "address": None, "role": None}
@@ -151,7 +151,7 @@ def _heading(inspection: Inspection, on_terminal: bool) -> list[str]:
     return [f"{shown}: {verdict}", *_labelled_text("node", node)]
 
 
-def _report(inspection: Inspection, reach: Reach | None) -> Iterator[str]:
+def _report(inspection: Inspection, reach: LogReach | None) -> Iterator[str]:
     """Yield the rest of the report on one directory, line by line."""
     directory = inspection.directory
     last_entry = f"{directory.last.index}, in term {directory.last.term}"

@@ -24,7 +24,7 @@ from ...tools.recovery.data_owner import application_of
 from ...tools.recovery.data_places import DataPlace, find_data
 from ...tools.recovery.inspect import age
 from ...tools.recovery.losses import NOTHING_LOST
-from ...tools.recovery.other_members import Answers, ask_members
+from ...tools.recovery.other_members import MemberAnswers, ask_members
 from ...tools.recovery.placing import copy_data, folder_for_replaced
 from ...tools.recovery.recovery import Home, Recovery, as_before_its_recovery, carry_out, plan, read_home, running
 from ...tools.recovery.recovery_steps import next_steps
@@ -39,8 +39,8 @@ from ..framework.options import (
     readonly_options,
     yes_option,
 )
-from ..framework.parsing import DIRECTORY, Command, Kind
-from ..framework.result import Result, Row
+from ..framework.parsing import DIRECTORY, Command, ValueKind
+from ..framework.result import CommandResult, Row
 from .inspection import member_fields
 from .outdated_servers import outdated_servers
 from .ways_to_members import ways_to_members
@@ -50,12 +50,12 @@ from .ways_to_members import ways_to_members
 @click.argument("dir", type=DIRECTORY, nargs=-1)
 @click.option(
     "--keep",
-    type=Kind("NODE,NODE"),
+    type=ValueKind("NODE,NODE"),
     multiple=True,
     help="the remaining nodes, by address, host, name, id or the beginning of an id; repeatable",
 )
 @click.option(
-    "--move", type=Kind("NODE=ADDRESS"), multiple=True, help="give a remaining node a new address; repeatable"
+    "--move", type=ValueKind("NODE=ADDRESS"), multiple=True, help="give a remaining node a new address; repeatable"
 )
 @click.option("--undo", is_flag=True, help="undo the last recovery of DIR")
 @force_option
@@ -134,12 +134,12 @@ def _end_dry_run(call: Call, recovery: Recovery, refusals: list[str]) -> None:
     call.show(result)
 
 
-def _ask_all(call: Call, recovery: Recovery) -> Answers:
+def _ask_all(call: Call, recovery: Recovery) -> MemberAnswers:
     """Ask at the new addresses, too: the same recovery may have been done on another machine."""
     return _ask(call, recovery.target, [*recovery.before, *recovery.after])
 
 
-def _ask(call: Call, home: Home, members: Sequence[Any]) -> Answers:
+def _ask(call: Call, home: Home, members: Sequence[Any]) -> MemberAnswers:
     call.console.flush()  # or earlier lines would follow the progress on its line
     call.console.progress("asking the other members")
     application = application_of(home.owner, home.directory, home.shown, call.application)
@@ -149,12 +149,12 @@ def _ask(call: Call, home: Home, members: Sequence[Any]) -> Answers:
         )
 
 
-def _result(call: Call, recovery: Recovery, dry_run: bool, kept_as: str | None = None) -> Result:
+def _result(call: Call, recovery: Recovery, dry_run: bool, kept_as: str | None = None) -> CommandResult:
     shown = recovery.target.shown
     write = f"write {shown} with the data of {recovery.source.shown}, and with the new members"
     left = [] if dry_run else list(next_steps(recovery))
     text = [] if dry_run else step_lines(f"recovered: {shown}", left, call.console)
-    return Result.change(
+    return CommandResult.change(
         *text,
         steps=[] if recovery.is_written else [write],
         dry_run=dry_run,
@@ -331,7 +331,7 @@ def _undo(call: Call, directory: str, dry_run: bool) -> None:
         )
     loss = "the old directory lacks all changes since the recovery"
     result = partial(
-        Result.change,
+        CommandResult.change,
         steps=["finish the interrupted undo" if recovered else f"put {shown} back"],
         dry_run=dry_run,
         before=_state(now.directory.members),
@@ -435,7 +435,7 @@ def _remedy(recovery: Recovery) -> str:
     return "--force does it anyway."
 
 
-def _how_to_find_out(answers: Answers) -> str:
+def _how_to_find_out(answers: MemberAnswers) -> str:
     """The advice if members are running that cannot be asked."""
     cause = "If the nodes need certificates, name the cluster with -C."
     if answers.rejecting:

@@ -8,7 +8,7 @@ from contextlib import suppress
 
 from ...applications import PLAIN, Application
 from ...config import settings
-from ...config.profiles import Absent, Denied
+from ...config.profiles import AccessDenied, NotInstalled
 from ...config.schema import CLUSTER, Setting
 from ...config.settings import ChosenSettings
 from ...driver import Network
@@ -40,9 +40,11 @@ def _settings(
         file = settings.load(variables) if name else None
         yield select({"cluster": name}, variables, file)  # without a name, the environment may have certificates
     if application is not PLAIN:
-        with suppress(Absent, Denied, ConfigurationError):
-            yield _chosen(application.static | application.look(directory.removesuffix(f"/{application.data}")))
-        with suppress(Absent, Denied, ConfigurationError):  # the directory may be a copy, or an archive
+        with suppress(NotInstalled, AccessDenied, ConfigurationError):
+            yield _chosen(
+                application.static | application.find_settings(directory.removesuffix(f"/{application.data}"))
+            )
+        with suppress(NotInstalled, AccessDenied, ConfigurationError):  # the directory may be a copy, or an archive
             yield _chosen(application.find(variables))
     yield _chosen({"cert": f"{directory}/cluster.crt", "key": f"{directory}/cluster.key"})
 

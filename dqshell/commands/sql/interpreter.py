@@ -24,10 +24,10 @@ from ...errors import (
 )
 from ...errors.bugs import CUT_SHORT
 from ...output.console import Console, Declined, SeenEnough
-from ...output.report import Place
+from ...output.report import InputPlace
 from ...sql.executor import Executor, check_reads
-from ...sql.failures import Failures, Position
-from ...sql.resuming.upcoming import Source
+from ...sql.failures import Failures, InputPosition
+from ...sql.resuming.upcoming import ScriptPieces
 from ...sql.script import DotCommand, Item
 from ...sql.script_file import has_ended, has_writer, is_piped, open_script, readable
 from ...sql.unsent import not_run
@@ -37,8 +37,8 @@ from ...system.environment import OutputFailed
 from ...system.interrupts import forget, times_interrupted
 from ...system.shell_command import GIVEN
 from ..framework.call import Quit
-from .kubernetes import Guard, Page, labels
-from .resuming import Resuming
+from .kubernetes import KubernetesGuard, Page, labels
+from .resuming import ResumeTracker
 
 if TYPE_CHECKING:
     from ...output.progress import ProgressLine
@@ -86,20 +86,20 @@ class Interpreter:
         self.recent = self._executor.recent
         self._one_transaction = self._executor.one_transaction
         self._in_script = in_script
-        self.position = Position(first)
-        self.resuming = Resuming(self, is_on=in_script or first > 1, skips_transactions=one_transaction)
+        self.position = InputPosition(first)
+        self.resuming = ResumeTracker(self, is_on=in_script or first > 1, skips_transactions=one_transaction)
         self.failures = Failures(self._executor, console, self.position, self.resuming, in_script)
         self.left_with: int | None = None  # the exit code that the user has chosen
         self.left_out: list[Item] = []  # typed input behind a failure; the prompt reports and clears it
         self._commands = commands
         self.is_on_files = False  # the database was opened from files, and not on a cluster
-        self._guard = Guard(console)
+        self._guard = KubernetesGuard(console)
         self.script = ""  # the path of the innermost script, if it has one
         self._depth = 0  # level of nested scripts
         self._progress: ProgressLine | None = None
         self._input: BinaryIO | Iterable[bytes] = ()  # the script that is being read
         self._beginning = ""  # of the input, to recognize scripts for other databases
-        self._held_interrupt: tuple[Error, Place | None] | None = None  # reported only if more than .quit follows
+        self._held_interrupt: tuple[Error, InputPlace | None] | None = None  # reported only if more than .quit follows
         self._had_unconfirmed_reads = False  # before the current item
 
     @property
@@ -158,7 +158,7 @@ class Interpreter:
 
         `names_lines`: errors name the line and the statement.
         """
-        file = "" if names_lines else None  # see Place
+        file = "" if names_lines else None  # see InputPlace
         return self._run([f"{text}\n"], file)
 
     def run_file(self, path: str) -> bool:
@@ -206,7 +206,9 @@ class Interpreter:
 
     def _run(self, pieces: Iterable[str] | Iterable[bytes], file: str | None) -> bool:
         """Run all pieces. `file` is None if line numbers have no meaning."""
-        self.resuming.enter(source := Source(pieces, file or "", None if isinstance(pieces, list) else self._input))
+        self.resuming.enter(
+            source := ScriptPieces(pieces, file or "", None if isinstance(pieces, list) else self._input)
+        )
         try:
             for piece, items in source:
                 if len(self._beginning) < _DIALECT_SAMPLE_CHARACTERS:
@@ -214,7 +216,7 @@ class Interpreter:
                 if not self._run_items(items, file, len(piece)):
                     return False
         except (IncompleteStatement, UnreadableScript) as error:
-            goes_on = self._report_failure(error, Place(file, error.line, self.position.number + 1))
+            goes_on = self._report_failure(error, InputPlace(file, error.line, self.position.number + 1))
             return goes_on and isinstance(error, IncompleteStatement)  # otherwise the rest cannot be trusted
         except Cancelled:
             self._report_failure(self._interrupt_error(), self.position.place)
@@ -323,7 +325,7 @@ class Interpreter:
 
         return isinstance(item, DotCommand) and is_quit(self, item.text)
 
-    def _begin_item(self, item: Item, file: str | None, has_more: bool) -> Place:
+    def _begin_item(self, item: Item, file: str | None, has_more: bool) -> InputPlace:
         """Count an item, and return its place."""
         position, transaction = self.position, self.session.transaction
         position.number += 1
@@ -334,10 +336,12 @@ class Interpreter:
         if not transaction.in_progress:
             position.began = position.number
         is_one_of_many = self._in_script and (position.number > 1 or has_more)
-        position.place = Place(file, item.line, position.number, is_one_of_many)
+        position.place = InputPlace(file, item.line, position.number, is_one_of_many)
         return position.place
 
-    def _dispatch(self, item: Item, batch: CombinedStatements | None, place: Place, behind: Sequence[Item]) -> bool:
+    def _dispatch(
+        self, item: Item, batch: CombinedStatements | None, place: InputPlace, behind: Sequence[Item]
+    ) -> bool:
         """Run a dot-command, a batch or a statement. Returns whether to go on. Raises Error."""
         if not self.resuming.begin(item, place):
             return False
@@ -351,7 +355,7 @@ class Interpreter:
             self.execute(item.text, behind=behind)
         return True
 
-    def _end_item(self, place: Place) -> bool:
+    def _end_item(self, place: InputPlace) -> bool:
         """Finish the item's output. Returns whether to go on."""
         self.resuming.end(place)
         try:
@@ -363,7 +367,7 @@ class Interpreter:
             return self._report_failure(self._executor.after_running(ran, error), place)
         return True
 
-    def _after_error(self, item: Item, error: Error, place: Place, behind: Sequence[Item]) -> bool:
+    def _after_error(self, item: Item, error: Error, place: InputPlace, behind: Sequence[Item]) -> bool:
         """Run the item as a command of another shell, or else report its error. Returns whether to go on."""
         try:
             lines = self._translate_foreign(item, error)
@@ -501,7 +505,7 @@ class Interpreter:
             return interrupted_behind(ran.sql)
         return Interrupted("interrupted")
 
-    def _fail_or_hold(self, error: Error, place: Place | None, behind: Sequence[Item]) -> bool:
+    def _fail_or_hold(self, error: Error, place: InputPlace | None, behind: Sequence[Item]) -> bool:
         """Report an error, and return whether to go on.
 
         An interrupt after what seems to be the last statement of a script is held back instead. If nothing follows, it
@@ -514,7 +518,7 @@ class Interpreter:
             return True
         return self._report_failure(error, place)
 
-    def _report_failure(self, error: Error, place: Place | None) -> bool:
+    def _report_failure(self, error: Error, place: InputPlace | None) -> bool:
         """Report an error. Returns whether to go on."""
         script_beginning = self._beginning if self.reads_script else ""
         goes_on = self.failures.add(error, place, script_beginning)

@@ -55,7 +55,7 @@ def warn_of_import(console: Console, session: Session, table: str, updates: bool
         _warn(console, session, [REWRITES, LOCKS] if updates and fold(table) == "kine" else [LOCKS])
 
 
-class Guard:
+class KubernetesGuard:
     """Warns before a statement breaks Kubernetes, and asks on a terminal. A script gets each warning once.
 
     Other databases pay one query, and only if a statement names `kine` or takes the write lock in advance.

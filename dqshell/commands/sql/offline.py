@@ -62,7 +62,7 @@ OFFLINE_COMMANDS = {name: _for_files(name, command) for name, command in COMMAND
 
 
 @contextmanager
-def open_offline(console: Console, path: str, database: str, at: str | None) -> Iterator[Offline]:
+def open_offline(console: Console, path: str, database: str, at: str | None) -> Iterator[OfflineDatabase]:
     """Open a database from a data directory or an SQLite file. Raises Error.
 
     With `at`, which is an entry of the log or a time, the database is opened as it was then.
@@ -73,7 +73,7 @@ def open_offline(console: Console, path: str, database: str, at: str | None) -> 
             raise ConfigurationError(f"--at needs a node's data directory, and {path} is an SQLite file")
         with open_file(path, "file") as node:
             _report_flaws(console, node)
-            yield Offline(node, database, None, f"{path} is an SQLite file: use sqlite3 for changes")
+            yield OfflineDatabase(node, database, None, f"{path} is an SQLite file: use sqlite3 for changes")
         return
     with ExitStack() as stack:
         places = stack.enter_context(find_data([path]))
@@ -105,7 +105,7 @@ def open_offline(console: Console, path: str, database: str, at: str | None) -> 
             elif not at.isdecimal():
                 console.caveat(estimate_notice())
             readonly = "--at shows an earlier state, which is read-only"
-        yield Offline(node, database, log, readonly)
+        yield OfflineDatabase(node, database, log, readonly)
 
 
 def _report_gaps(console: Console, log: Log, database: str) -> None:
@@ -144,7 +144,7 @@ def _why_unchangeable(log: Log, node: FileNode) -> str:
 
 
 @dataclass
-class Offline:
+class OfflineDatabase:
     """An open database, which `node` answers for."""
 
     node: FileNode

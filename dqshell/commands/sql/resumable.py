@@ -16,8 +16,8 @@ from ...errors import Error
 from ...output.output_file import kind_of
 from ...sql.parameters import literal
 from ...sql.resuming import shell_lines
-from ...sql.resuming.ledger import Ledger, Output
-from ...sql.resuming.upcoming import Nested
+from ...sql.resuming.ledger import Ledger, OutputTarget
+from ...sql.resuming.upcoming import NestedInput
 from ...sqltext.counters import COUNTERS
 from ...sqltext.expressions import is_constant
 from ...sqltext.statement import Statement
@@ -44,7 +44,7 @@ class Treatment(Enum):
     REFUSE = auto()  # none of these is known to be exact
 
 
-class Use:
+class CommandUse:
     """One use of a command, which an entry of the list describes to the ledger.
 
     `script` is the path of the script that it stands in. The entry sets these:
@@ -64,7 +64,7 @@ class Use:
         self.command = command
         self.words = words
         self.script = script
-        self.nested: Nested | None = None
+        self.nested: NestedInput | None = None
         self.files: list[str] = []
         self.data_file = ""
         self.pipe = ""
@@ -101,7 +101,7 @@ def prepare_transaction(
 ) -> None:
     """Before a command in the transaction of --transaction: begin that if the command needs it, and rule out a second
     attempt unless that would be exact. Such an attempt repeats only the statements."""
-    treatment = describe(Use(shell, Ledger(), command, words, shell.script))
+    treatment = describe(CommandUse(shell, Ledger(), command, words, shell.script))
     if treatment is Treatment.RECOMPUTE and transaction.has_begun:
         transaction.run_only_once()
     elif treatment in (Treatment.SKIP, Treatment.REFUSE):
@@ -112,14 +112,14 @@ def prepare_transaction(
             transaction.run_only_once()
 
 
-def describe_line(shell: Shell, ledger: Ledger, text: str, script: str) -> Use:
+def describe_line(shell: Shell, ledger: Ledger, text: str, script: str) -> CommandUse:
     """Tell the ledger what the command in this line of a script does. Raises InterfaceError if there is none."""
-    use = Use(shell, ledger, *find_command(shell, text), script)
+    use = CommandUse(shell, ledger, *find_command(shell, text), script)
     describe(use)
     return use
 
 
-def describe(use: Use) -> Treatment:
+def describe(use: CommandUse) -> Treatment:
     """Tell the ledger what the command does."""
     if "echo" in use.ledger.reports:
         use.ledger.shows()
@@ -137,32 +137,32 @@ def describe(use: Use) -> Treatment:
 # Commands that are skipped.
 
 
-def _shows(use: Use) -> Treatment:
+def _shows(use: CommandUse) -> Treatment:
     use.ledger.shows()
     return Treatment.SKIP
 
 
-def _shows_tables(use: Use) -> Treatment:
+def _shows_tables(use: CommandUse) -> Treatment:
     use.ledger.names(" ".join(use.words))
     return _shows(use)
 
 
-def _does_nothing(use: Use) -> Treatment:
+def _does_nothing(use: CommandUse) -> Treatment:
     return Treatment.SKIP
 
 
-def _changes(use: Use) -> Treatment:
+def _changes(use: CommandUse) -> Treatment:
     """It changes a cluster or a database through a connection of its own."""
     use.ledger.changes()
     return _shows(use)
 
 
-def _of_catalog(use: Use) -> Treatment:
+def _of_catalog(use: CommandUse) -> Treatment:
     """A command of the command line leaves nothing behind in the session, and declares whether it changes something."""
     return _changes(use) if COMMANDS[use.command.name].load().changes else _shows(use)
 
 
-def _system(use: Use) -> Treatment:
+def _system(use: CommandUse) -> Treatment:
     use.ledger.runs_shell_command()
     use.runs_shell_command = True
     for path in shell_lines.files_changed(" ".join(use.words)):
@@ -170,7 +170,7 @@ def _system(use: Use) -> Treatment:
     return Treatment.SKIP
 
 
-def _import(use: Use) -> Treatment:
+def _import(use: CommandUse) -> Treatment:
     options, (file, table) = use.given()
     use.runs_shell_command = file.startswith("|") and shell_lines.files_printed(file[1:]) is None
     use.data_file = file
@@ -185,7 +185,7 @@ def _import(use: Use) -> Treatment:
     return Treatment.SKIP
 
 
-def _copy(use: Use) -> Treatment:
+def _copy(use: CommandUse) -> Treatment:
     from ..prompt.psql_copy import parts_of
 
     source, is_export, path = parts_of(" ".join(use.words))
@@ -199,27 +199,27 @@ def _copy(use: Use) -> Treatment:
     return Treatment.SKIP
 
 
-def _exports(use: Use, path: str) -> None:
+def _exports(use: CommandUse, path: str) -> None:
     if path.startswith("|"):
         use.pipe = "" if shell_lines.replaces_file(path[1:]) else path[1:]
     elif path:
         use.ledger.writes(path)
 
 
-def _last_statement_again(use: Use) -> Treatment:
+def _last_statement_again(use: CommandUse) -> Treatment:
     if use.command.name != "\\watch":
         _exports(use, path_of("".join(use.words)))
     use.ledger.runs_last_statement()
     return Treatment.SKIP
 
 
-def _watch(use: Use) -> Treatment:
+def _watch(use: CommandUse) -> Treatment:
     _, (_, sql) = use.given()
     use.ledger.runs(Statement(sql))
     return _shows(use)
 
 
-def _save(use: Use) -> Treatment:
+def _save(use: CommandUse) -> Treatment:
     _, (name, *statement) = use.given()
     if not statement:
         use.ledger.uses_last_statement()
@@ -231,7 +231,7 @@ def _query_file(name: str) -> str:
     return str(queries.directory() / f"{name}.sql")
 
 
-def _reconnect(use: Use) -> Treatment:
+def _reconnect(use: CommandUse) -> Treatment:
     if use.ledger.began:
         use.ledger.obstruct(f".reconnect at {use.ledger.where()} is inside a transaction")
     use.ledger.connects()
@@ -241,7 +241,7 @@ def _reconnect(use: Use) -> Treatment:
 # Commands that are repeated.
 
 
-def _sets(use: Use, least: int = 0) -> Treatment:
+def _sets(use: CommandUse, least: int = 0) -> Treatment:
     """With fewer words than `least`, it only shows the setting."""
     if len(use.words) < least:
         use.ledger.shows()
@@ -250,7 +250,7 @@ def _sets(use: Use, least: int = 0) -> Treatment:
     return Treatment.REPEAT
 
 
-def _sets_report(use: Use) -> Treatment:
+def _sets_report(use: CommandUse) -> Treatment:
     _, (flag,) = use.given()
     if on_off(flag):
         use.ledger.reports.add(use.command.name)
@@ -259,7 +259,7 @@ def _sets_report(use: Use) -> Treatment:
     return _sets(use)
 
 
-def _switches(use: Use) -> Treatment:
+def _switches(use: CommandUse) -> Treatment:
     if use.command.name == "connect" and not use.words:  # it only connects now, instead of later
         return Treatment.REPEAT
     if not use.ledger.began:  # otherwise it is refused
@@ -268,7 +268,7 @@ def _switches(use: Use) -> Treatment:
     return Treatment.REPEAT
 
 
-def _parameter(use: Use) -> Treatment:
+def _parameter(use: CommandUse) -> Treatment:
     ledger = use.ledger
     match use.words:
         case ["set", name, expression] if literal(expression)[0]:
@@ -289,7 +289,7 @@ def _parameter(use: Use) -> Treatment:
     return Treatment.REPEAT
 
 
-def _redirects(use: Use) -> Treatment:
+def _redirects(use: CommandUse) -> Treatment:
     """Only the output that is open where the script is resumed is opened again."""
     name, ledger = use.command.name, use.ledger
     _, words = use.given()
@@ -308,21 +308,21 @@ def _redirects(use: Use) -> Treatment:
         can_be_continued = shell_lines.can_be_continued(path[1:])
     else:
         can_be_continued = kind_of(path)[1] != "zip"
-    ledger.send_to(Output(path, ledger.place, open_again, name in ("once", "excel"), can_be_continued))
+    ledger.send_to(OutputTarget(path, ledger.place, open_again, name in ("once", "excel"), can_be_continued))
     return Treatment.REPEAT
 
 
 # Commands that run other items.
 
 
-def _read(use: Use) -> Treatment:
+def _read(use: CommandUse) -> Treatment:
     name = use.command.name
     _, (path,) = use.given()
     if name != "read":
         path = path_of(path)
     if name in ("\\ir", "\\include_relative") and not (path.startswith("|") or use.script.startswith("|")):
         path = os.path.join(os.path.dirname(use.script), path)
-    use.nested = Nested(path)
+    use.nested = NestedInput(path)
     files = shell_lines.files_printed(path[1:]) if path.startswith("|") else [path]
     if files is None:
         use.runs_shell_command = True
@@ -330,26 +330,26 @@ def _read(use: Use) -> Treatment:
     return _enters(use, [file for file in files if file == path or os.path.isfile(file)])
 
 
-def _enters(use: Use, files: list[str]) -> Treatment:
+def _enters(use: CommandUse, files: list[str]) -> Treatment:
     use.files = files
     for file in files:
         use.ledger.reads(file)
     return Treatment.ENTER
 
 
-def _run(use: Use) -> Treatment:
+def _run(use: CommandUse) -> Treatment:
     if not use.words:
         return _shows(use)
     name, *arguments = use.words
     sql = queries.find(name, use.shell.console.preferences)
     if not arguments:
-        use.nested = Nested(text=sql)
+        use.nested = NestedInput(text=sql)
         return _enters(use, [_query_file(name)])
     use.ledger.runs(Statement(sql))
     return Treatment.SKIP
 
 
-_LIST: Sequence[tuple[Callable[[Use], Treatment], str]] = (
+_LIST: Sequence[tuple[Callable[[CommandUse], Treatment], str]] = (
     (_does_nothing, _QUIT_NAMES),
     (_does_nothing, r"\r \reset \echo"),
     (_shows, r"databases help last print show size tables \? \conninfo \h \help \l \list \qecho \s"),

@@ -16,19 +16,19 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from ...errors import Error, Refused
-from ...output.report import Place
+from ...output.report import InputPlace
 from ...sql.failures import BY_HAND
-from ...sql.resuming.ledger import Ledger, Output, Repeat
-from ...sql.resuming.upcoming import Nested, Source
+from ...sql.resuming.ledger import Ledger, OutputTarget, Replay
+from ...sql.resuming.upcoming import NestedInput, ScriptPieces
 from ...sql.script import DotCommand, Item
 from ...sqltext.statement import Statement, parsed
 from ...sqltext.tokens import tokens
 
 if TYPE_CHECKING:
     from ...output.output_file import OutputFile
-    from ...sql.resuming.withheld import Withheld
+    from ...sql.resuming.withheld import WithheldRecord
     from ..framework.dot_command import Shell
-    from .resumable import Use
+    from .resumable import CommandUse
 
 _MAX_WITHHELD_NUMBERS = 20  # numbers that are remembered for a script
 _ERROR_SWITCHES = ("bail", "\\set", "\\unset")
@@ -36,7 +36,7 @@ _ERROR_SWITCHES = ("bail", "\\set", "\\unset")
 Fingerprint = tuple[int, int, int] | None
 
 
-class Resuming:
+class ResumeTracker:
     """Follows the items that `shell` runs. It does nothing unless it `is_on`.
 
     later  the inputs of the command line that have not begun
@@ -44,14 +44,14 @@ class Resuming:
     """
 
     def __init__(self, shell: Shell, is_on: bool, skips_transactions: bool) -> None:
-        self.later: Sequence[Nested] = ()
-        self.use: Use | None = None
+        self.later: Sequence[NestedInput] = ()
+        self.use: CommandUse | None = None
         self._shell = shell
         self._is_on = is_on
         self._is_translating = False
         self._first = shell.position.first
         self._ledger = Ledger(self._first, skips_transactions)
-        self._sources: list[Source] = []  # the innermost script is the last
+        self._sources: list[ScriptPieces] = []  # the innermost script is the last
         self._has_caught_up = self._first == 1
         self._fingerprints: dict[str, Fingerprint] = {}  # of the nested scripts, when they were read
         self._point = _Point(self._ledger, shell.position.outputs)
@@ -69,7 +69,7 @@ class Resuming:
 
     # The course of the input.
 
-    def enter(self, source: Source) -> None:
+    def enter(self, source: ScriptPieces) -> None:
         """A script begins, perhaps inside another one."""
         ledger = self._ledger
         if self._is_on and self._sources and not self._is_translating and self._entered_at != ledger.number:
@@ -92,7 +92,7 @@ class Resuming:
             self._is_translating = False
             position.number, position.place = number, place
 
-    def begin(self, item: Item, place: Place) -> bool:
+    def begin(self, item: Item, place: InputPlace) -> bool:
         """Take note of an item, before it is run or skipped. Returns whether the input goes on."""
         self.use = None
         if not self._is_on or self._is_translating:
@@ -113,7 +113,7 @@ class Resuming:
             self._note_command(use)
         return place.number >= self._first or self._skip(use, place)
 
-    def _skip(self, use: Use | None, place: Place) -> bool:
+    def _skip(self, use: CommandUse | None, place: InputPlace) -> bool:
         """Pass over an item that another run has carried out. Returns whether the input goes on."""
         shell, ledger, repeats = self._shell, self._ledger, self._ledger.repeats
         if ledger.obstacle:
@@ -137,7 +137,7 @@ class Resuming:
             return self._refuse(reason, f"If that no longer holds, move {self._record().path} aside, and try again.")
         return True
 
-    def end(self, place: Place) -> None:
+    def end(self, place: InputPlace) -> None:
         if not self._is_on or self._is_translating:
             return
         self._ledger.end(place)
@@ -146,7 +146,7 @@ class Resuming:
             for first, reason in gone_past.items():
                 self._withhold(first, reason)
 
-    def _note_command(self, use: Use) -> None:
+    def _note_command(self, use: CommandUse) -> None:
         ledger = self._ledger
         if use.nested is not None:
             self._entered_at = ledger.number
@@ -186,10 +186,10 @@ class Resuming:
             self._record().replace(self._withheld)
         return reason
 
-    def _record(self) -> Withheld:
-        from ...sql.resuming.withheld import Withheld
+    def _record(self) -> WithheldRecord:
+        from ...sql.resuming.withheld import WithheldRecord
 
-        return Withheld(self._identity)
+        return WithheldRecord(self._identity)
 
     # The run that is resumed.
 
@@ -208,14 +208,14 @@ class Resuming:
         shell.session.counters.skipped(ledger.lost_counters)
         output = ledger.output
         if output is not None and (output.can_be_continued or not output.has_results):  # otherwise it is not used
-            if not self._repeat(Repeat(output.place, lambda: output.open(output.has_results))):
+            if not self._repeat(Replay(output.place, lambda: output.open(output.has_results))):
                 return False
             shell.console.done()  # for .once, the item that opens the file counts, too
         ledger.repeats.clear()
         self._has_caught_up = True
         return True
 
-    def _repeat(self, repeat: Repeat) -> bool:
+    def _repeat(self, repeat: Replay) -> bool:
         try:
             repeat.action()
         except Error as error:
@@ -277,13 +277,13 @@ class Resuming:
 
     def _missing_state(self, first: int, pending: Item | None = None) -> str:
         """What the items from `first` on need, and would lack; or "". The `pending` item is not in the ledger yet."""
-        from ...sql.resuming.looking_ahead import Look
+        from ...sql.resuming.looking_ahead import LookAhead
 
-        def describe(ledger: Ledger, item: Item, script: str) -> Nested | None:
+        def describe(ledger: Ledger, item: Item, script: str) -> NestedInput | None:
             use = _describe(self._shell, ledger, item, script)
             return None if use is None else use.nested
 
-        return Look(self._ledger, first, describe).what_is_missing(pending, self._sources, self.later)
+        return LookAhead(self._ledger, first, describe).what_is_missing(pending, self._sources, self.later)
 
 
 class _Point:
@@ -317,7 +317,7 @@ class _Point:
         return self.sent_twice
 
 
-def _describe(shell: Shell, ledger: Ledger, item: Item, script: str) -> Use | None:
+def _describe(shell: Shell, ledger: Ledger, item: Item, script: str) -> CommandUse | None:
     """Tell the ledger what an item does. Returns the use of a command, if it is one or stands for one."""
     text = item.text
     try:
@@ -349,7 +349,7 @@ def _may_begin_rebuild(statement: Statement) -> bool:
     )
 
 
-def _missing_file(output: Output) -> str:
+def _missing_file(output: OutputTarget) -> str:
     """Its path, if the file has got results and is no longer there; otherwise ""."""
     is_file = output.path and not output.path.startswith("|")
     return output.path if is_file and output.has_results and not os.path.exists(output.path) else ""

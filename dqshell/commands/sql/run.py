@@ -14,7 +14,7 @@ from ...driver.routing.databases import look_up
 from ...errors import Cancelled, ConfigurationError, Error, ExitCode
 from ...output.console import Console
 from ...output.report import shortened
-from ...sql.resuming.upcoming import Nested
+from ...sql.resuming.upcoming import NestedInput
 from ...sql.script_file import check_script
 from ...sqltext.parameters import parameter_names
 from ...system.shell_command import GIVEN, shell_command
@@ -22,7 +22,7 @@ from ..framework import parsing
 from ..framework.call import Call, Quit, open_console
 from ..framework.catalog import COMMANDS
 from ..framework.options import is_address, is_to_be_run, sql_options
-from ..framework.parsing import ORDER, Kind
+from ..framework.parsing import ORDER, ValueKind
 from ..framework.unknown_words import how_to_complete, is_no_sql, mistaken_database, probable_command, resembles_sql
 from .interpreter import Interpreter
 
@@ -52,8 +52,8 @@ def _is_prompt(call: Call, statements: Sequence[str]) -> bool:
 
 # The options exist already, because they were needed to find the command. To make them again would slow the start.
 @click.command(cls=parsing.Command, params=[*parsing.options_of(sql_options)])
-@click.argument("database", type=Kind("DATABASE"), required=False)
-@click.argument("sql", type=Kind("SQL"), nargs=-1)
+@click.argument("database", type=ValueKind("DATABASE"), required=False)
+@click.argument("sql", type=ValueKind("SQL"), nargs=-1)
 def sql(call: Call, *words: str) -> int:
     """Run SQL: at a prompt, from arguments, from files, or from stdin.
 
@@ -358,7 +358,7 @@ def _run_inputs(interpreter: Interpreter, call: Call, statements: Sequence[str])
     inputs += [(option, next(given[option])) for option in call.values.get(ORDER, ()) if option in given]
     if not inputs:
         interpreter.run_lines(call.environment.stdin)
-    scripts = [Nested(text=text) if option == "execute" else Nested(text) for option, text in inputs]
+    scripts = [NestedInput(text=text) if option == "execute" else NestedInput(text) for option, text in inputs]
     for done, (option, text) in enumerate(inputs, 1):
         interpreter.resuming.later = scripts[done:]
         if option == "execute":

@@ -9,7 +9,7 @@ from ...sqltext.quoting import quoted, text_literal
 from ...sqltext.schema import ForeignKey, SchemaObject
 from ...sqltext.statement import Statement
 from ...sqltext.tokens import outside_parentheses, tokens
-from ...sqltext.tree import GROUP, Node, read_tree, word_at, written
+from ...sqltext.tree import GROUP, TreeNode, read_tree, word_at, written
 from ...wire.values import Value
 
 _MAX_LITERAL_CHARACTERS = 100_000
@@ -35,19 +35,19 @@ def outside_trigger(sql: str, table: SchemaObject) -> Statement:
     return Statement(written(_without_trigger_words(read_tree(sql), table)))
 
 
-def _without_trigger_words(nodes: Sequence[Node], table: SchemaObject) -> list[Node]:
+def _without_trigger_words(nodes: Sequence[TreeNode], table: SchemaObject) -> list[TreeNode]:
     result = []
     place = 0
     while place < len(nodes):
         node, following = nodes[place], word_at(nodes, place + 1)
         if node.name in ("old", "new") and following == ".":
-            result.append(Node(_value_of(nodes[place + 2].name, table)))
+            result.append(TreeNode(_value_of(nodes[place + 2].name, table)))
             place += 3
         elif node.word == "RAISE" and following == GROUP:
-            result.append(Node("NULL"))
+            result.append(TreeNode("NULL"))
             place += 2
         else:
-            result.append(Node(node.text, node.is_apart, _without_trigger_words(node.inside, table)))
+            result.append(TreeNode(node.text, node.is_apart, _without_trigger_words(node.inside, table)))
             place += 1
     return result
 

@@ -48,7 +48,7 @@ def most_rows(width: int) -> int:
 
 
 @dataclass(eq=False)
-class Rejected:
+class RejectedRow:
     """A row that could not be inserted: its origin as given to `Bulk.add`, its values, and the reason."""
 
     origin: Any
@@ -170,11 +170,11 @@ class Batch:
         self.fell_short = False  # whether it has stopped without the good rows before the bad one
         self._is_saved = False  # whether there is a savepoint before the current rows
 
-    def rejected(self) -> Iterator[Rejected]:
+    def rejected(self) -> Iterator[RejectedRow]:
         """The bad rows, in order."""
         for (number, place), error in sorted(self.bad.items()):
             pack = self._packs[number]
-            yield Rejected(pack.origin(place), pack.row(place), error)
+            yield RejectedRow(pack.origin(place), pack.row(place), error)
 
     def insert(self, careful: bool) -> None:
         """Insert all rows, or with `careful` all except the bad ones. Raises BadRow."""

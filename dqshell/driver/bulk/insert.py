@@ -24,7 +24,7 @@ from ...system.log import Logger
 from ..node.signals import came_after_commit, without_statement
 from ..sessions.retry_rule import Attempts
 from ..sessions.session import Session
-from .batch import MAX_CAREFUL_BATCH_ROWS, BadRow, Batch, InsertStatement, Rejected, Row
+from .batch import MAX_CAREFUL_BATCH_ROWS, BadRow, Batch, InsertStatement, RejectedRow, Row
 from .merge import Merge, MergeStatement
 from .pack import Pack, size_of
 from .self_references import ParentsFirstBatch, SelfReference
@@ -85,13 +85,13 @@ class Bulk:
         has_orphan: Callable[[Pack], bool] | None = None,
         rows: int = MAX_BATCH_ROWS,
         size: int = MAX_BATCH_BYTES,
-        reject: Callable[[Rejected], object] | None = None,
+        reject: Callable[[RejectedRow], object] | None = None,
         careless: bool = False,
         is_view: bool = False,
         meanwhile: Callable[[], bool] | None = None,
     ) -> None:
         self.applied = self.not_new = self.settled = self.pending = self.doubtful = 0
-        self.stopped_at: Rejected | None = None
+        self.stopped_at: RejectedRow | None = None
         self.fell_short = False
         self._references = references
         self._has_orphan = has_orphan

@@ -26,7 +26,7 @@ _MAX_KEEPALIVE_PROBES = 127  # that the kernel allows; while an answer is awaite
 
 _RESET, _ORDERLY = struct.pack("ii", 1, 0), struct.pack("ii", 0, 0)  # struct linger
 
-# The fields of Linux's struct tcp_info that `Counters` has. Older kernels send fewer, and those count as 0.
+# The fields of Linux's struct tcp_info that `TcpCounters` has. Older kernels send fewer, and those count as 0.
 _INFO = struct.Struct("=2x B B 20x I 28x I 8x I 48x Q 16x I 4x I")
 
 
@@ -34,7 +34,7 @@ class Stalled(TimeoutError):
     """We have given a silent peer up, before the kernel would."""
 
 
-class Counters(NamedTuple):
+class TcpCounters(NamedTuple):
     """What the kernel has counted for one connection."""
 
     retransmits: int  # of the oldest packet that is not acknowledged
@@ -65,7 +65,7 @@ class Tcp:
         self._socket = sock
         self._process = os.getpid()
         self._discards = False
-        self._seen: Counters | None = None  # at the last look of this silence
+        self._seen: TcpCounters | None = None  # at the last look of this silence
         self._silent_since = self._acknowledged_at = 0.0
         self._is_probing = False
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -91,9 +91,9 @@ class Tcp:
             is_done = is_begun and wait(another.fileno(), POLLOUT, 1.0)
             return is_done and not another.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
 
-    def counters(self) -> Counters:
+    def counters(self) -> TcpCounters:
         info = self._socket.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _INFO.size)
-        return Counters(*_INFO.unpack(info.ljust(_INFO.size, b"\0")))
+        return TcpCounters(*_INFO.unpack(info.ljust(_INFO.size, b"\0")))
 
     def discard_at_end(self, on: bool) -> None:
         """Choose whether the end of the socket discards what was not delivered.

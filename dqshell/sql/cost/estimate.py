@@ -18,8 +18,8 @@ from ...sqltext.target import tables_read
 from ...sqltext.tokens import tokens
 from .catalog import Catalog, Queries
 from .loops import is_lookup
-from .nests import Nests
-from .outline import Outline, TooComplex
+from .nests import CostModel
+from .outline import QueryOutline, TooComplex
 from .plan import read_plan
 from .samples import Samples
 from .table_sizes import sizing
@@ -63,7 +63,7 @@ def huge_work(
     """
     try:
         statement = Statement(with_literals(statement.sql, params, _literal))
-        outline = Outline(reading_part(statement), Catalog(queries, schemas))
+        outline = QueryOutline(reading_part(statement), Catalog(queries, schemas))
         if len(outline.sources) < 2:
             return None
         result = _judge(queries, outline)
@@ -72,20 +72,20 @@ def huge_work(
     return result if result.is_huge else None
 
 
-def _judge(queries: Queries, outline: Outline) -> Estimate:
+def _judge(queries: Queries, outline: QueryOutline) -> Estimate:
     """The estimate for the parts that can be judged."""
     tables = {label: source.table for label, source in outline.sources.items() if source.table}
     stored = sorted(set(tables.values()))
     steps, *sizes = queries([f"EXPLAIN QUERY PLAN {outline.sql}", *map(sizing, stored)])
     plan = read_plan(steps)
     rows = {table: size for table, [(size,)] in zip(stored, sizes, strict=True)}
-    nests = Nests(plan, outline, rows, None)
+    nests = CostModel(plan, outline, rows, None)
     if nests.work.examined > _MAX_UNSAMPLED_ROWS:
         samples = Samples(rows)
         for _ in range(_ROUNDS_OF_SAMPLES):
-            Nests(plan, outline, rows, samples)  # only to learn which samples it needs
+            CostModel(plan, outline, rows, samples)  # only to learn which samples it needs
             samples.fetch(queries)
-        nests = Nests(plan, outline, rows, samples)
+        nests = CostModel(plan, outline, rows, samples)
     work = nests.work
 
     loops = [(step, tables[step.label]) for step in work.nest if step.label in tables]

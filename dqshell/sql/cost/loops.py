@@ -8,8 +8,8 @@ from typing import NamedTuple
 
 from ...sqltext.conditions import Condition
 from .catalog import StoredTable
-from .outline import Source
-from .plan import Step
+from .outline import QuerySource
+from .plan import PlanStep
 from .samples import Samples
 
 GUESSED_ROWS = 10  # rows for a value where nothing can be measured; SQLite assumes the same
@@ -23,21 +23,21 @@ class Loop(NamedTuple):
     answered: int = 0  # how many other conditions its index answers
 
 
-class Context(NamedTuple):
+class LoopContext(NamedTuple):
     """How often something runs, what the loops around it read, and the conditions that connect them."""
 
     runs: float = 1
-    sources: tuple[Source, ...] = ()
+    sources: tuple[QuerySource, ...] = ()
     conditions: tuple[Condition, ...] = ()
 
 
-def is_lookup(step: Step, table: StoredTable) -> bool:
+def is_lookup(step: PlanStep, table: StoredTable) -> bool:
     """Whether the loop searches for a whole primary key."""
     equal = {column for column, operator in step.terms if operator == "="}
     return "rowid" in equal or (bool(table.key) and equal.issuperset(table.key))
 
 
-def upper_bound(step: Step, source: Source, size: int, context: Context) -> Loop:
+def upper_bound(step: PlanStep, source: QuerySource, size: int, context: LoopContext) -> Loop:
     """What can be said without samples."""
     assert source.table is not None
     may_have_list = any(condition.operator in ("IN", "") for condition in (*context.conditions, *source.tests))
@@ -45,7 +45,9 @@ def upper_bound(step: Step, source: Source, size: int, context: Context) -> Loop
     return Loop(rows, rows)
 
 
-def measured(step: Step, source: Source, size: int, samples: Samples, context: Context, listed: float) -> Loop:
+def measured(
+    step: PlanStep, source: QuerySource, size: int, samples: Samples, context: LoopContext, listed: float
+) -> Loop:
     """The likely rows. `listed`: those of the subquery after IN that follows the loop in the plan, or 1."""
     table = source.table
     assert table is not None
@@ -91,7 +93,9 @@ def _answers(table: StoredTable, column: str, operator: str, condition: Conditio
     return condition.column is not None and condition.column.name in names and condition.operator in operators[operator]
 
 
-def rows_for_a_value(source: Source, columns: list[str], size: int, samples: Samples, context: Context) -> float:
+def rows_for_a_value(
+    source: QuerySource, columns: list[str], size: int, samples: Samples, context: LoopContext
+) -> float:
     """How many rows a search of these columns finds, for values that come from the loops around it."""
     assert source.table is not None
     if not all(map(source.table.has, columns)):
@@ -106,7 +110,7 @@ def rows_for_a_value(source: Source, columns: list[str], size: int, samples: Sam
     return max(spread.average * skew, min(spread.average * spread.skew, size / max(context.runs, 1)))
 
 
-def _partners(searched: Source, columns: list[str], context: Context) -> Iterator[tuple[StoredTable, str]]:
+def _partners(searched: QuerySource, columns: list[str], context: LoopContext) -> Iterator[tuple[StoredTable, str]]:
     """The columns of the outer loops that these are compared with."""
     pairs = [(each.column, each.other) for each in context.conditions if each.column and each.other]
     for one, other in [*pairs, *(pair[::-1] for pair in pairs)]:

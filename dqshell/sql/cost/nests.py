@@ -10,9 +10,9 @@ from math import inf, prod, sqrt
 
 from ...sqltext.conditions import ColumnName, Condition
 from .catalog import StoredTable
-from .loops import GUESSED_ROWS, Context, Loop, measured, rows_for_a_value, upper_bound
-from .outline import Outline, Select, Source
-from .plan import Step
+from .loops import GUESSED_ROWS, Loop, LoopContext, measured, rows_for_a_value, upper_bound
+from .outline import QueryOutline, QuerySource, Select
+from .plan import PlanStep
 from .samples import Samples
 
 _SMALL_TABLES = frozenset("json_each json_tree jsonb_each jsonb_tree sqlite_temp_master sqlite_temp_schema".split())
@@ -21,16 +21,16 @@ _MAX_ESTIMATED_ROWS = 1e30  # keeps products finite
 
 
 @dataclass
-class Work:
+class QueryCost:
     """What one run of a query or subquery costs."""
 
     examined: float = 0
     sorted: float = 0
     result: float = 0  # the rows that it yields
     peak: float = -1  # the rows that its costliest loop examines
-    nest: list[Step] = field(default_factory=list)  # that loop, after those around it
+    nest: list[PlanStep] = field(default_factory=list)  # that loop, after those around it
 
-    def add(self, part: Work, times: float = 1, around: tuple[Step, ...] = ()) -> None:
+    def add(self, part: QueryCost, times: float = 1, around: tuple[PlanStep, ...] = ()) -> None:
         self.examined += part.examined * times
         self.sorted += part.sorted * times
         if part.peak * times >= self.peak:
@@ -44,55 +44,57 @@ class _Nest:
 
     is_grouped: bool
     rows: float = 1  # that pass the innermost one
-    loops: tuple[Step, ...] = ()  # for a subquery, its own loops
-    sources: tuple[Source, ...] = ()
-    once: Work = field(default_factory=Work)
-    repeated: Work = field(default_factory=Work)  # the part that a LIMIT can cut short
-    for_each_result: Work = field(default_factory=Work)
+    loops: tuple[PlanStep, ...] = ()  # for a subquery, its own loops
+    sources: tuple[QuerySource, ...] = ()
+    once: QueryCost = field(default_factory=QueryCost)
+    repeated: QueryCost = field(default_factory=QueryCost)  # the part that a LIMIT can cut short
+    for_each_result: QueryCost = field(default_factory=QueryCost)
 
     def enter(self, loop: Loop) -> None:
         visited = max(loop.visited, 1)  # even a search that finds nothing is work
-        self.repeated.add(Work(visited, peak=visited), max(self.rows, 1), self.loops)
+        self.repeated.add(QueryCost(visited, peak=visited), max(self.rows, 1), self.loops)
         self.rows = min(self.rows * loop.passed, _MAX_ESTIMATED_ROWS)
 
 
-class Nests:
+class CostModel:
     """Works out the cost of a plan. Without `samples`, that is an upper bound. What cannot be judged is one row."""
 
-    def __init__(self, plan: Step, outline: Outline, sizes: dict[StoredTable, int], samples: Samples | None) -> None:
+    def __init__(
+        self, plan: PlanStep, outline: QueryOutline, sizes: dict[StoredTable, int], samples: Samples | None
+    ) -> None:
         self._outline = outline
         self._sizes = sizes
         self._samples = samples
         self._makers = {step.label: step for step in plan.walk() if step.makes_table}
-        self._made: dict[str, Work] = {}
-        self.work = self._query(plan, Context(), inf)
+        self._made: dict[str, QueryCost] = {}
+        self.work = self._query(plan, LoopContext(), inf)
 
-    def _query(self, parent: Step, context: Context, wanted: float) -> Work:
+    def _query(self, parent: PlanStep, context: LoopContext, wanted: float) -> QueryCost:
         """The work of the steps below `parent`, if no more than `wanted` rows are taken from them."""
         if any(step.is_loop for step in parent.steps):
             return self._nest(parent, context, wanted)
         if any(step.text == "RECURSIVE STEP" for step in parent.steps):
             return self._recursion(parent, wanted)
-        work = Work()
+        work = QueryCost()
         for step in parent.steps:
             part = self._query(step, context, wanted)
             work.add(part)
             work.result += part.result
         return work
 
-    def _recursion(self, parent: Step, wanted: float) -> Work:
-        self._made[parent.label] = Work(result=1)  # each round reads one row of the table itself
+    def _recursion(self, parent: PlanStep, wanted: float) -> QueryCost:
+        self._made[parent.label] = QueryCost(result=1)  # each round reads one row of the table itself
         limits = [each.select.limit for each in self._outline.sources.values() if each.select.label == parent.label]
         rounds = min([wanted, *limits])
         if rounds == inf:
             rounds = 1
-        work = Work(result=rounds)
+        work = QueryCost(result=rounds)
         for step in parent.steps:
             times = rounds if step.text == "RECURSIVE STEP" else 1
-            work.add(self._query(step, Context(times), inf), times)
+            work.add(self._query(step, LoopContext(times), inf), times)
         return work
 
-    def _nest(self, parent: Step, outside: Context, wanted: float) -> Work:
+    def _nest(self, parent: PlanStep, outside: LoopContext, wanted: float) -> QueryCost:
         selects = self._selects(parent)
         conditions = tuple(condition for select in selects for condition in select.conditions)
         filters = _filters(conditions)
@@ -101,8 +103,8 @@ class Nests:
         may_stop = not sorts and all(select.streams for select in selects)
 
         nest = _Nest(is_grouped=any(select.groups for select in selects))
-        for step, following in pairwise([*parent.steps, Step("")]):
-            context = Context(outside.runs * nest.rows, outside.sources + nest.sources, conditions)
+        for step, following in pairwise([*parent.steps, PlanStep("")]):
+            context = LoopContext(outside.runs * nest.rows, outside.sources + nest.sources, conditions)
             if step.is_loop:
                 self._prepare(step, nest, context, wanted if may_stop and not filters else inf)
                 loop = self._loop(step, following, context)
@@ -112,7 +114,7 @@ class Nests:
                 self._add_subquery(step, nest, context)
 
         result = self._grouped(nest.rows, selects)
-        work = Work(result=min(result, wanted), sorted=_sorted(nest.rows, wanted, sorts))
+        work = QueryCost(result=min(result, wanted), sorted=_sorted(nest.rows, wanted, sorts))
         # A filter of which nothing is known may never match, and then no LIMIT is reached.
         stops = may_stop and filters <= 0 and nest.rows > wanted and self._samples is not None
         work.add(nest.once)
@@ -120,19 +122,19 @@ class Nests:
         work.add(nest.for_each_result, result if sorts else work.result, nest.loops)
         return work
 
-    def _add_subquery(self, step: Step, nest: _Nest, context: Context) -> None:
+    def _add_subquery(self, step: PlanStep, nest: _Nest, context: LoopContext) -> None:
         if not step.says("CORRELATED"):
-            nest.once.add(self._subquery(step, Context()))
+            nest.once.add(self._subquery(step, LoopContext()))
         elif any(select.is_in_result for select in self._selects(step)):
             # After GROUP BY, it runs only once for a frequent value.
             nest.for_each_result.add(self._subquery(step, context._replace(sources=()) if nest.is_grouped else context))
         else:
             nest.repeated.add(self._subquery(step, context), nest.rows, nest.loops)
 
-    def _subquery(self, step: Step, context: Context) -> Work:
+    def _subquery(self, step: PlanStep, context: LoopContext) -> QueryCost:
         return self._query(step, context, 1 if step.says("SCALAR") else inf)
 
-    def _prepare(self, step: Step, nest: _Nest, context: Context, wanted: float) -> None:
+    def _prepare(self, step: PlanStep, nest: _Nest, context: LoopContext, wanted: float) -> None:
         """Add what is done before a loop can run, and note where its rows come from."""
         source = self._outline.sources.get(step.label)
         if source and source.table and step.says("AUTOMATIC"):
@@ -159,10 +161,10 @@ class Nests:
             nest.loops += tuple(self._made[label].nest)
         nest.sources += self._ungrouped_sources(label)
 
-    def _loop(self, step: Step, following: Step, context: Context) -> Loop:
+    def _loop(self, step: PlanStep, following: PlanStep, context: LoopContext) -> Loop:
         source = self._outline.sources.get(step.label)
         if step.branches:
-            rows = sum(self._loop(branch, Step(""), context).visited for branch in step.branches)
+            rows = sum(self._loop(branch, PlanStep(""), context).visited for branch in step.branches)
             return Loop(rows, rows, 1)
         if source is None or source.table is None:
             rows = self._other_rows(step, source, context)
@@ -179,16 +181,16 @@ class Nests:
             return loop._replace(passed=max(loop.passed, 1))
         return loop
 
-    def _listed(self, step: Step, otherwise: int) -> float:
+    def _listed(self, step: PlanStep, otherwise: int) -> float:
         """The number of values after an IN, if this step finds them."""
         if not step.says("LIST SUBQUERY"):
             return otherwise
         made = dict(self._made)  # its work is added later
-        rows = self._subquery(step, Context()).result
+        rows = self._subquery(step, LoopContext()).result
         self._made = made
         return rows
 
-    def _other_rows(self, step: Step, source: Source | None, context: Context) -> float:
+    def _other_rows(self, step: PlanStep, source: QuerySource | None, context: LoopContext) -> float:
         """The rows of a loop that reads no stored table."""
         if constant := _CONSTANT_ROWS.match(step.text):
             return int(constant[1] or 1)
@@ -199,7 +201,7 @@ class Nests:
         name = source.name if source else ""
         return GUESSED_ROWS if name in _SMALL_TABLES or name.startswith("pragma_") else 1
 
-    def _searched(self, step: Step, label: str, context: Context) -> float:
+    def _searched(self, step: PlanStep, label: str, context: LoopContext) -> float:
         """The rows of a subquery that have one value. Columns that cannot be traced are taken for a key."""
         assert self._samples is not None
         for source in self._ungrouped_sources(label):
@@ -225,7 +227,7 @@ class Nests:
                 rows = min(rows, prod(values))
         return rows
 
-    def _selects(self, parent: Step) -> list[Select]:
+    def _selects(self, parent: PlanStep) -> list[Select]:
         """The SELECTs that SQLite has merged into the loops below this step."""
         selects = []
         for step in parent.steps:
@@ -236,14 +238,14 @@ class Nests:
                 select = None if select.label in self._makers else self._outline.reader_of(select)
         return selects
 
-    def _ungrouped_sources(self, label: str) -> tuple[Source, ...]:
+    def _ungrouped_sources(self, label: str) -> tuple[QuerySource, ...]:
         """What a subquery reads, if values are as frequent in its result as they are there."""
         sources = [self._outline.sources.get(step.label) for step in self._made[label].nest]
         is_grouped = any(select.groups for select in self._selects(self._makers[label]))
         return () if is_grouped else tuple(filter(None, sources))
 
 
-def _sorted(rows: float, wanted: float, sorts: list[Step]) -> float:
+def _sorted(rows: float, wanted: float, sorts: list[PlanStep]) -> float:
     """The rows that are sorted. To keep only the first few takes about a tenth of the time."""
     if not sorts:
         return 0

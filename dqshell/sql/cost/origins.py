@@ -13,7 +13,7 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from ...sqltext.conditions import ColumnName, column_name
-from ...sqltext.tree import Node, items, word_at
+from ...sqltext.tree import TreeNode, items, word_at
 
 
 class TracedColumn(NamedTuple):
@@ -23,7 +23,7 @@ class TracedColumn(NamedTuple):
     origins: tuple[ColumnName, ...] = ()
 
 
-def traced_result(clause: Sequence[Node], sources: Mapping[str, Sequence[TracedColumn]]) -> list[TracedColumn]:
+def traced_result(clause: Sequence[TreeNode], sources: Mapping[str, Sequence[TracedColumn]]) -> list[TracedColumn]:
     """The columns that follow the word SELECT. `sources` has those of each item of FROM, by its label."""
     columns: list[TracedColumn] = []
     for item in items(clause[1:] if word_at(clause, 0) in ("DISTINCT", "ALL") else clause):

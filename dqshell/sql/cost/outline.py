@@ -13,7 +13,7 @@ from itertools import count
 from math import inf
 
 from ...sqltext.conditions import ColumnName, Condition, column_name, conditions
-from ...sqltext.tree import GROUP, Node, items, read_tree, split, word_at, written
+from ...sqltext.tree import GROUP, TreeNode, items, read_tree, split, word_at, written
 from .catalog import Catalog, StoredTable
 from .origins import TracedColumn, renamed, traced_compound, traced_result
 
@@ -36,7 +36,7 @@ class Select:
     """A single SELECT. A compound query has several."""
 
     label: str  # of the subquery after FROM, view or common table that it belongs to; otherwise ""
-    sources: list[Source] = field(default_factory=list)
+    sources: list[QuerySource] = field(default_factory=list)
     conditions: list[Condition] = field(default_factory=list)  # except the `tests` of its sources
     groups: list[ColumnName | None] = field(default_factory=list)  # of GROUP BY or DISTINCT; None for an expression
     limit: float = inf  # with the OFFSET
@@ -49,7 +49,7 @@ class Select:
         """Whether each row that it finds becomes a row of its result at once, unless that is sorted."""
         return not (self.aggregates or self.groups or self.needs_all_rows)
 
-    def source_of(self, column: ColumnName | None) -> Source | None:
+    def source_of(self, column: ColumnName | None) -> QuerySource | None:
         """The one of its stored tables that has this column."""
         for source in self.sources:
             if column and source.table and column.table in ("", source.label) and source.table.has(column.name):
@@ -58,7 +58,7 @@ class Select:
 
 
 @dataclass(eq=False)
-class Source:
+class QuerySource:
     """One item of a FROM clause."""
 
     label: str
@@ -89,16 +89,16 @@ class _Scope:
         return _Scope(dict(self.common_tables), dict(self.aliases))
 
 
-class Outline:
+class QueryOutline:
     """The copy of a query as `sql`, and its `sources` by their labels. Raises TooComplex."""
 
     def __init__(self, sql: str, catalog: Catalog) -> None:
-        self.sources: dict[str, Source] = {}
+        self.sources: dict[str, QuerySource] = {}
         self._catalog = catalog
         self._results: dict[str, list[TracedColumn]] = {}  # by the label of a query
         self._labels = (f"dqshell_{number}" for number in count())
         catalog.load_tables_of(sql)
-        whole = Node(GROUP, inside=read_tree(sql))
+        whole = TreeNode(GROUP, inside=read_tree(sql))
         self._query(whole, _Scope())
         self.sql = written(whole.inside)
 
@@ -107,7 +107,7 @@ class Outline:
         readers = [source.select for source in self.sources.values() if source.query == select.label]
         return readers[-1] if select.label and readers else None
 
-    def _query(self, group: Node, scope: _Scope, label: str = "") -> list[Select]:
+    def _query(self, group: TreeNode, scope: _Scope, label: str = "") -> list[Select]:
         """Read the query in these parentheses, and replace it with its copy."""
         scope = scope.inner()
         nodes = group.inside
@@ -132,7 +132,7 @@ class Outline:
             select.needs_all_rows |= compares_rows
         return selects
 
-    def _common_tables(self, clause: list[Node], scope: _Scope) -> None:
+    def _common_tables(self, clause: list[TreeNode], scope: _Scope) -> None:
         definitions = items(clause[2:] if word_at(clause, 1) == "RECURSIVE" else clause[1:])
         for name, *_ in definitions:
             scope.common_tables[name.name] = label = next(self._labels)
@@ -144,9 +144,9 @@ class Outline:
                 names = [name[0].name for name in items(definition[1].inside)]
                 self._results[label] = renamed(self._results[label], names)
 
-    def _select(self, clauses: dict[str, list[Node]], scope: _Scope, label: str) -> Select:
+    def _select(self, clauses: dict[str, list[TreeNode]], scope: _Scope, label: str) -> Select:
         select = Select(label, limit=_limit(clauses.get("LIMIT", [])))
-        filters: list[list[Node]] = []
+        filters: list[list[TreeNode]] = []
         if "FROM" in clauses:
             clauses["FROM"] = self._from(clauses["FROM"], select, scope, filters)
         for nodes in [*filters, clauses.get("WHERE", [])]:
@@ -163,7 +163,9 @@ class Outline:
         select.groups = _groups(clauses)
         return select
 
-    def _from(self, clause: list[Node], select: Select, scope: _Scope, filters: list[list[Node]]) -> list[Node]:
+    def _from(
+        self, clause: list[TreeNode], select: Select, scope: _Scope, filters: list[list[TreeNode]]
+    ) -> list[TreeNode]:
         """Read a FROM clause, add the expressions in it to `filters`, and return its copy."""
         outside = scope.inner()
         parts = split(clause, (",", "JOIN", "ON", "USING"))
@@ -181,12 +183,12 @@ class Outline:
                 self._source(nodes, select, scope, outside)
         return _joined(parts)
 
-    def _source(self, nodes: list[Node], select: Select, scope: _Scope, outside: _Scope) -> None:
+    def _source(self, nodes: list[TreeNode], select: Select, scope: _Scope, outside: _Scope) -> None:
         """Read `[schema.]name [(arguments)] [[AS] alias]`, or the same for a subquery, and put in the label."""
         if len(self.sources) > _MAX_SOURCES:
             raise TooComplex
         end = 3 if word_at(nodes[:-1], 1) == "." else 1
-        source = Source(next(self._labels), select, nodes[end - 1].name)
+        source = QuerySource(next(self._labels), select, nodes[end - 1].name)
         self.sources[source.label] = source
         select.sources.append(source)
         head = self._resolve(source, nodes[:end], outside)
@@ -199,9 +201,9 @@ class Outline:
             del rest[0]
         alias = source.name if word_at(rest, 0) in _NO_ALIASES else rest.pop(0).name
         scope.aliases[alias] = source.label
-        nodes[:] = [*head, Node(f"AS {source.label} "), *rest]
+        nodes[:] = [*head, TreeNode(f"AS {source.label} "), *rest]
 
-    def _trace(self, source: Source) -> None:
+    def _trace(self, source: QuerySource) -> None:
         """Give a source its columns, and tell the stored tables that it reads under which names it passes on theirs."""
         if source.table:
             source.columns = [TracedColumn(name, (ColumnName(source.label, name),)) for name in source.table.columns]
@@ -213,12 +215,12 @@ class Outline:
                     outer_names[ColumnName(source.label, column.name)] = origin.name
                     outer_names[ColumnName("", column.name)] = origin.name
 
-    def _resolve(self, source: Source, head: list[Node], scope: _Scope) -> list[Node]:
+    def _resolve(self, source: QuerySource, head: list[TreeNode], scope: _Scope) -> list[TreeNode]:
         """Find out what a source is. Returns what stands for it in the copy."""
         schema = head[0].name if len(head) > 1 else ""
         if not schema and source.name in scope.common_tables:
             source.query = scope.common_tables[source.name]
-            return [Node(source.query)]
+            return [TreeNode(source.query)]
         if not head[0].is_subquery:
             view = self._catalog.view(schema, source.name)
             if not view:
@@ -229,7 +231,7 @@ class Outline:
         self._query(head[0], scope, source.label)
         return head
 
-    def _expressions(self, nodes: list[Node], select: Select, scope: _Scope, is_result: bool) -> None:
+    def _expressions(self, nodes: list[TreeNode], select: Select, scope: _Scope, is_result: bool) -> None:
         for place, node in enumerate(nodes):
             before, after = word_at(nodes, place - 1), word_at(nodes, place + 1)
             if before == "IN" and node.text != GROUP and after not in (".", GROUP):
@@ -241,7 +243,7 @@ class Outline:
                 is_window = after == "OVER" or (after == "FILTER" and word_at(nodes, place + 3) == "OVER")
                 aggregates = _is_aggregate(before.lower(), node) and not is_window
                 if before == "COUNT" and word_at(node.inside, 0) in ("", "*"):
-                    node.inside = [Node("1")]  # the plan of a plain count(*) has no alias
+                    node.inside = [TreeNode("1")]  # the plan of a plain count(*) has no alias
                 select.needs_all_rows |= is_window
                 select.aggregates |= aggregates
                 self._expressions(node.inside, select, scope, is_result and not aggregates)
@@ -249,31 +251,31 @@ class Outline:
                 _rename(node, scope.aliases[node.name])
 
 
-def _rename(node: Node, label: str) -> None:
+def _rename(node: TreeNode, label: str) -> None:
     node.text = label
     node.is_apart = True
 
 
-def _joined(parts: Sequence[tuple[str, list[Node]]]) -> list[Node]:
-    return [node for keyword, nodes in parts for node in (Node(keyword), *nodes) if node.text]
+def _joined(parts: Sequence[tuple[str, list[TreeNode]]]) -> list[TreeNode]:
+    return [node for keyword, nodes in parts for node in (TreeNode(keyword), *nodes) if node.text]
 
 
-def _as_subquery(view: str) -> Node:
+def _as_subquery(view: str) -> TreeNode:
     nodes = read_tree(view)
     begin = [node.word for node in nodes].index("AS")
     columns, body = nodes[begin - 1].inside, nodes[begin + 1 :]
     if columns:
         body = read_tree(f"WITH dqshell_view({written(columns)}) AS ({written(body)}) SELECT * FROM dqshell_view")
-    return Node(GROUP, inside=body)
+    return TreeNode(GROUP, inside=body)
 
 
-def _is_aggregate(function: str, arguments: Node) -> bool:
+def _is_aggregate(function: str, arguments: TreeNode) -> bool:
     if function in ("min", "max"):
         return len(items(arguments.inside)) == 1
     return function in _AGGREGATES
 
 
-def _replace_min_or_max(clauses: dict[str, list[Node]]) -> None:
+def _replace_min_or_max(clauses: dict[str, list[TreeNode]]) -> None:
     """Turn a lone min(x) or max(x) into ORDER BY x LIMIT 1. Only then does the plan tell whether an index has it."""
     result = clauses.get("SELECT", [])
     if word_at(result, 0) not in ("MIN", "MAX") or word_at(result, 1) != GROUP:
@@ -281,16 +283,16 @@ def _replace_min_or_max(clauses: dict[str, list[Node]]) -> None:
     is_alone = not any(node.word in (",", "OVER", GROUP) for node in result[2:])
     if is_alone and column_name(result[1].inside) and clauses.keys() <= {"", "SELECT", "FROM", "WHERE"}:
         clauses["ORDER"] = read_tree(f"BY {written(result[1].inside)}")
-        clauses["LIMIT"] = [Node("1")]
+        clauses["LIMIT"] = [TreeNode("1")]
         del result[0]
 
 
-def _limit(clause: list[Node]) -> float:
+def _limit(clause: list[TreeNode]) -> float:
     numbers = [written(part).strip() for _, part in split(clause, (",", "OFFSET"))]
     return sum(float(number) if number.isdecimal() else inf for number in numbers)
 
 
-def _groups(clauses: dict[str, list[Node]]) -> list[ColumnName | None]:
+def _groups(clauses: dict[str, list[TreeNode]]) -> list[ColumnName | None]:
     result = clauses.get("SELECT", [])
     is_distinct = word_at(result, 0) == "DISTINCT"
     columns = [dict(split(item, ["AS"])) for item in items(result[1:] if is_distinct else result)]

@@ -15,11 +15,11 @@ _TERM = re.compile(r"(.+?)([=<>])[(?,)]+")
 
 
 @dataclass
-class Step:
+class PlanStep:
     """A line of a plan. Of the loops among the `steps` below it, each runs inside of the one before."""
 
     text: str
-    steps: list[Step] = field(default_factory=list)
+    steps: list[PlanStep] = field(default_factory=list)
 
     @property
     def is_loop(self) -> bool:
@@ -39,7 +39,7 @@ class Step:
         return match[1] if match else ""
 
     @property
-    def branches(self) -> list[Step]:
+    def branches(self) -> list[PlanStep]:
         """For a loop that uses an index for each side of an OR, those searches."""
         return [step for branch in self.steps for step in branch.steps if step.is_loop]
 
@@ -53,17 +53,17 @@ class Step:
     def says(self, words: str) -> bool:
         return f" {words} " in f" {self.text} "
 
-    def walk(self) -> Iterator[Step]:
+    def walk(self) -> Iterator[PlanStep]:
         yield self
         for step in self.steps:
             yield from step.walk()
 
 
-def read_plan(rows: Sequence[Sequence[Any]]) -> Step:
-    root = Step("")
-    steps: dict[int, Step] = {}
+def read_plan(rows: Sequence[Sequence[Any]]) -> PlanStep:
+    root = PlanStep("")
+    steps: dict[int, PlanStep] = {}
     for number, parent, _, text in rows:
-        step = Step(text)
+        step = PlanStep(text)
         steps.get(parent, root).steps.append(step)
         steps[number] = step
     return root

@@ -2,18 +2,18 @@
 
 Such a parameter is fresh until a statement uses it, or anything is changed. While it is, a resumed run computes it
 again, which is the same as if the script had been slower. After that, a resumed run would need exactly the same value,
-so the parameter counts as a `State` (see ledger.py).
+so the parameter counts as a `ProcessState` (see ledger.py).
 """
 
 from __future__ import annotations
 
 from ...sqltext.parameters import numbered_names
-from .needs import Needs, State
+from .needs import Needs, ProcessState
 
 _KIND = "parameter"
 
 
-class Computed:
+class ComputedValues:
     """Keeps a state in `needs` for each of them that is no longer fresh."""
 
     def __init__(self, needs: Needs) -> None:
@@ -27,10 +27,10 @@ class Computed:
         return self.needs.names(_KIND)
 
     @property
-    def states(self) -> list[State]:
+    def states(self) -> list[ProcessState]:
         return [self.needs.states[_KIND, name] for name in self.names]
 
-    def set(self, name: str, expression: str, state: State, is_constant: bool, uses_state: bool) -> bool:
+    def set(self, name: str, expression: str, state: ProcessState, is_constant: bool, uses_state: bool) -> bool:
         """An item sets a parameter. `state` is what that would be. Returns whether the item can be repeated for now."""
         keys = _keys(expression)
         for key in keys:
@@ -67,7 +67,7 @@ class Computed:
     def end_freshness(self, number: int) -> list[int]:
         """Behind this item, none is fresh. Returns the numbers of the items that can no longer be repeated."""
         for name, what in self._fresh.items():
-            self.needs.states[_KIND, name] = State(number, what)
+            self.needs.states[_KIND, name] = ProcessState(number, what)
         items = self._fresh_items
         self._fresh, self._fresh_items = {}, []
         return items

@@ -7,8 +7,8 @@ What an item leaves is one of three things:
 
 - It is in a database or a file, and stays there. The item is skipped.
 - It is in the process or its connection, and follows from the item's text. The item is repeated: see `repeats`.
-- It is in the process or its connection, and cannot be made again. That is a `State`. The script can be resumed behind
-  the item only if the rest does not use it.
+- It is in the process or its connection, and cannot be made again. That is a `ProcessState`. The script can be resumed
+  behind the item only if the rest does not use it.
 """
 
 from __future__ import annotations
@@ -19,14 +19,14 @@ from copy import copy
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from ...driver.sessions.counters import set_by
-from ...output.report import Place
+from ...output.report import InputPlace
 from ...sqltext.counters import COUNTERS, TOTAL_CHANGES, counters_called
 from ...sqltext.statement import BEGIN, COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, SAVEPOINT, Statement
-from .computed import Computed
-from .needs import Key, Needs, State
+from .computed import ComputedValues
+from .needs import Key, Needs, ProcessState
 
 if TYPE_CHECKING:
-    from .temporary import Temporary
+    from .temporary import TemporaryTracker
 
 _T = TypeVar("_T")
 
@@ -40,14 +40,14 @@ _TOTAL_SHOWN = ("total of .changes", "")
 _SHOWING_VERBS = ("SHOW", "DESC", "DESCRIBE")  # of MySQL
 
 
-class Repeat(NamedTuple):
+class Replay(NamedTuple):
     """What a resumed run does in place of an earlier item."""
 
-    place: Place
+    place: InputPlace
     action: Callable[[], object]
 
 
-class Output(NamedTuple):
+class OutputTarget(NamedTuple):
     """The file or |COMMAND that gets the results.
 
     open              opens it again; the argument says whether to keep what it has
@@ -57,7 +57,7 @@ class Output(NamedTuple):
     """
 
     path: str
-    place: Place
+    place: InputPlace
     open: Callable[[bool], object]
     is_for_one_item: bool
     can_be_continued: bool
@@ -83,11 +83,11 @@ class Ledger:
     """
 
     def __init__(self, first: int = 1, skips_transactions: bool = False) -> None:
-        self.place = Place(None, 0, 0)
+        self.place = InputPlace(None, 0, 0)
         self.number = 0
-        self.repeats: dict[int, Repeat] = {}
+        self.repeats: dict[int, Replay] = {}
         self.needs = Needs()
-        self.output: Output | None = None
+        self.output: OutputTarget | None = None
         self.obstacle = ""
         self.obstacle_at = 0
         self.began = 0
@@ -100,8 +100,8 @@ class Ledger:
         self._skips_transactions = skips_transactions  # as --transaction does
         self._savepoints: list[str] = []  # with "" for a BEGIN
         # Few scripts need these, so they are made on first use.
-        self._temporary: Temporary | None = None
-        self._computed: Computed | None = None
+        self._temporary: TemporaryTracker | None = None
+        self._computed: ComputedValues | None = None
         self._deferred_at = 0  # the item that has set defer_foreign_keys, until a transaction ends
         self._scripts: dict[str, int] = {}  # the files whose items were counted, and the first item that read each
         self._written: dict[str, int] = {}  # files, and the last item that wrote each
@@ -127,11 +127,11 @@ class Ledger:
     def lost_counters(self) -> list[str]:
         return self.needs.names(_COUNTER)
 
-    def begin(self, place: Place) -> None:
+    def begin(self, place: InputPlace) -> None:
         """The next item begins."""
         self.place, self.number = place, place.number
 
-    def end(self, place: Place | None) -> None:
+    def end(self, place: InputPlace | None) -> None:
         """The item at this place has ended. One that runs a script ends after all the items in that."""
         if self.output is not None and self.output.is_for_one_item and self.output.place is not place:
             self.send_to(None)
@@ -146,7 +146,7 @@ class Ledger:
         """The item sets something, and this action sets it again."""
         self.set_at = self.number
         if self.is_skipping:
-            self.repeats[self.number] = Repeat(self.place, action)
+            self.repeats[self.number] = Replay(self.place, action)
 
     def obstruct(self, reason: str, since: int = 0) -> None:
         """The script cannot be resumed behind the current item, or behind the item `since`."""
@@ -155,7 +155,7 @@ class Ledger:
             self.obstacle, self.obstacle_at = reason, since
 
     def _make(self, key: Key, what: str, is_guarded: bool = False) -> None:
-        self.needs.states[key] = State(self.number, what, is_guarded)
+        self.needs.states[key] = ProcessState(self.number, what, is_guarded)
 
     # Statements.
 
@@ -253,11 +253,11 @@ class Ledger:
         if not savepoints:
             self.began = 0
 
-    def _temporary_objects(self) -> Temporary:
+    def _temporary_objects(self) -> TemporaryTracker:
         if self._temporary is None:
-            from .temporary import Temporary
+            from .temporary import TemporaryTracker
 
-            self._temporary = Temporary(self.needs)
+            self._temporary = TemporaryTracker(self.needs)
         return self._temporary
 
     def connects(self) -> None:
@@ -270,9 +270,9 @@ class Ledger:
     # Parameters.
 
     @property
-    def computed(self) -> Computed:
+    def computed(self) -> ComputedValues:
         if self._computed is None:
-            self._computed = Computed(self.needs)
+            self._computed = ComputedValues(self.needs)
         return self._computed
 
     def sets_parameter(self, name: str, expression: str, is_constant: bool, set_again: Callable[[], object]) -> None:
@@ -280,7 +280,7 @@ class Ledger:
         uses_state = not is_constant and self.names(expression)
         for counter in counters_called(expression):
             uses_state |= self.needs.use((_COUNTER, counter), self.number)
-        state = State(self.number, f"the value that {name} got at {self.where()}, which may be another one now")
+        state = ProcessState(self.number, f"the value that {name} got at {self.where()}, which may be another one now")
         if self.computed.set(name, expression, state, is_constant, uses_state):
             self.repeat(set_again)
 
@@ -301,7 +301,7 @@ class Ledger:
 
     # Files.
 
-    def send_to(self, output: Output | None) -> None:
+    def send_to(self, output: OutputTarget | None) -> None:
         """The item chooses where results go; None is stdout."""
         self.output = output
         self.needs.states.pop(_OUTPUT, None)

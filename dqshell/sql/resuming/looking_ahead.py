@@ -10,18 +10,18 @@ from subprocess import DEVNULL, PIPE, Popen
 from typing import BinaryIO
 
 from ...errors import Error
-from ...output.report import Place
-from ...system.environment import Reader
+from ...output.report import InputPlace
+from ...system.environment import InputFile
 from ..script import Item
 from ..script_file import open_script, readable
 from .ledger import Ledger
-from .needs import State
+from .needs import ProcessState
 from .shell_lines import files_printed
-from .upcoming import Nested, OutOfSight, Source
+from .upcoming import InputNotVisible, NestedInput, ScriptPieces
 
 _MAX_SCRIPT_DEPTH = 25  # levels of scripts
 
-Describe = Callable[[Ledger, Item, str], Nested | None]
+Describe = Callable[[Ledger, Item, str], NestedInput | None]
 """Tells a ledger what an item of the script with this path does. Returns the items that it runs, if there are some."""
 
 
@@ -29,7 +29,7 @@ class _Decided(Exception):
     """No further item can change the verdict."""
 
 
-class Look:
+class LookAhead:
     """Describes items to a copy of the ledger before their turn, for a run that begins with the item `first`."""
 
     def __init__(self, ledger: Ledger, first: int, describe: Describe) -> None:
@@ -38,7 +38,9 @@ class Look:
         self._describe = describe
         self._depth = 0
 
-    def what_is_missing(self, pending: Item | None, sources: Sequence[Source], later: Sequence[Nested]) -> str:
+    def what_is_missing(
+        self, pending: Item | None, sources: Sequence[ScriptPieces], later: Sequence[NestedInput]
+    ) -> str:
         """Say what that run would lack; "" if nothing.
 
         `sources` are the open scripts, with the innermost last, and `later` the inputs after them. `pending` is the
@@ -58,16 +60,16 @@ class Look:
                 self._enter(nested)
         except _Decided:
             pass
-        except OutOfSight:
+        except InputNotVisible:
             if self._unguarded() and self._missed() is None:
                 return f"the rest cannot be read in advance, and may need {self._unguarded()[0].what}"
         missed = self._missed()
         return "" if missed is None else f"the rest needs {missed.what}"
 
-    def _missed(self) -> State | None:
+    def _missed(self) -> ProcessState | None:
         return self._ledger.needs.missed(self._first)
 
-    def _unguarded(self) -> list[State]:
+    def _unguarded(self) -> list[ProcessState]:
         return [state for state in self._ledger.needs.lacking(self._first) if not state.is_guarded]
 
     def _check_that_more_matters(self) -> None:
@@ -80,21 +82,21 @@ class Look:
         for item in items:
             if self._missed() or not ledger.needs.lacking(self._first):
                 raise _Decided
-            place = Place(script, item.line, max(ledger.number + 1, self._first))
+            place = InputPlace(script, item.line, max(ledger.number + 1, self._first))
             ledger.begin(place)
             if nested := self._describe(ledger, item, script):
                 self._enter(nested)
             ledger.end(place)
 
-    def _enter(self, nested: Nested) -> None:
+    def _enter(self, nested: NestedInput) -> None:
         self._check_that_more_matters()
         if self._depth == _MAX_SCRIPT_DEPTH:
-            raise OutOfSight
+            raise InputNotVisible
         self._depth += 1
         if nested.path:
             self._look_into(nested.path)
         else:
-            self._look_at(Source([f"{nested.text}\n"]).further(may_wait=True), "")
+            self._look_at(ScriptPieces([f"{nested.text}\n"]).further(may_wait=True), "")
         self._depth -= 1
 
     def _look_into(self, path: str) -> None:
@@ -102,12 +104,12 @@ class Look:
         is_command = path.startswith("|")
         files = files_printed(path[1:]) if is_command else [path]
         if files is None or not (is_command or os.path.isfile(path)) or any(map(self._may_change, files)):
-            raise OutOfSight
+            raise InputNotVisible
         try:
             with _output_of(path[1:]) if is_command else open_script(path) as file:
-                self._look_at(Source(readable(file, path)).further(may_wait=True), path)
+                self._look_at(ScriptPieces(readable(file, path)).further(may_wait=True), path)
         except Error:
-            raise OutOfSight from None
+            raise InputNotVisible from None
 
     def _may_change(self, path: str) -> bool:
         """Whether the file may be another one when its turn comes."""
@@ -121,9 +123,9 @@ class Look:
 
 @contextmanager
 def _output_of(command: str) -> Iterator[BinaryIO]:
-    """Raises OutOfSight at the end if the command fails."""
+    """Raises InputNotVisible at the end if the command fails."""
     with Popen(command, shell=True, stdin=DEVNULL, stdout=PIPE, stderr=DEVNULL) as process:
         assert process.stdout is not None
-        yield BufferedReader(Reader(process.stdout.fileno(), closefd=False))
+        yield BufferedReader(InputFile(process.stdout.fileno(), closefd=False))
     if process.returncode:
-        raise OutOfSight
+        raise InputNotVisible

@@ -8,7 +8,7 @@ Key = tuple[str, str]
 """A kind of state, and its name."""
 
 
-class State(NamedTuple):
+class ProcessState(NamedTuple):
     """Something that exists only in the process that has run the item `made_at`.
 
     what        its description, for messages
@@ -24,8 +24,8 @@ class Needs:
     """The states that exist now, and the last item that has used each state."""
 
     def __init__(self) -> None:
-        self.states: dict[Key, State] = {}
-        self._last_uses: dict[State, int] = {}
+        self.states: dict[Key, ProcessState] = {}
+        self._last_uses: dict[ProcessState, int] = {}
 
     def names(self, kind: str) -> list[str]:
         return [name for known, name in self.states if known == kind]
@@ -45,10 +45,10 @@ class Needs:
         """Nobody will resume before the next item."""
         self._last_uses.clear()
 
-    def lacking(self, first: int) -> list[State]:
+    def lacking(self, first: int) -> list[ProcessState]:
         """The states that exist now, but would not in a run that begins with the item `first`."""
         return [state for state in self.states.values() if state.made_at < first]
 
-    def missed(self, first: int) -> State | None:
+    def missed(self, first: int) -> ProcessState | None:
         """A state that such a run would lack, although one of its items has used it."""
         return next((state for state, last in self._last_uses.items() if state.made_at < first <= last), None)

@@ -5,32 +5,32 @@ from __future__ import annotations
 from ...sqltext.quoting import fold, folded_name
 from ...sqltext.statement import Statement
 from ...sqltext.tokens import tokens
-from .needs import Key, Needs, State
+from .needs import Key, Needs, ProcessState
 
 # The kinds of their states.
 _NAMED = "temporary table, view or index"
 _UNNAMED = "temporary trigger or attached database"  # it also acts on statements that do not name it
 
 
-class Temporary:
+class TemporaryTracker:
     """Keeps a state in `needs` for each of them. In doubt, an object still exists, and is used."""
 
     def __init__(self, needs: Needs) -> None:
         self.needs = needs
         self._trigger_tables: dict[str, str] = {}
-        self._before_transaction: dict[Key, State] = {}
-        self._dropped: dict[Key, State] = {}  # in the open transaction
+        self._before_transaction: dict[Key, ProcessState] = {}
+        self._dropped: dict[Key, ProcessState] = {}  # in the open transaction
 
     def create(self, statement: Statement, number: int, where: str) -> None:
         states, target = self.needs.states, statement.target
         if target is None:
             *_, name = tokens(statement.sql)
-            states[_UNNAMED, folded_name(name)] = State(number, f"the database that is attached at {where}")
+            states[_UNNAMED, folded_name(name)] = ProcessState(number, f"the database that is attached at {where}")
             return
         kind, name = _NAMED, fold(target.name)
         if target.kind == "trigger":
             kind, self._trigger_tables[name] = _UNNAMED, _table_of_trigger(statement.sql, target.end)
-        states.setdefault((kind, name), State(number, f"the temporary {target.kind} {target.name} from {where}"))
+        states.setdefault((kind, name), ProcessState(number, f"the temporary {target.kind} {target.name} from {where}"))
 
     def remove(self, statement: Statement) -> None:
         """Follow a DROP, a DETACH, or an ALTER, which may rename a table."""

@@ -17,18 +17,18 @@ _MAX_BYTES_AHEAD = 16 << 20
 Piece = tuple[str | bytes, list[Item]]
 
 
-class Nested(NamedTuple):
+class NestedInput(NamedTuple):
     """Items that are yet to be read: those of a file or |COMMAND, or of a text."""
 
     path: str = ""
     text: str = ""
 
 
-class OutOfSight(Exception):
+class InputNotVisible(Exception):
     """The rest of the input cannot be seen yet."""
 
 
-class Source:
+class ScriptPieces:
     """The pieces of one script, each with its items, as `Script.read` yields them.
 
     name     the path of the script, if it has one
@@ -64,26 +64,26 @@ class Source:
         return items
 
     def further(self, may_wait: bool) -> Iterator[Item]:
-        """The items after those `at_hand`. Raises OutOfSight if there are too many, or if they are yet to be written
-        and it may not wait for that."""
+        """The items after those `at_hand`. Raises InputNotVisible if there are too many, or if they are yet to be
+        written and it may not wait for that."""
         size = 0
         for text, items in list(self._ahead):
             size += len(text)
             yield from items
         if self._failure is not None or not (may_wait or _is_complete(self.file)):
-            raise OutOfSight
+            raise InputNotVisible
         while size < _MAX_BYTES_AHEAD:
             try:
                 piece = next(self._reading, None)
             except (Error, Cancelled, OSError) as failure:
                 self._failure = failure
-                raise OutOfSight from None
+                raise InputNotVisible from None
             if piece is None:
                 return
             self._ahead.append(piece)
             size += len(piece[0])
             yield from piece[1]
-        raise OutOfSight
+        raise InputNotVisible
 
 
 def _is_complete(file: object) -> bool:

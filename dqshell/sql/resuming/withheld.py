@@ -14,7 +14,7 @@ from ...system import directories, state_file
 from ...system.interrupts import note
 
 
-class Withheld:
+class WithheldRecord:
     """The record of one script. `identity` tells it from other scripts, and from the same one on other databases."""
 
     def __init__(self, identity: object) -> None:
@@ -25,7 +25,7 @@ class Withheld:
         """Why the last run cannot be resumed at this number; "" if nothing is known against it."""
         try:
             return state_file.load(self.path, lambda reasons: str(reasons.get(str(first), "")))
-        except (OSError, state_file.Damaged):
+        except (OSError, state_file.DamagedState):
             return ""
 
     def replace(self, reasons: dict[int, str]) -> None:

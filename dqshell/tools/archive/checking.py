@@ -12,17 +12,17 @@ from ...applications import PLAIN, Application
 from ...data_directory.damage import entries
 from ...data_directory.names import ClosedSegment
 from ...system.progress import ReportProgress
-from ..recovery.database_copies import Copies
+from ..recovery.database_copies import DatabaseCopies
 from ..recovery.diagnosis import UNCHECKED
 from ..recovery.inspect import read_and_check
 from ..recovery.packed import SUFFIX, PackedFolder
 from ..recovery.saved_member import application_in
 from .accepted_gaps import accepted_among
-from .survey import part_of
+from .summary import part_of
 
 
 @dataclass
-class Problems:
+class ArchiveProblems:
     """What a check has found wrong with an archive."""
 
     texts: list[str] = field(default_factory=list)
@@ -34,7 +34,7 @@ class Problems:
 
 
 def check_archive(
-    files: PackedFolder, problems: Problems, progress: ReportProgress
+    files: PackedFolder, problems: ArchiveProblems, progress: ReportProgress
 ) -> Iterator[tuple[int, int, float, float]]:
     """Read everything, and let SQLite check the databases at the end of each part.
 
@@ -65,7 +65,7 @@ def _check_run(
     files: PackedFolder,
     run: Sequence[ClosedSegment],
     bases: Sequence[int],
-    problems: Problems,
+    problems: ArchiveProblems,
     progress: ReportProgress,
 ) -> None:
     """Check the files of a run, and rebuild its databases from each snapshot in `bases` up to the next one."""
@@ -74,7 +74,7 @@ def _check_run(
         problems.has_damaged_file = True
     for base, end in pairwise([*bases, run[-1].last]):
         progress(f"checking entries {base + 1} to {end}")
-        with closing(Copies()) as copies:
+        with closing(DatabaseCopies()) as copies:
             directory = read_and_check(files.during(base, end), copies, progress)
             problems.application = application_in(copies)
         problems.addresses = [member.address for member in directory.members]

@@ -11,7 +11,7 @@ from time import time as now
 from ...data_directory.chain import Chain, chain
 from ...data_directory.configuration import decode_snapshot_meta
 from ...data_directory.contents import Fingerprint, fingerprint
-from ...data_directory.damage import Damaged, Finding, entries
+from ...data_directory.damage import Damaged, FileFinding, entries
 from ...data_directory.directory import read_directory
 from ...data_directory.files import Folder, HeldFolder
 from ...data_directory.log import LogReader
@@ -29,8 +29,8 @@ from ..history.outline import read_effect
 from ..recovery.data_places import DataPlace
 from ..recovery.file_times import SLACK_SECONDS
 from ..recovery.packed import END_INDEX
-from ..recovery.packed_file import Mark
-from .store import Store
+from ..recovery.packed_file import TimeMark
+from .store import ArchiveStore
 
 _log = Logger(__name__)
 
@@ -59,7 +59,7 @@ class ArchiveRun:
         return self.is_left_behind and not self.new
 
 
-def copy_new(directory: DataPlace, store: Store, copied: ArchiveRun, oldest: float = 0.0) -> None:
+def copy_new(directory: DataPlace, store: ArchiveStore, copied: ArchiveRun, oldest: float = 0.0) -> None:
     """Copy what is new, and what the archive has lost, and describe it in `copied`.
 
     `oldest` is the time from which on the archive keeps everything. Raises Error; the archive is whole nevertheless.
@@ -82,7 +82,13 @@ class _Copier:
     """
 
     def __init__(
-        self, shown: str, files: Folder, store: Store, copied: ArchiveRun, oldest: float, is_compared: bool = False
+        self,
+        shown: str,
+        files: Folder,
+        store: ArchiveStore,
+        copied: ArchiveRun,
+        oldest: float,
+        is_compared: bool = False,
     ) -> None:
         self.oldest = oldest
         self.is_compared = is_compared  # entry by entry, which is better than by the sum in a mark
@@ -97,7 +103,7 @@ class _Copier:
         self.mark = store.last  # the end of the archive before this run
         self.is_checked = False
         self.sum = self.term = 0
-        self.damage: list[Finding] = []
+        self.damage: list[FileFinding] = []
         self.waiting: list[Entry] = []  # new entries of the segment that is being read
         self.source: ByteSource | None = None
 
@@ -183,7 +189,7 @@ class _Copier:
                     ) from None
         raise Error(f"{os.path.join(self.shown, name)} has changed while it was read", advice="Try again.")
 
-    def first_mark(self, new: list[Entry], time: float) -> list[Mark]:
+    def first_mark(self, new: list[Entry], time: float) -> list[TimeMark]:
         """Return a mark with the time of entry 1, if that is among these entries.
 
         A segment has only the time of its last entry, but other files are from the node's start.
@@ -191,7 +197,7 @@ class _Copier:
         if new[0].index > 1 or len(new) == 1:
             return []
         times = [self.files.modified(name) for name in self.files.names() if name in _EARLIEST_FILES]
-        return [Mark(1, min([time, *times]), new[0].term, 1, 0)]
+        return [TimeMark(1, min([time, *times]), new[0].term, 1, 0)]
 
     def fill_gaps(self) -> None:
         """Copy the entries that the archive lacks before its last one, as far as the node has them."""
@@ -307,7 +313,9 @@ class _Copier:
     def write_snapshot(self, snapshot: SnapshotName) -> None:
         """Copy a snapshot if it is sound, because --keep removes everything before it."""
         time = min(self.files.modified(snapshot.file), now())
-        mark = Mark(snapshot.index, time, snapshot.term, since=snapshot.index + 1, sum=0)  # a checksum of no entries
+        mark = TimeMark(
+            snapshot.index, time, snapshot.term, since=snapshot.index + 1, sum=0
+        )  # a checksum of no entries
         for name in (snapshot.file, snapshot.file + META):
             with self.files.source(name) as source:
                 try:
@@ -323,7 +331,7 @@ class _Copier:
             self.store.last = mark
 
 
-def _take_back(shown: str, files: Folder, store: Store, copied: ArchiveRun) -> bool:
+def _take_back(shown: str, files: Folder, store: ArchiveStore, copied: ArchiveRun) -> bool:
     """Remove entries that were never committed, if the node has later ones instead.
 
     Returns whether the node's log continues the archive now. Raises Error.
@@ -357,14 +365,14 @@ def _take_back(shown: str, files: Folder, store: Store, copied: ArchiveRun) -> b
     return True
 
 
-def _fingerprints(files: Folder, store: Store) -> tuple[_Entries, _Entries]:
+def _fingerprints(files: Folder, store: ArchiveStore) -> tuple[_Entries, _Entries]:
     """Return the fingerprints of a node's entries, and those of the archive from the same entry on."""
     theirs = read_directory(files).entries
     ours = read_directory(store.files.during(min(theirs, default=0), END_INDEX)).entries
     return theirs, ours or _entries_after_gap(store)
 
 
-def _entries_after_gap(store: Store) -> _Entries:
+def _entries_after_gap(store: ArchiveStore) -> _Entries:
     """Return the fingerprints of the archive's last entries, which need no snapshot before them."""
     found: _Entries = {}
 
@@ -397,7 +405,7 @@ def _members_of(files: Folder) -> set[tuple[int, str]]:
     return {(member.id, member.address) for member in read_directory(files).members}
 
 
-def _other_cluster(shown: str, store: Store) -> Error:
+def _other_cluster(shown: str, store: ArchiveStore) -> Error:
     return Error(
         f"{shown} lacks entries that {store.path} has: the cluster was restored or recovered, or is another one",
         advice="Keep this archive, and name a new folder. If other nodes have more, use the directory of one of them.",

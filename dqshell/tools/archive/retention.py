@@ -7,8 +7,8 @@ from ...data_directory.files import Folder
 from ...system.log import Logger
 from ...wording import duration
 from ..history.reach import reach_of, shown_time
-from .store import Store
-from .survey import survey
+from .store import ArchiveStore
+from .summary import summarize_archive
 
 _log = Logger(__name__)
 
@@ -40,15 +40,15 @@ def why_too_seldom(node: Folder, every: int | None, last: int, before: int | Non
     return ""
 
 
-def remove_old(store: Store, oldest: float, keep: float) -> list[str]:
+def remove_old(store: ArchiveStore, oldest: float, keep: float) -> list[str]:
     """Remove what is before the time `oldest`, which is `keep` seconds ago.
 
     If anything went, returns notices of what went and what is left. Raises OSError.
     """
-    before = survey(store.files).parts[0]
+    before = summarize_archive(store.files).parts[0]
     if not store.remove_before(oldest):
         return []
-    parts = survey(store.files).parts
+    parts = summarize_archive(store.files).parts
     first = parts[0].base or parts[0].first
     _log.info("removed the entries before %d from the archive", first)
     since = parts[0].since

@@ -16,10 +16,10 @@ from ...data_directory.segments import COMMAND, FIRST_BATCH_OFFSET, Entry, encod
 from ...data_directory.source import ByteSource, checksum
 from ...errors import Error
 from ...system.atomic_file import AtomicFile, explained, lock
-from ..history.outline import Outline
+from ..history.outline import SegmentOutline
 from ..recovery.file_times import SLACK_SECONDS
 from ..recovery.packed import END_INDEX, SUFFIX, PackedFolder, is_packed
-from ..recovery.packed_file import Mark, pack
+from ..recovery.packed_file import TimeMark, pack
 from ..recovery.saved_member import MEMBER
 
 _SEGMENTS_PER_MERGE = 64
@@ -31,7 +31,7 @@ _KEEP_MERGED_SECONDS = 3600.0  # seconds until a merged segment is removed, beca
 MOVE_IT = "Move that file out of the archive. The next run copies it again, if the node still has its entries."
 
 
-class Store:
+class ArchiveStore:
     """The folder of an archive, opened for writing. Only one process at a time can have it open. Raises Error."""
 
     def __init__(self, path: str) -> None:
@@ -50,7 +50,7 @@ class Store:
             os.close(self._lock)
             raise
 
-    def __enter__(self) -> Store:
+    def __enter__(self) -> ArchiveStore:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -80,7 +80,7 @@ class Store:
         for name in leftovers:  # a killed process has left them
             os.unlink(os.path.join(self.path, name))
 
-    def _last_mark(self) -> Mark | None:
+    def _last_mark(self) -> TimeMark | None:
         """Return the mark of the archive's last entry, which a segment or a snapshot has; None if it is empty."""
         ends = [(segment.last, segment.file) for segment in self.files.segments()[-1:]]
         ends += [(snapshot.index, snapshot.file) for snapshot in self.files.snapshots()[-1:]]
@@ -92,7 +92,9 @@ class Store:
             raise Error(f"cannot read {self.path}: {error}", advice=MOVE_IT) from None
         return max(marks, key=lambda mark: mark.entry, default=None)
 
-    def write(self, name: str, size: int, pieces: Iterable[bytes], marks: Sequence[Mark], outline: bytes = b"") -> None:
+    def write(
+        self, name: str, size: int, pieces: Iterable[bytes], marks: Sequence[TimeMark], outline: bytes = b""
+    ) -> None:
         """Compress `pieces`, which have `size` bytes, to a file. Raises Error."""
         path = self._path_of(name)
         with explained("write", path):
@@ -103,7 +105,7 @@ class Store:
                 atomic.publish()
 
     def write_entries(
-        self, source: ByteSource, entries: Sequence[Entry], time: float, marks: Sequence[Mark] = ()
+        self, source: ByteSource, entries: Sequence[Entry], time: float, marks: Sequence[TimeMark] = ()
     ) -> None:
         """Write entries from one of the node's segments as a new file: after the last one, or into a gap.
 
@@ -125,9 +127,9 @@ class Store:
                 if entry.index >= since:
                     total = crc32(piece, total)
         last = entries[-1]
-        mark = Mark(last.index, min(time, now()), last.term, since, total)
+        mark = TimeMark(last.index, min(time, now()), last.term, since, total)
         head = encode_head([(entry.term, entry.type, entry.size) for entry in entries], crc)
-        size, outline = len(head), Outline()
+        size, outline = len(head), SegmentOutline()
         for entry in entries:
             outline.add(source, entry, size)
             size += entry.size
@@ -189,7 +191,7 @@ class Store:
 
     def _join_outlines(self, segments: Iterable[ClosedSegment]) -> bytes:
         """Return the outline of the segment that `_join_segments` makes of these."""
-        outline, shift = Outline(), 0
+        outline, shift = SegmentOutline(), 0
         for segment in segments:
             with self.files.source(segment.file) as source:
                 for batch in read_batches(source):

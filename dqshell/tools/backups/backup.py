@@ -32,7 +32,7 @@ from ...system.progress import ReportProgress, ignore
 from ...system.shell_command import shell_command
 from ..recovery.packed import PackedFolder
 from ..recovery.page_file import PageFile, is_machine_failure
-from ..recovery.soundness import Verdict, check_file
+from ..recovery.soundness import IntegrityResult, check_file
 from .companions import logs_of, manifest_of
 from .compressed import compress
 from .dump import CopyOptions, fetch, no_database
@@ -102,7 +102,9 @@ def publish(
     return manifest
 
 
-def check_copy(main: AtomicFile, database: str, check: Callable[[], Verdict], notice: Notice, advice: str) -> None:
+def check_copy(
+    main: AtomicFile, database: str, check: Callable[[], IntegrityResult], notice: Notice, advice: str
+) -> None:
     """Check a whole copy, which is kept whatever the result.
 
     If it is damaged, it gets its name but no manifest, and Error is raised with this advice.

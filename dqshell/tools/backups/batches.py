@@ -17,7 +17,7 @@ from ...errors import Abandoned, Cancelled, Error, ExitCode, Interrupted, Outcom
 from ...sqltext.quoting import fold
 from ...system.log import Logger
 from .filling import SharedBatch
-from .loading import Loading
+from .loading import BackupLoader
 from .staging import Staging
 from .unfinished import UNFINISHED, how_to_clean_up, restore_command
 
@@ -27,7 +27,7 @@ _MAX_LATE_INDEX_ROWS = 1_000_000  # rows of a table whose index is created quick
 _INTERRUPT_CLEANUP_SECONDS = 2.0  # seconds for the cleanup; the user does not want to wait for a leader
 
 
-class Batches:
+class BatchedRestore:
     """One restore in batches.
 
     replaces  the tables and views that the plan has found
@@ -36,7 +36,7 @@ class Batches:
     saved     the path of a backup of it; or ""
     """
 
-    def __init__(self, loading: Loading, replaces: Sequence[str], force: bool, empties: bool, saved: str) -> None:
+    def __init__(self, loading: BackupLoader, replaces: Sequence[str], force: bool, empties: bool, saved: str) -> None:
         self._loading = loading
         self._session = loading.session
         self._source = loading.source

@@ -10,16 +10,16 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from itertools import count
 
-from ...applications.facts import Identities, TrustTable
+from ...applications.facts import IdentityColumns, TrustTable
 from ...driver import Value
 from ...sqltext.quoting import quoted
 from ...sqltext.schema import ForeignKey
 from .member_edits import Edit
-from .roster import Pair, Roster, Row, Trusted
+from .roster import Pair, Roster, Row, TrustEntry
 from .sqlite_file import SqliteFile
 
 
-def missing_certificates(saved: Roster, live: Roster) -> dict[Value, Trusted]:
+def missing_certificates(saved: Roster, live: Roster) -> dict[Value, TrustEntry]:
     """The present entries that the backup lacks, or has without their certificate."""
     return {
         key: entry
@@ -31,7 +31,7 @@ def missing_certificates(saved: Roster, live: Roster) -> dict[Value, Trusted]:
 class CertificateEdits:
     """The edits for the file `source`, whose roster `saved` has its certificates in the form `trust`."""
 
-    def __init__(self, identities: Identities, trust: TrustTable, source: SqliteFile, saved: Roster) -> None:
+    def __init__(self, identities: IdentityColumns, trust: TrustTable, source: SqliteFile, saved: Roster) -> None:
         self._dependents = identities.dependents
         self._trust = trust
         self._source = source
@@ -56,7 +56,7 @@ class CertificateEdits:
         for entry in added.values():
             yield from self._add(entry)
 
-    def _outdated(self, live: Roster, pairs: Sequence[Pair], added: Collection[Trusted]) -> list[Value]:
+    def _outdated(self, live: Roster, pairs: Sequence[Pair], added: Collection[TrustEntry]) -> list[Value]:
         """The fingerprints that the members had at the time of the backup, and have no longer."""
         saved = self._saved
         former = {key: entry.name for key, entry in saved.certificates.items() if key not in live.certificates}
@@ -88,7 +88,7 @@ class CertificateEdits:
                 yield from self._cascade(key.table, f"{quoted(key.columns[0])} IN ({parents})", [*followed, key])
         yield f"DELETE FROM {table} WHERE {condition}"
 
-    def _add(self, entry: Trusted) -> Iterator[Edit]:
+    def _add(self, entry: TrustEntry) -> Iterator[Edit]:
         identity_id = self._new_id(self._trust.name)
         yield self._insert(self._trust.name, {"id": identity_id, **entry.row})
         link = self._trust.link

@@ -17,7 +17,7 @@ from ...errors import DataError, Error
 from ...sqltext.quoting import quoted, text_literal, unquoted
 from ...sqltext.schema import Column
 from ...system.progress import ReportProgress
-from .sqlite_file import SqliteFile, StoredTable
+from .sqlite_file import FileTable, SqliteFile
 
 UTF8 = "UTF-8"
 
@@ -31,7 +31,7 @@ _UNPACKED = (
 )
 
 
-class Contents:
+class FileValues:
     """The values in a file. Raises Error.
 
     A backup is restored exactly. In any other file, words such as "true" in a BOOLEAN column become what they mean,
@@ -66,7 +66,7 @@ class Contents:
     def _first_row(self, table: str, columns: Sequence[str]) -> Sequence[Any]:
         return next(self._source.rows(table, columns, 1))[0]
 
-    def _look_at(self, table: StoredTable) -> None:
+    def _look_at(self, table: FileTable) -> None:
         counts = self._first_row(table.name, [_COUNT_NUL.format(column) for column in table.columns])
         self._with_nul[table.name] = {
             column: count for column, count in zip(table.columns, counts, strict=True) if count

@@ -203,19 +203,19 @@ def _not_leading(connection: Connection, doubt: str) -> NotLeader:
     )
 
 
-class NotSafe(EndangersServer):
+class DumpUnsafe(EndangersServer):
     """DUMP may crash the node, so it was not sent."""
 
     is_passing = False  # whether that is so only for this node, and only for now
 
 
-class NotSafeNow(NotSafe):
+class DumpUnsafeNow(DumpUnsafe):
     """Another node may be safe to ask, or this one later."""
 
     is_passing = True
 
 
-class Lags(NotSafeNow):
+class FollowerMayLag(DumpUnsafeNow):
     """A follower has lost its leader, and may lack what makes DUMP safe."""
 
 
@@ -310,7 +310,7 @@ class _Copy:
                 advice = f"A backup from the leader is safe. {how_to_rule_out_lag()}. {advice}"
             raise self._refusal(shape.danger, advice)
 
-    def _refusal(self, reason: str, advice: str, kind: type[NotSafe] = NotSafe) -> NotSafe:
+    def _refusal(self, reason: str, advice: str, kind: type[DumpUnsafe] = DumpUnsafe) -> DumpUnsafe:
         return kind(
             f"{self._connection.address} was not asked for a copy of {self._database!r}: dqlite 1.18.3 and later crash "
             f"when they copy a database that has just shrunk, and {reason}",
@@ -326,7 +326,7 @@ class _Copy:
         _, mark = split_weight(follower.describe().weight)
         if mark in (RestartMark.COMMITTING, RestartMark.LOST_COMMIT):  # the lost commit may have been a VACUUM
             reason = "this node may have kept a commit that the others do not have"
-            raise self._refusal(reason, "Restart it first.", NotSafeNow)
+            raise self._refusal(reason, "Restart it first.", DumpUnsafeNow)
         reason = "this node follows no leader that could rule that out"
         try:
             if address := leader_for(follower):
@@ -341,8 +341,8 @@ class _Copy:
         except DatabaseError as error:
             if not may_ask_another(error):
                 raise
-            raise self._refusal(f"{reason} ({error.message})", _OTHER_WAYS, NotSafeNow) from None
-        raise self._refusal(reason, _OTHER_WAYS, Lags)
+            raise self._refusal(f"{reason} ({error.message})", _OTHER_WAYS, DumpUnsafeNow) from None
+        raise self._refusal(reason, _OTHER_WAYS, FollowerMayLag)
 
     def _check_with(self, leader: Connection) -> None:
         """Ask the leader whether DUMP is safe, and give the follower time to catch up if that matters."""
@@ -354,7 +354,7 @@ class _Copy:
             return
         if not self._options.followers.keeps_up(self._connection, self._database, shape):
             advice = f"Run it again when the node follows the leader. {_OTHER_WAYS}"
-            raise self._refusal("this node has not caught up with the leader", advice, Lags)
+            raise self._refusal("this node has not caught up with the leader", advice, FollowerMayLag)
         self._refuse_if_unsafe(Shape.of(leader))  # somebody may have run VACUUM while we waited
 
     def _copy_by_sql(self, rows_to: str) -> tuple[int, int] | None:
@@ -390,13 +390,13 @@ class _Copy:
         return self._sizes_after_sql()
 
     def _announce_lock(self, shape: Shape) -> None:
-        """Raises NotSafe if it must not be taken."""
+        """Raises DumpUnsafe if it must not be taken."""
         if not self._options.may_lock:
             self._refuse_if_unsafe(shape)
         why = f"{self._database!r} has auto_vacuum, so this server can copy it safely only under the write lock"
         if self._options.readonly:
             advice = "--no-readonly allows that. On a node's machine, backup --directory DIR needs no lock."
-            raise NotSafe(f"{why}, and this session is read-only", advice=advice)
+            raise DumpUnsafe(f"{why}, and this session is read-only", advice=advice)
         size = readable_size(shape.pages * shape.page_size)
         self._options.listener.warning(f"{why}; other writers wait or fail while it stores {size}")
 

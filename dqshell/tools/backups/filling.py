@@ -11,9 +11,9 @@ from ...driver.bulk.insert import MAX_BATCH_BYTES, MAX_BATCH_ROWS, Bulk
 from ...driver.bulk.pack import size_of
 from ...sqltext.statement import Statement
 from ...system.progress import Throttle
-from .contents import Contents
+from .contents import FileValues
 from .restoring_session import RestoringSession
-from .sqlite_file import StoredTable
+from .sqlite_file import FileTable
 
 _WIDE_ROWS_PER_BATCH = 50  # in a batch, if each has more than MAX_PARAMS values
 _PAGE_BYTES = 4096  # bytes that even the smallest table or index adds to a commit
@@ -44,13 +44,13 @@ class SharedBatch:
             piece()
 
 
-class Filling:
+class TableFiller:
     """Copies tables: in the open transaction, or else in batches. `encoding` is that of the database.
 
     It counts the rows that were `read` from the file.
     """
 
-    def __init__(self, session: RestoringSession, contents: Contents, encoding: str, total: int) -> None:
+    def __init__(self, session: RestoringSession, contents: FileValues, encoding: str, total: int) -> None:
         self.read = 0
         self.total = total
         self._session = session
@@ -62,7 +62,7 @@ class Filling:
         """Add the rows of a table. Raises Error."""
         self._insert(table, columns, "", self._rows(table, columns))
 
-    def stage(self, table: StoredTable, prefix: str, shared: SharedBatch) -> int:
+    def stage(self, table: FileTable, prefix: str, shared: SharedBatch) -> int:
         """Add the rows of a table whose name has this `prefix`: with the `shared` batch if they fit. Raises Error.
 
         Returns how many bytes of a batch they count for, at most a whole one.

@@ -7,10 +7,10 @@ from collections.abc import Iterable, Sequence
 from ...errors import Error, ProgrammingError, Refused
 from ...sqltext.quoting import quoted
 from ...system.log import Logger
-from .contents import Contents
-from .filling import Filling
+from .contents import FileValues
+from .filling import TableFiller
 from .restoring_session import RestoringSession
-from .sqlite_file import SqliteFile, StoredTable
+from .sqlite_file import FileTable, SqliteFile
 from .staging import Staging
 from .trial import not_made
 from .unfinished import restore_command
@@ -18,13 +18,13 @@ from .unfinished import restore_command
 _log = Logger(__name__)
 
 
-class Loading:
+class BackupLoader:
     """Loads `source` into a database with this `encoding`. Each method needs a transaction, and raises Error."""
 
-    def __init__(self, session: RestoringSession, source: SqliteFile, contents: Contents, encoding: str) -> None:
+    def __init__(self, session: RestoringSession, source: SqliteFile, contents: FileValues, encoding: str) -> None:
         self.session = session
         self.source = source
-        self.filling = Filling(session, contents, encoding, sum(table.count for table in source.tables))
+        self.filling = TableFiller(session, contents, encoding, sum(table.count for table in source.tables))
         self.changed: list[str] = []  # afterwards: the columns in which the server has stored texts as numbers
         self.contents = contents
         self.encoding = encoding
@@ -91,7 +91,7 @@ class Loading:
             self._compare(table)
             self.changed += self.contents.changed_columns(table.name, self.session.value)
 
-    def _compare(self, table: StoredTable) -> None:
+    def _compare(self, table: FileTable) -> None:
         self.session.progress(f"counting the rows of {table.name}")
         count = self.session.value(f"SELECT count(*) FROM {quoted(table.name)}")
         if count != table.count:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ...applications.facts import Identities
+from ...applications.facts import IdentityColumns
 from ...driver import Value
 from ...sqltext.quoting import quoted
 from ...sqltext.schema import SchemaReader
@@ -35,7 +35,7 @@ def lower_versions(table: str, pairs: Sequence[Pair]) -> Iterator[Edit]:
                 yield f"UPDATE {table} SET {column} = ? WHERE id = ?", [number, old.row]
 
 
-def renumber(identities: Identities, saved: Roster, pairs: Sequence[Pair], schema: SchemaReader) -> Iterator[Edit]:
+def renumber(identities: IdentityColumns, saved: Roster, pairs: Sequence[Pair], schema: SchemaReader) -> Iterator[Edit]:
     """Change the ids, also in all rows that refer to them. Edits that go by the old ids must come first."""
     ids = {old.row: new.row for old, new in pairs if old.row != new.row}
     if not ids:

@@ -21,7 +21,7 @@ from dataclasses import replace
 from functools import partial
 
 from ... import applications
-from ...applications.facts import Identities, Listed
+from ...applications.facts import IdentityColumns, ListedMember
 from ...driver import Session
 from ...driver.routing.cluster_identity import FIRST_IDS
 from ...errors import Refused
@@ -48,7 +48,7 @@ class MemberCheck:
         self._warn = warn
         self._application = applications.PLAIN
         self._nodes: dict[int, str] = {}  # the addresses of dqlite's members, by id
-        self._compared: list[Listed] = []
+        self._compared: list[ListedMember] = []
         self._reloading: Reloading | None = None
 
     def reconcile(self) -> None:
@@ -116,7 +116,7 @@ class MemberCheck:
             return None
         return replace(live, members=members) if members else None
 
-    def _has_node(self, member: Listed) -> bool:
+    def _has_node(self, member: ListedMember) -> bool:
         if member.id is None:
             return member.address in self._nodes.values()
         if member.id not in self._nodes:
@@ -151,7 +151,7 @@ class MemberCheck:
         self._warn_of_missing([member for member in unpaired if not member.is_pending and not self._has_node(member)])
         self._reloading = Reloading.after_comparing(application, self._source, saved, live)
 
-    def _warn_of_missing(self, members: Sequence[Listed]) -> None:
+    def _warn_of_missing(self, members: Sequence[ListedMember]) -> None:
         application = self._application
         for member in members:
             remove = application.how_to_remove_missing(member, len(self._nodes))
@@ -177,7 +177,7 @@ class MemberCheck:
                 f"Upgrade {title} on all members, and run the restore again.",
             )
 
-    def _keep_identities(self, identities: Identities, saved: Roster, live: Roster, pairs: Sequence[Pair]) -> None:
+    def _keep_identities(self, identities: IdentityColumns, saved: Roster, live: Roster, pairs: Sequence[Pair]) -> None:
         title, file = self._application.title, self._source.name
         edits = {
             "names": list(member_edits.set_column(identities.table, "name", pairs)),
@@ -231,7 +231,7 @@ class MemberCheck:
                 self._without_identities(),
             )
 
-    def _lacks(self, joined: Sequence[Listed], saved: Roster, unpaired: Sequence[Listed]) -> Refused:
+    def _lacks(self, joined: Sequence[ListedMember], saved: Roster, unpaired: Sequence[ListedMember]) -> Refused:
         application = self._application
         what = f"{self._source.name} does not list {_named(joined)} among the members of {application.title}"
         if not application.identities:
@@ -267,5 +267,5 @@ class MemberCheck:
         return f" To read the file without restoring it, run:\n  {look}"
 
 
-def _named(members: Sequence[Listed]) -> str:
+def _named(members: Sequence[ListedMember]) -> str:
     return listed([f"{member.name} ({member.address})" if member.address else member.name for member in members])

@@ -13,7 +13,7 @@ from ...data_directory.source import PIECE_BYTES
 from ...errors import Error
 from ...system.atomic_file import explained, scratch_space
 from ...system.compression import is_compressed
-from ...system.environment import OutputFailed, Reader
+from ...system.environment import InputFile, OutputFailed
 from ...system.interrupts import raise_if_interrupted
 from ...system.progress import ReportProgress
 from ...system.scratch_folder import scratch_folder, write_leaving_room
@@ -29,7 +29,7 @@ def scratch_path() -> Iterator[str]:
 
 def open_pipe(path: str) -> BinaryIO:
     with explained("read", path):
-        return BufferedReader(Reader(path))
+        return BufferedReader(InputFile(path))
 
 
 def receive(stream: BinaryIO, name: str, path: str, progress: ReportProgress, database: str) -> None:

@@ -24,9 +24,9 @@ from ...system.log import Logger
 from ...system.progress import ReportProgress, ignore
 from ...system.shell_command import shell_command
 from ...wording import counted, listed, plural, readable_size
-from .batches import Batches
-from .contents import UTF8, Contents
-from .loading import Loading
+from .batches import BatchedRestore
+from .contents import UTF8, FileValues
+from .loading import BackupLoader
 from .restoring_session import RestoringSession, ask
 from .sqlite_file import SqliteFile
 from .staging import drop_leftovers
@@ -59,7 +59,7 @@ def plan(
 ) -> Restore:
     """Compare the file with the database. Raises Refused if something must not be replaced.
 
-    For `is_backup`, see Contents.
+    For `is_backup`, see FileValues.
     """
     present = content_of(session)
     check_name(session)
@@ -72,7 +72,7 @@ def plan(
         raise Refused(
             f"database {session.database!r} is not empty: it has {listed(present, _MAX_LISTED_NAMES)}", advice=advice
         )
-    return Restore(source, Contents(source, is_backup, progress), session, present, force)
+    return Restore(source, FileValues(source, is_backup, progress), session, present, force)
 
 
 def content_of(session: Session) -> list[str]:
@@ -120,7 +120,7 @@ class Restore:
     restored = "the whole file"  # for messages
 
     def __init__(
-        self, source: SqliteFile, contents: Contents, session: Session, replaces: Sequence[str], force: bool
+        self, source: SqliteFile, contents: FileValues, session: Session, replaces: Sequence[str], force: bool
     ) -> None:
         self.source = source
         self.contents = contents
@@ -138,7 +138,7 @@ class Restore:
             self._measure()
         self.no_swap = self._why_no_swap()
         self.must_save = bool(self.no_swap) and UNFINISHED not in replaces
-        self.loading = Loading(self._session, source, contents, self._encoding)
+        self.loading = BackupLoader(self._session, source, contents, self._encoding)
 
     def _measure(self) -> None:
         [(encoding, *numbers)] = ask(
@@ -308,7 +308,7 @@ class Restore:
     def _load(self, saved: str) -> None:
         try:
             if self.in_batches:
-                batches = Batches(self.loading, self.replaces, self._force, bool(self.no_swap), saved)
+                batches = BatchedRestore(self.loading, self.replaces, self._force, bool(self.no_swap), saved)
                 batches.run(self._old_size, self._makes_tokens)
             else:
                 self._session.commit(self._replace_at_once, again=self._session.exactly_once)
@@ -331,7 +331,7 @@ class Restore:
         self.loading.replace_at_once()
 
 
-def _conversions(contents: Contents, database: str, encoding: str) -> Iterator[str]:
+def _conversions(contents: FileValues, database: str, encoding: str) -> Iterator[str]:
     """A notice for each way in which the values in a database with this encoding will differ from the file's."""
     if contents.converted:
         yield (
@@ -342,7 +342,7 @@ def _conversions(contents: Contents, database: str, encoding: str) -> Iterator[s
         yield f"the texts are converted from {contents.encoding} to {encoding}: {database} cannot change its encoding"
 
 
-def _settings_left_out(contents: Contents, database: str, auto_vacuum: int) -> Iterator[str]:
+def _settings_left_out(contents: FileValues, database: str, auto_vacuum: int) -> Iterator[str]:
     """A notice for each setting and internal table of the file that the database does not get. Raises Error."""
     wanted = int(str(contents.setting("auto_vacuum")))
     if wanted != auto_vacuum:

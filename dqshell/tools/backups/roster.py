@@ -8,14 +8,14 @@ from dataclasses import dataclass, field
 
 from ...applications import Application
 from ...applications.application import has_columns
-from ...applications.facts import Listed, Tables, TrustTable
+from ...applications.facts import ListedMember, Tables, TrustTable
 from ...cluster.status.application_members import tables_of, tables_sql
 from ...driver import Value
 from ...sqltext.quoting import quoted
 from ...sqltext.schema import Query
-from .stray_certificates import Stray, find_strays
+from .stray_certificates import StrayCertificates, find_strays
 
-Pair = tuple[Listed, Listed]
+Pair = tuple[ListedMember, ListedMember]
 """A member as a backup has it, and as it is now."""
 
 
@@ -24,7 +24,7 @@ Row = Mapping[str, Value]
 
 
 @dataclass(frozen=True)
-class Trusted:
+class TrustEntry:
     """A member's entry in the table of those whom the application trusts."""
 
     row: Row
@@ -42,11 +42,11 @@ class Roster:
     """What one database says about the members."""
 
     tables: Tables
-    members: list[Listed]
+    members: list[ListedMember]
     schema: int = 0  # its version; 0 if unknown
     trust: TrustTable | None = None
-    certificates: dict[Value, Trusted] = field(default_factory=dict)  # by fingerprint
-    strays: Sequence[Stray] = ()  # what looks like the members' certificates in other places
+    certificates: dict[Value, TrustEntry] = field(default_factory=dict)  # by fingerprint
+    strays: Sequence[StrayCertificates] = ()  # what looks like the members' certificates in other places
 
     @property
     def has_certificates(self) -> bool:
@@ -69,12 +69,12 @@ class Roster:
         return self.certificates[fingerprint].pem if fingerprint in self.certificates else ""
 
 
-def identity(member: Listed) -> tuple[object, ...]:
+def identity(member: ListedMember) -> tuple[object, ...]:
     """What the member itself, or the others, would not accept to be different."""
     return member.name, member.address, member.id, member.certificate
 
 
-def have_same_address(one: Listed, other: Listed) -> bool:
+def have_same_address(one: ListedMember, other: ListedMember) -> bool:
     """Some releases of Juju keep no addresses."""
     return bool(one.address) and one.address == other.address
 
@@ -103,7 +103,7 @@ def read_roster(query: Query, application: Application) -> Roster | None:
     return roster
 
 
-def _read_trusted(query: Query, tables: Tables, trust: TrustTable) -> dict[Value, Trusted]:
+def _read_trusted(query: Query, tables: Tables, trust: TrustTable) -> dict[Value, TrustEntry]:
     def rows(table: str, first: str, rest: str) -> list[tuple[Value, Row]]:
         """The value of the expression `first`, with each row of the table, whose alias is `r`."""
         columns = [column for column in tables[table] if column != "id"]
@@ -123,7 +123,7 @@ def _read_trusted(query: Query, tables: Tables, trust: TrustTable) -> dict[Value
         fingerprint, pem = row[trust.fingerprint], ""
         with suppress(ValueError):
             pem = trust.pem_in(stored)
-        trusted[fingerprint] = Trusted(row, pem, [one for owner, one in linked if owner == fingerprint])
+        trusted[fingerprint] = TrustEntry(row, pem, [one for owner, one in linked if owner == fingerprint])
     return trusted
 
 
@@ -131,7 +131,7 @@ def pair_up(saved: Roster, live: Roster, application: Application) -> list[Pair]
     """The members that are in both. What belonged to the first of a pair will belong to the second."""
     is_same_cluster = not saved.certificates.keys().isdisjoint(live.certificates)
     unclustered = application.identities.unclustered if application.identities else None
-    rules: list[Callable[[Listed, Listed], bool]] = [
+    rules: list[Callable[[ListedMember, ListedMember], bool]] = [
         # This comes first, because a member may have been given the former name of another.
         lambda old, new: is_same_cluster and (old.row, old.address) == (new.row, new.address),
         lambda old, new: old.name == new.name,

@@ -28,7 +28,7 @@ _RESULT_PAGE_BYTES = 1 << 16
 _RESULT_PAGE_ROWS = 1000
 
 
-class Unreadable(Error):
+class UnreadableCopy(Error):
     """SQLite on this machine cannot read the copy. It may be older than the server's, or lack a module."""
 
 
@@ -50,7 +50,7 @@ class ScratchWriter(FileIO):
 def scratch_copy(
     node: Connection, database: str, progress: ReportProgress, options: CopyOptions
 ) -> Iterator[CopyReader]:
-    """Closes `node`, which makes it free its own copy. Raises Unreadable, MachineError, and as `fetch` does."""
+    """Closes `node`, which makes it free its own copy. Raises UnreadableCopy, MachineError, and as `fetch` does."""
     file, connection = scratch_database()
     with file, closing(connection):
         with scratch_space():
@@ -78,7 +78,7 @@ def _as_a_server_sends_it(text: bytes) -> str:
 
 
 class CopyReader:
-    """Answers queries with the same values as a session would. Raises Unreadable."""
+    """Answers queries with the same values as a session would. Raises UnreadableCopy."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
@@ -145,4 +145,4 @@ def _reading() -> Iterator[None]:
     try:
         yield
     except (sqlite3.Error, UnicodeError) as error:  # the latter for a name that is not UTF-8
-        raise Unreadable(f"{THIS_SQLITE} cannot read the copy of the database: {error}") from None
+        raise UnreadableCopy(f"{THIS_SQLITE} cannot read the copy of the database: {error}") from None

@@ -31,7 +31,7 @@ class EditRejected(Error):
     """A constraint or a trigger has refused a row in a private copy of the file or of one of its tables."""
 
 
-class StoredTable:
+class FileTable:
     """A table of the file, with what is needed to restore it."""
 
     def __init__(self, definition: SchemaObject, is_shadow: bool, columns: Sequence[str] = (), count: int = 0) -> None:
@@ -96,7 +96,7 @@ class SqliteFile:
         self._connection.close()
 
     @property
-    def stored_tables(self) -> list[StoredTable]:
+    def stored_tables(self) -> list[FileTable]:
         return [table for table in self.tables if not table.is_virtual]
 
     @property
@@ -136,7 +136,7 @@ class SqliteFile:
             original.close()
         self._read_schema()
 
-    def narrow(self, tables: Sequence[StoredTable], objects: Sequence[SchemaObject], size: int) -> None:
+    def narrow(self, tables: Sequence[FileTable], objects: Sequence[SchemaObject], size: int) -> None:
         """From now on, restore only these tables of so many bytes, with the indexes and triggers among `objects`."""
         self.tables = list(tables)
         self.content = [table.name for table in tables]
@@ -170,17 +170,17 @@ class SqliteFile:
         self.has_sequence = "sqlite_sequence" in names
         self.has_statistics = "sqlite_stat1" in names
 
-    def _read_tables(self, objects: Sequence[SchemaObject], schema: SchemaReader) -> list[StoredTable]:
+    def _read_tables(self, objects: Sequence[SchemaObject], schema: SchemaReader) -> list[FileTable]:
         shadows = {name for _, name, kind, *_ in self._read("PRAGMA main.table_list") if kind == "shadow"}
         stored = {table.name: table for table in schema.stored_tables()}
         tables = []
         for definition in objects:
             if definition.is_virtual:
-                tables.append(StoredTable(definition, is_shadow=False))
+                tables.append(FileTable(definition, is_shadow=False))
                 continue
             columns = _restored_columns(stored[definition.name])
             [(count,)] = self._read(f"SELECT count(*) FROM {quoted(definition.name)}").fetchall()
-            tables.append(StoredTable(definition, definition.name in shadows, columns, count))
+            tables.append(FileTable(definition, definition.name in shadows, columns, count))
         return tables
 
     def _read(self, sql: str, params: Sequence[str] = ()) -> sqlite3.Cursor:

@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from ...applications.facts import Listed
+from ...applications.facts import ListedMember
 from ...driver import Value
 from ...sqltext.quoting import quoted, text_literal
 from ...sqltext.schema import Query, SchemaReader
@@ -19,7 +19,7 @@ _CERTIFICATE_COLUMN = re.compile(r"(^|_)(cert|certificate|fingerprint|identifier
 _TABLES_OF_IMAGES = ("images", "images_source")  # their fingerprints and certificates are no member's
 
 
-class Stray(NamedTuple):
+class StrayCertificates(NamedTuple):
     """The certificates and fingerprints in one row that belongs to a member."""
 
     table: str
@@ -35,8 +35,8 @@ class Stray(NamedTuple):
 
 
 def find_strays(
-    query: Query, members_table: str, members: Sequence[Listed], fingerprints: Iterable[Value]
-) -> list[Stray]:
+    query: Query, members_table: str, members: Sequence[ListedMember], fingerprints: Iterable[Value]
+) -> list[StrayCertificates]:
     """A row belongs to a member if it is the member's own, refers to that, or has its name or its fingerprint."""
     schema = SchemaReader(query)
     ids = ", ".join(str(member.row) for member in members)
@@ -60,5 +60,5 @@ def find_strays(
                 column: value for column, value in zip(wanted, row, strict=True) if value and isinstance(value, str)
             }
             if texts:
-                strays.append(Stray(table.name, texts))
+                strays.append(StrayCertificates(table.name, texts))
     return strays

@@ -23,20 +23,20 @@ from ...system import clock
 from ...system.atomic_file import MachineError, scratch_file, scratch_space
 from ...system.deadline import Deadline
 from ...system.progress import ReportProgress
-from ..backups.dump import CopyOptions, Lags, NotSafe, fetch
+from ..backups.dump import CopyOptions, DumpUnsafe, FollowerMayLag, fetch
 from ..backups.followers import leader_for
 from ..backups.scratch_copy import ScratchWriter
 from ..history.btree import free_pages
 from ..history.changes import RowChanges
-from ..history.moment import Pages
-from .evidence import MISSING_PAGE_HASH, Evidence, Mark, Verdict
-from .results import BEHIND, DIFFERS, SAME, UNKNOWN, Compared, describe_difference
+from ..history.moment import DatabasePages
+from .evidence import MISSING_PAGE_HASH, Evidence, NodeVerdict, WriteOutcome
+from .results import BEHIND, DIFFERS, SAME, UNKNOWN, ComparisonResult, describe_difference
 
 _COPY_PAUSE_SECONDS = 0.1
 _COPIES_PER_LOOK = 3  # of the node for each of the leader, whose time is worth more
 
 
-class _NodeCopy(Pages):
+class _NodeCopy(DatabasePages):
     """A node's copy of a database, in a temporary file, with a hash of each page."""
 
     def __init__(self) -> None:
@@ -80,7 +80,7 @@ class _NodeCopy(Pages):
         self._learn(1, len(self.hashes))
 
 
-class Comparison:
+class NodeComparison:
     """Compares a database on running nodes with the leader's.
 
     `connect` makes a connection to the leader. If the `options` are read-only, no mark (a test write) is written.
@@ -113,7 +113,7 @@ class Comparison:
         with_data = [member.address for member in self._members if member.role in (VOTER, STANDBY)]
         return [address for address in with_data if address != self._first_leader]
 
-    def compare(self, address: str) -> Compared:
+    def compare(self, address: str) -> ComparisonResult:
         """Compare one of the others with the leader. If it leads by now, compare the first leader with it.
 
         A node that lags behind has `wait` seconds to catch up. Raises Error if the leader cannot be asked, or has no
@@ -124,7 +124,7 @@ class Comparison:
             if not self._leader.is_valid():
                 self._leader.close()
                 self._leader = self._connect()
-            result = Compared(self._database, address, self._leader.address)
+            result = ComparisonResult(self._database, address, self._leader.address)
             if address == self._leader.address:
                 result.node = self._first_leader
             try:
@@ -147,7 +147,7 @@ class Comparison:
                     raise
             clock.sleep(_COPY_PAUSE_SECONDS)
 
-    def _compare(self, result: Compared, node: _NodeCopy, leader: _NodeCopy, deadline: Deadline) -> bool:
+    def _compare(self, result: ComparisonResult, node: _NodeCopy, leader: _NodeCopy, deadline: Deadline) -> bool:
         """Fill in the result. Returns whether the node had a leader and the database from the beginning."""
         address = result.node
         has_leader = self._copy_node(address, node, leader)
@@ -159,11 +159,11 @@ class Comparison:
             self._look(address, node, leader, evidence, pause)
             time_left = deadline.left
             verdict = evidence.verdict(is_time_over=time_left <= 0)
-            if verdict is Verdict.NEEDS_MARK:
+            if verdict is NodeVerdict.NEEDS_MARK:
                 mark, why_no_mark = self._write_mark(address, node, _may_overwrite_first_page(evidence, node, leader))
                 evidence.add_mark(mark)
                 verdict = evidence.verdict(is_time_over=time_left <= 0)
-            if verdict is not Verdict.LOOK_AGAIN:
+            if verdict is not NodeVerdict.LOOK_AGAIN:
                 _record_verdict(result, verdict, evidence, node, leader, why_no_mark)
                 break
             if evidence.is_up_to_date:
@@ -183,7 +183,7 @@ class Comparison:
                 return
         evidence.add_look(node.hashes, leader.hashes)
 
-    def _write_mark(self, address: str, node: _NodeCopy, may_overwrite: bool) -> tuple[Mark, str]:
+    def _write_mark(self, address: str, node: _NodeCopy, may_overwrite: bool) -> tuple[WriteOutcome, str]:
         """Write a mark, and give the node --timeout seconds to apply it. Raises _NotCopied.
 
         Returns what became of the mark, and the reason if it was impossible.
@@ -194,23 +194,23 @@ class Comparison:
             return node.read(1) or b""
 
         if self._options.readonly:
-            return Mark.IMPOSSIBLE, "this session is read-only, and makes no test write"
+            return WriteOutcome.IMPOSSIBLE, "this session is read-only, and makes no test write"
         if not may_overwrite:
-            return Mark.IMPOSSIBLE, "a test write would overwrite the first page, which differs"
+            return WriteOutcome.IMPOSSIBLE, "a test write would overwrite the first page, which differs"
         self._listener.notice(f"to tell whether {address} differs or only lags, {about_test_write(self._database)}")
         target = self._target.reached_through(self._target.addresses)
         target.wait = target.network.timeout
         try:
             wait_until_caught_up(address, self._database, target, self._listener, first_page)
         except NoTestWrite as error:
-            return Mark.IMPOSSIBLE, error.message
+            return WriteOutcome.IMPOSSIBLE, error.message
         except TimedOut:
-            return Mark.MISSED, ""
+            return WriteOutcome.MISSED, ""
         except Error as error:
             if isinstance(error, (Interrupted, Abandoned)) or not may_ask_another(error):
                 raise
-            return Mark.IMPOSSIBLE, error.message
-        return Mark.APPLIED, ""
+            return WriteOutcome.IMPOSSIBLE, error.message
+        return WriteOutcome.APPLIED, ""
 
     def _copy_node(self, address: str, node: _NodeCopy, leader: _NodeCopy | None) -> bool:
         """Copy the database from a node, and if `leader` is given, from the leader at almost the same moment.
@@ -227,7 +227,7 @@ class Comparison:
                 with _errors_of_node(), suppress(ProgrammingError):  # the node has no such database
                     try:
                         node.take(connection, self._database, self._progress, options=self._options)
-                    except NotSafe as error:
+                    except DumpUnsafe as error:
                         if has_leader or not error.is_passing:
                             raise
 
@@ -265,12 +265,17 @@ def _longer_pause(pause: float, time_left: float) -> float:
 
 
 def _record_verdict(
-    result: Compared, verdict: Verdict, evidence: Evidence, node: _NodeCopy, leader: _NodeCopy, why_no_mark: str
+    result: ComparisonResult,
+    verdict: NodeVerdict,
+    evidence: Evidence,
+    node: _NodeCopy,
+    leader: _NodeCopy,
+    why_no_mark: str,
 ) -> None:
     """Put a final verdict into the result."""
-    if verdict is Verdict.SAME:
+    if verdict is NodeVerdict.SAME:
         return
-    if verdict is Verdict.LAGS:
+    if verdict is NodeVerdict.LAGS:
         result.state = BEHIND
         result.problem = "it lacks recent transactions" if evidence.has_leader else "it knows no leader"
         return
@@ -278,7 +283,7 @@ def _record_verdict(
         describe_difference(result, evidence.lasting, node, RowChanges(leader))
     else:
         result.state, result.problem = DIFFERS, "it has no such database"
-    if verdict is Verdict.DIFFERS_OR_LAGS:
+    if verdict is NodeVerdict.DIFFERS_OR_LAGS:
         where = f" in {', '.join(result.places)}" if result.places else ""
         result.state = UNKNOWN
         result.changes = ()
@@ -292,9 +297,9 @@ def _errors_of_node() -> Iterator[None]:
         yield
     except (Interrupted, ProgrammingError, MachineError):
         raise
-    except Lags:
+    except FollowerMayLag:
         raise _Behind("it lacks recent transactions") from None
     except Error as error:
-        if not may_ask_another(error) or (isinstance(error, NotSafe) and not error.is_passing):
+        if not may_ask_another(error) or (isinstance(error, DumpUnsafe) and not error.is_passing):
             raise  # it holds for all nodes
         raise _NotCopied(error.message) from None

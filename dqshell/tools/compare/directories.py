@@ -14,12 +14,12 @@ from ..history.log import Log, open_log
 from ..history.moment import Moment
 from ..recovery.data_places import DataPlace
 from ..recovery.parting import find_parting
-from .results import DIFFERS, PARTED, UNKNOWN, Compared, describe_difference
+from .results import DIFFERS, PARTED, UNKNOWN, ComparisonResult, describe_difference
 
 
 def compare_directories(
     places: Sequence[DataPlace], database: str | None, progress: ReportProgress
-) -> Iterator[Compared]:
+) -> Iterator[ComparisonResult]:
     """Compare the databases of stopped nodes as of the last entry that both have.
 
     Yields the result for each directory except the newest, with which they are compared. Raises Error.
@@ -51,8 +51,8 @@ def _have_parted(log: Log, other: Log) -> bool:
     return parting is not None and parting.is_certain
 
 
-def _compare_logs(log: Log, newest: Log, database: str) -> Compared:
-    result = Compared(database, log.place.shown, newest.place.shown)
+def _compare_logs(log: Log, newest: Log, database: str) -> ComparisonResult:
+    result = ComparisonResult(database, log.place.shown, newest.place.shown)
     index = _last_common(log, newest)
     with closing(Moment(log, index, database)) as own_moment, closing(Moment(newest, index, database)) as other_moment:
         if not (index and own_moment.is_complete and other_moment.is_complete):

@@ -49,7 +49,7 @@ MISSING_PAGE_HASH = 0
 have found their WAL damaged."""
 
 
-class Verdict(Enum):
+class NodeVerdict(Enum):
     """What the evidence says about a node. The first two are not final."""
 
     LOOK_AGAIN = auto()
@@ -60,7 +60,7 @@ class Verdict(Enum):
     DIFFERS_OR_LAGS = auto()
 
 
-class Mark(Enum):
+class WriteOutcome(Enum):
     """What became of the test write. It is tried at most once."""
 
     NOT_WRITTEN = auto()
@@ -82,7 +82,7 @@ class Evidence:
         self._signs = LagSigns(node, leader)
         self._confirmations = 0  # looks at which the node was up to date
         self._is_leader_idle = True
-        self._mark = Mark.NOT_WRITTEN
+        self._mark = WriteOutcome.NOT_WRITTEN
         self.has_leader = has_leader
         self.lasting: list[int] = []
         # For each odd page, its hash on the node; None if the node lacks it.
@@ -97,7 +97,7 @@ class Evidence:
     @property
     def is_up_to_date(self) -> bool:
         """Whether the node seems to have applied everything that the leader had at its first copy."""
-        return self._mark is Mark.APPLIED or self._signs.has_recent_page
+        return self._mark is WriteOutcome.APPLIED or self._signs.has_recent_page
 
     def add_copy(self, node: Hashes, has_leader: bool) -> None:
         """Clear the pages that the node has written again. One that is gone from it was not written, and stays odd."""
@@ -117,17 +117,17 @@ class Evidence:
         if self.is_up_to_date:
             self._confirmations += 1
 
-    def add_mark(self, mark: Mark) -> None:
+    def add_mark(self, mark: WriteOutcome) -> None:
         self._mark = mark
-        if mark is Mark.APPLIED:
+        if mark is WriteOutcome.APPLIED:
             # The node may have caught up only now, so the earlier looks do not count. If nobody else writes, no page
             # can alternate, and one more look is enough.
             self._confirmations = CONFIRMING_LOOKS - 1 if self._is_leader_idle else 0
 
-    def verdict(self, is_time_over: bool) -> Verdict:
+    def verdict(self, is_time_over: bool) -> NodeVerdict:
         """The verdict after the last look or mark, by the table at the top of this file."""
         if self.is_same:
-            return Verdict.SAME
+            return NodeVerdict.SAME
         # A node that is up to date does not lag. So the deadline does not cut short the looks that are still needed.
         is_being_confirmed = self.is_up_to_date and bool(self.lasting)
         must_end = is_time_over and not is_being_confirmed
@@ -135,19 +135,19 @@ class Evidence:
         if self.lasting and (self._confirmations >= CONFIRMING_LOOKS or is_stuck):
             return self._verdict_on_suspect(is_time_over)
         if must_end:
-            return Verdict.LAGS
-        return Verdict.LOOK_AGAIN
+            return NodeVerdict.LAGS
+        return NodeVerdict.LOOK_AGAIN
 
-    def _verdict_on_suspect(self, is_time_over: bool) -> Verdict:
-        if self._mark is Mark.NOT_WRITTEN:
-            return Verdict.NEEDS_MARK
-        if self._mark is Mark.MISSED:
-            return Verdict.LAGS
-        if self._mark is Mark.APPLIED or self._signs.looks_with_new_page >= CONFIRMING_LOOKS:
-            return Verdict.DIFFERS
+    def _verdict_on_suspect(self, is_time_over: bool) -> NodeVerdict:
+        if self._mark is WriteOutcome.NOT_WRITTEN:
+            return NodeVerdict.NEEDS_MARK
+        if self._mark is WriteOutcome.MISSED:
+            return NodeVerdict.LAGS
+        if self._mark is WriteOutcome.APPLIED or self._signs.looks_with_new_page >= CONFIRMING_LOOKS:
+            return NodeVerdict.DIFFERS
         if is_time_over:
-            return Verdict.DIFFERS_OR_LAGS
-        return Verdict.LOOK_AGAIN
+            return NodeVerdict.DIFFERS_OR_LAGS
+        return NodeVerdict.LOOK_AGAIN
 
     def _clear_free_pages(self) -> None:
         if self.odd:  # otherwise, the free list need not be read

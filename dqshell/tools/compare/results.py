@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from struct import error as struct_error
 
 from ..history.changes import Change, RowChanges
-from ..history.moment import Pages
-from ..history.schema import SCHEMA_ROOT_PAGE, Unreadable
+from ..history.moment import DatabasePages
+from ..history.schema import SCHEMA_ROOT_PAGE, UnreadableRows
 
 SAME, DIFFERS, BEHIND, UNKNOWN = "same", "differs", "behind", "unknown"
 PARTED = "their logs have parted at a recovery"  # a problem
@@ -18,7 +18,7 @@ _MAX_DECODED_PAGES = 1000  # pages whose rows are compared
 
 
 @dataclass
-class Compared:
+class ComparisonResult:
     """The result of comparing a database on one node, or in one directory, with that on `other`."""
 
     database: str
@@ -31,7 +31,9 @@ class Compared:
     problem: str = ""  # why the state is not SAME, if no page tells
 
 
-def describe_difference(result: Compared, numbers: Sequence[int], own: Pages, other: RowChanges) -> None:
+def describe_difference(
+    result: ComparisonResult, numbers: Sequence[int], own: DatabasePages, other: RowChanges
+) -> None:
     """Add to the result that these pages differ, which tables and indexes they belong to, and which rows differ."""
     result.state = DIFFERS
     result.pages = len(numbers)
@@ -46,5 +48,5 @@ def describe_difference(result: Compared, numbers: Sequence[int], own: Pages, ot
             places.append("long values")
         result.places = places
         # The rows that differ are those that a transaction would change by writing our pages to the other node.
-        with suppress(Unreadable, IndexError, ValueError, struct_error):  # the page cannot be decoded
+        with suppress(UnreadableRows, IndexError, ValueError, struct_error):  # the page cannot be decoded
             result.changes = other.take({number: page for number, page in pages.items() if page})

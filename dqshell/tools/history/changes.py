@@ -15,8 +15,8 @@ from ...driver import Value
 from ...sqltext.schema import SchemaObject
 from ...system.interrupts import raise_if_interrupted
 from .btree import LEAVES, OffsetPair, Read, cells, chain, differing_offsets, free_pages, type_of
-from .moment import Moment, Pages, earlier_places
-from .schema import OBJECTS, SCHEMA_ROOT_PAGE, Schema, TableDecoder, Unreadable, read_table, version
+from .moment import DatabasePages, Moment, earlier_places
+from .schema import OBJECTS, SCHEMA_ROOT_PAGE, Schema, TableDecoder, UnreadableRows, read_table, version
 from .touched import Side, TouchedRows, identity_of
 from .trees import OverflowOwners, Trees
 
@@ -68,7 +68,7 @@ class RowChanges:
     `places` is given if some pages are unknown. It has the parents that were found in another way (`earlier_places`).
     """
 
-    def __init__(self, pages: Pages, places: Mapping[int, int] | None = None) -> None:
+    def __init__(self, pages: DatabasePages, places: Mapping[int, int] | None = None) -> None:
         self.pages = pages
         self.tables: dict[str, TableDecoder] = {}  # by their SQL
         self.is_complete = places is None
@@ -274,11 +274,11 @@ class RowChanges:
             if name in touched.swapped:
                 touched.add_swapped(name, self.table, before, after)
             return list(self._compare_table(name, touched, before, after))
-        except Unreadable as error:
+        except UnreadableRows as error:
             return [Change(name, UNREADABLE, None, None, None, why=f"{error.message}. {error.advice}".strip())]
 
     def _compare_table(self, name: str, touched: TouchedRows, before: Read, after: Read) -> Iterator[Change]:
-        """Yield the changed rows of a table. Raises Unreadable."""
+        """Yield the changed rows of a table. Raises UnreadableRows."""
         old, new = touched.before.get(name), touched.after.get(name)
         unchanged = touched.unchanged(name)  # these need not be decoded
         old_rows, has_all_before = self._decode_rows(old, unchanged, before)

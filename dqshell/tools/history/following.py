@@ -15,13 +15,13 @@ from .btree import Cell, cells, chain, child_with, differing_offsets, is_inner
 from .changes import Change, RowChanges
 from .log import LogEvent
 from .moment import Moment
-from .schema import SCHEMA_ROOT_PAGE, Schema, Unreadable, has_rows, version
+from .schema import SCHEMA_ROOT_PAGE, Schema, UnreadableRows, has_rows, version
 from .trees import Trees
 
 _MAX_TREE_DEPTH = 64  # pages from a root to a leaf; a damaged tree may have no end
 
 
-class Follower:
+class TableTracker:
     """Finds the changes of the table `name`, or of its row with this `key`. It may return others, too.
 
     It begins with the state in `rows`, all of whose pages must be known.
@@ -51,7 +51,7 @@ class Follower:
             return
         # A single row can be looked up only by its rowid. For any other key, the whole table is watched.
         if self._key is not None and re.fullmatch("-?[0-9]{1,19}", self._key):
-            with suppress(Unreadable):
+            with suppress(UnreadableRows):
                 decoder = self._rows.table(table.name, table.sql)
                 if decoder.is_rowid or not decoder.keys:
                     self._target = _WatchedRow(self._rows, table, int(self._key))

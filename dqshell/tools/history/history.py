@@ -19,10 +19,10 @@ from ...wording import plural
 from ..recovery.packed import PackedFolder
 from .changes import UNKNOWN, UNREADABLE, Change, RowChanges, Sift, rows_at
 from .clock import EntryClock
-from .following import Follower
+from .following import TableTracker
 from .log import Log, LogEvent
 from .moment import DamagedSegment, Moment
-from .schema import Unreadable
+from .schema import UnreadableRows
 from .sieve import TIMES, Sieve
 
 ELECTION, MEMBERS = "election", "members"
@@ -133,7 +133,7 @@ class _HistoryReader:
         self._sift = sift
         self._progress = progress
         self._clock = EntryClock(log)
-        self._rows: dict[str, RowChanges | Follower] = {}  # by database
+        self._rows: dict[str, RowChanges | TableTracker] = {}  # by database
         self._unreadable: set[str] = set()  # databases
         self._follow_from = _timed_from(log) if table is not None else last + 1
         self.index = 0  # the entry that is being read
@@ -176,13 +176,13 @@ class _HistoryReader:
         """Decode one transaction. Returns None if a table was asked for, and no changes were found."""
         try:
             rows = self._change_finder(moment, event.index, database)
-            if isinstance(rows, Follower):
+            if isinstance(rows, TableTracker):
                 changes = rows.take(event)
             else:
                 changes = rows.take(moment.new_pages(event), self._sift)
             tables = rows.schema.tables
-        except (IndexError, ValueError, struct_error, Unreadable) as error:
-            why = error.message if isinstance(error, Unreadable) else f"the database {database!r} is damaged"
+        except (IndexError, ValueError, struct_error, UnreadableRows) as error:
+            why = error.message if isinstance(error, UnreadableRows) else f"the database {database!r} is damaged"
             changes, tables = [Change("", UNREADABLE, None, None, None, why=why)], frozenset()
             # Later entries may be readable again, so the pages must move on all the same.
             for number, page in moment.new_pages(event).items():
@@ -200,10 +200,10 @@ class _HistoryReader:
             changes = [change for change in changes if change.change != TIMES]
         return HistoryEntry(event, time, database, changes, self._clock.is_exact, tables)
 
-    def _change_finder(self, moment: Moment, index: int, database: str) -> RowChanges | Follower:
+    def _change_finder(self, moment: Moment, index: int, database: str) -> RowChanges | TableTracker:
         """Return the object that finds the changes of this entry: the fastest that the known pages allow."""
         rows = self._rows.get(database)
-        if isinstance(rows, Follower):
+        if isinstance(rows, TableTracker):
             return rows
         is_known = moment.is_complete or index > moment.known_from
         if rows is None or (is_known and not rows.is_complete):  # from a snapshot on, all pages are known
@@ -220,7 +220,7 @@ class _HistoryReader:
             # A Follower skips most entries, but to follow a whole table, it first reads all of its pages.
             is_worth_it = self._key is not None or rows.pages.last < _PAGES_PER_ENTRY * (self._last - index)
             if is_worth_it:
-                self._rows[database] = Follower(moment, rows, self._table, self._key)
+                self._rows[database] = TableTracker(moment, rows, self._table, self._key)
         return self._rows[database]
 
 

@@ -10,7 +10,7 @@ from functools import cached_property
 
 from ...data_directory.chain import Chain, chain
 from ...data_directory.configuration import MAX_MEMBER_LIST_BYTES, StoredMember, decode_snapshot_meta
-from ...data_directory.damage import Damaged, Finding
+from ...data_directory.damage import Damaged, FileFinding
 from ...data_directory.description import DataDirectory
 from ...data_directory.directory import read_directory
 from ...data_directory.files import Folder
@@ -138,7 +138,7 @@ class Log:
         """Read these segments, and forget what an earlier call has read."""
         self.first, self.last, self.term = chosen.first, chosen.first - 1, 0
         self.events: list[LogEvent] = []
-        self.damage: list[Finding] = []
+        self.damage: list[FileFinding] = []
         self._stale_watch = StaleWatch(self.files, self.snapshots)
         if is_lazy:
             self._reader = outlines = _OutlineReader(self.files, chosen, self.damage.append, self._take_entry)

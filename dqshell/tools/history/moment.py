@@ -42,7 +42,7 @@ class DamagedSegment(Error):
     last = 0  # the last entry of the segment
 
 
-class Pages(PageFile):
+class DatabasePages(PageFile):
     """The pages of one database, in `file` or a temporary one. Numbers begin at 1.
 
     Some may be unknown, if the log begins after they were written.
@@ -137,7 +137,7 @@ class Moment(Collector):
         self.only = only
         self.is_complete = log.first == 1  # whether all pages are known
         self.known_from = log.last  # the entry of the snapshot that was read
-        self.databases: dict[str, Pages] = {}
+        self.databases: dict[str, DatabasePages] = {}
         self._file = file
         self._open_segments: dict[str, ByteSource] = {}  # by name
         self._stack = ExitStack()  # closes them
@@ -184,12 +184,12 @@ class Moment(Collector):
         pages = self._read(event, 0, len(numbers))
         return {number: pages[position * size : (position + 1) * size] for position, number in enumerate(numbers)}
 
-    def of(self, database: str) -> Pages:
+    def of(self, database: str) -> DatabasePages:
         """Return the pages of a database. One that does not exist yet has none."""
         pages = self.databases.get(database)
         if pages is None:
             file = self._file if database == self.only else None
-            pages = self.databases[database] = Pages(file)
+            pages = self.databases[database] = DatabasePages(file)
         return pages
 
     def _load_snapshot(self) -> int:

@@ -41,7 +41,7 @@ from ..recovery.packed import PackedFolder
 from ..recovery.page_file import open_database, scratch_database
 from ..recovery.unknown_schema import skip_unknown
 from .log import Log
-from .moment import Moment, Pages
+from .moment import DatabasePages, Moment
 from .schema import SCHEMA_ROOT_PAGE
 
 _FRAME_HEADER_BYTES = 8
@@ -78,7 +78,7 @@ def write_moment(log: Log, database: str, index: int, file: BinaryIO) -> None:
         pages.finish()
 
 
-def _has_content(pages: Pages) -> bool:
+def _has_content(pages: DatabasePages) -> bool:
     first_page = pages.read(SCHEMA_ROOT_PAGE)
     return first_page is not None and bool(database_size(first_page))
 
@@ -191,7 +191,7 @@ class FileNode:
         }
         connection.set_progress_handler(_is_interrupted, _STEPS_PER_INTERRUPT_CHECK)
 
-    def check(self, name: str, progress: ReportProgress, *, is_quick: bool = False) -> soundness.Verdict:
+    def check(self, name: str, progress: ReportProgress, *, is_quick: bool = False) -> soundness.IntegrityResult:
         """Let SQLite check the database. Raises as `soundness.check` does."""
         if self.unknown:  # the check must meet these definitions itself, or it takes their pages for lost
             self.connection.execute("PRAGMA writable_schema=RESET")

@@ -39,7 +39,7 @@ def read_effect(source: ByteSource, entry: Entry) -> EntryEffect:
     return frames, int.from_bytes(version, "big"), None
 
 
-class Outline:
+class SegmentOutline:
     """Collects the outline of a segment that is being written."""
 
     def __init__(self) -> None:

@@ -15,7 +15,7 @@ _OPEN_SEGMENTS = 3  # of a node; some are only allocated, so the last entry need
 
 
 @dataclass(frozen=True)
-class Reach:
+class LogReach:
     """How far back the log of a directory goes. Times are in seconds since 1970."""
 
     first: int  # the entry with which the log begins
@@ -29,7 +29,7 @@ class Reach:
         return f"the history is complete from entry {self.certain} on ({span})"
 
 
-def reach_of(files: Folder) -> Reach | None:
+def reach_of(files: Folder) -> LogReach | None:
     """Return how far back these files go; for an archive, the part after its last gap.
 
     Returns None if no moment can be rebuilt, or the files cannot be read.
@@ -60,7 +60,7 @@ def reach_of(files: Folder) -> Reach | None:
     except OSError:
         return None
     # Whatever a clock has done, the three times must be in order.
-    return Reach(log.first, certain, min(begun, since, until), min(since, until), until)
+    return LogReach(log.first, certain, min(begun, since, until), min(since, until), until)
 
 
 def _first_time(files: Folder, name: str) -> float:

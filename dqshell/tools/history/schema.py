@@ -38,12 +38,12 @@ _CELLS_AT_ONCE = 64  # that are tried on one page
 _ENCODINGS = "UTF-8", "UTF-16le", "UTF-16be"  # the header of a database numbers them from 1
 
 
-class Unreadable(Error):
+class UnreadableRows(Error):
     """SQLite cannot decode these rows."""
 
 
 class TableDecoder:
-    """Decodes the rows of one table, which the CREATE statement `sql` describes. Raises Unreadable, MachineError."""
+    """Decodes the rows of the table that the CREATE statement `sql` describes. Raises UnreadableRows, MachineError."""
 
     def __init__(self, name: str, sql: str, page_size: int, encoding: int = 1) -> None:
         self.name = name
@@ -62,7 +62,7 @@ class TableDecoder:
             schema = SchemaReader(self._run)
             table = schema.table(name)
             if table is None:
-                raise Unreadable(f"{name}: its definition is that of another table")
+                raise UnreadableRows(f"{name}: its definition is that of another table")
             self._root = min(entry.root for entry in schema.objects() if entry.root)
             self._own_pages = int(self._run("PRAGMA page_count")[0][0])  # type: ignore[arg-type]
         except BaseException:
@@ -108,14 +108,14 @@ class TableDecoder:
         if is_machine_failure(error):
             return scratch_error(error)
         if is_damaged_page(error):
-            return Unreadable(f"the table {self.name!r} is damaged: {error}")
+            return UnreadableRows(f"the table {self.name!r} is damaged: {error}")
         needed = ", ".join(self._missing_functions)
         why = str(error).replace("user-defined function raised exception", f"it needs {needed}")
         advice = f"The node's SQLite may be newer than that of this Python, {sqlite3.sqlite_version}."
-        return Unreadable(f"{self.name}: {why}", advice=advice)
+        return UnreadableRows(f"{self.name}: {why}", advice=advice)
 
     def decode(self, cells: Sequence[Cell], read: Read) -> Iterator[Row]:
-        """Yield the row in each cell. `read` returns the overflow pages. Raises Unreadable."""
+        """Yield the row in each cell. `read` returns the overflow pages. Raises UnreadableRows."""
         done = 0
         while done < len(cells):
             raise_if_interrupted()
@@ -128,7 +128,7 @@ class TableDecoder:
             self._pages.put(self._counter.to_bytes(4, "big"), CHANGE_COUNTER_OFFSET)
             rows = self._run(self._select)
             if len(rows) != count:
-                raise Unreadable(f"{self.name}: {len(rows)} rows instead of {count}")
+                raise UnreadableRows(f"{self.name}: {len(rows)} rows instead of {count}")
             yield from rows
             done += count
 
@@ -149,7 +149,7 @@ class TableDecoder:
         while number:
             page = read(number)
             if page is None:
-                raise Unreadable(f"{self.name}: a part of a long value is unknown")
+                raise UnreadableRows(f"{self.name}: a part of a long value is unknown")
             self._last_page += 1
             number = next_page(page)
             link = self._last_page + 1 if number else 0  # in our file, the pages of a chain are consecutive

@@ -23,7 +23,7 @@ from ...system.interrupts import raise_if_interrupted
 from .btree import Cell, Read, record_of, varint
 from .changes import Change, RowChanges
 from .clock import time_of
-from .schema import TableDecoder, Unreadable
+from .schema import TableDecoder, UnreadableRows
 from .touched import Side, TouchedRows
 
 TIMES = "times"
@@ -93,7 +93,7 @@ class Sieve:
                     changes += [Change(name, TIMES, None, old.get(key), new[key]) for key in sorted(new) if new[key]]
                 elif any(time_of(value) for times in new.values() for value in times.values()):
                     return None  # only the decoded keys tell the order of the rows, and which old one is which new one
-        except (_MustDecode, Unreadable, IndexError):
+        except (_MustDecode, UnreadableRows, IndexError):
             return None
         return changes if count <= self._most_rows else None
 

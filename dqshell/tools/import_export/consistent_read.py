@@ -41,18 +41,18 @@ _FIRST_SAMPLE_ROWS = 64
 _MAX_IN_MEMORY_CHARACTERS = 8 << 20  # characters of output
 
 
-class Reader(Protocol):
+class Queryable(Protocol):
     """A session, or a copy of its database."""
 
     def run(self, sql: str, params: Any = (), /) -> Result: ...
 
 
-Plan = Callable[[Reader], Sequence[Subquery]]
+Plan = Callable[[Queryable], Sequence[Subquery]]
 """Returns the queries for the rows that are wanted. It may read the schema."""
 
 
 def read_consistently(
-    session: Session, console: Console, plan: Plan, work: Callable[[Reader, Write], object], write: Write
+    session: Session, console: Console, plan: Plan, work: Callable[[Queryable, Write], object], write: Write
 ) -> None:
     """Call `work` with the reader on which `plan` was called last. Its output reaches `write`. Raises Error.
 
@@ -80,7 +80,7 @@ def read_consistently(
 
 
 def _read(
-    session: Session, console: Console, plan: Plan, work: Callable[[Reader, Write], object], write: Write
+    session: Session, console: Console, plan: Plan, work: Callable[[Queryable, Write], object], write: Write
 ) -> None:
     if session.kind.may(DIES_OF_READERS) and not session.transaction.in_progress:
         with closing(_HeldOutput()) as held:
@@ -144,10 +144,10 @@ def _numbers(session: Session, sql: str) -> list[tuple[float, ...]]:
     return session.run(sql).fetchall()  # type: ignore[return-value]
 
 
-def _open_copy(stack: ExitStack, session: Session, console: Console, plan: Plan) -> Reader | None:
+def _open_copy(stack: ExitStack, session: Session, console: Console, plan: Plan) -> Queryable | None:
     """A copy of the database on which the plan's queries run. Warns and returns None if there can be none."""
-    from ..backups.dump import CopyOptions, NotSafe  # small tables need none of this
-    from ..backups.scratch_copy import Unreadable, scratch_copy
+    from ..backups.dump import CopyOptions, DumpUnsafe  # small tables need none of this
+    from ..backups.scratch_copy import UnreadableCopy, scratch_copy
 
     limit = session.limits.statement
     deadline = Deadline(inf if limit is None else limit)
@@ -165,7 +165,7 @@ def _open_copy(stack: ExitStack, session: Session, console: Console, plan: Plan)
         copy = stack.enter_context(scratch_copy(leader, session.database, progress, options))
         for query in plan(copy):
             copy.run(f"{query.select('*')} LIMIT 0")
-    except (NotSafe, Unreadable, MachineError) as error:
+    except (DumpUnsafe, UnreadableCopy, MachineError) as error:
         stack.close()
         console.warning(
             f"{error.message}. So the rows are read from {leader.address}, which may crash if others write 33 MB "

@@ -25,7 +25,7 @@ from ...sqltext.tokens import has_open_comment
 from ...sqltext.virtual_tables import tables_with_indexed_rowids
 from ...wording import counted, listed, plural
 from ..backups.unfinished import is_marker, staged_among
-from .consistent_read import Reader, read_consistently
+from .consistent_read import Queryable, read_consistently
 from .nul_texts import WholeTexts
 from .salvage import has_zeroed_rows, is_damage, readable_parts
 
@@ -68,7 +68,7 @@ class SqlDump:
     ) -> None:
         self._may_be_damaged = may_be_damaged
         self._session = session
-        self._reader: Reader = session
+        self._reader: Queryable = session
         self._schema = SchemaReader(lambda sql, params: self._reader.run(sql, params).fetchall())
         self._console = console
         self._patterns = patterns
@@ -97,13 +97,13 @@ class SqlDump:
                 f"{self._session.database} has the tables of an unfinished restore, which are left out"
             )
 
-    def _plan(self, reader: Reader) -> list[Subquery]:
+    def _plan(self, reader: Queryable) -> list[Subquery]:
         """Note the parts of the dump, and return the queries for its rows."""
         self._reader = reader
         self._planned = list(self._parts())
         return [Subquery(part.sql, len(part.columns)) for part in self._planned if isinstance(part, _Rows)]
 
-    def _write_all(self, reader: Reader, write: Write) -> None:
+    def _write_all(self, reader: Queryable, write: Write) -> None:
         for part in self._planned:
             if not isinstance(part, str):
                 for whole in self._queries(reader, part):
@@ -111,7 +111,7 @@ class SqlDump:
             elif part != _COMMIT or not self._damage:
                 write(part)
 
-    def _queries(self, reader: Reader, rows: _Rows) -> list[WholeTexts]:
+    def _queries(self, reader: Queryable, rows: _Rows) -> list[WholeTexts]:
         """The query for the rows of a table. If that is damaged, those for the rows that can be read."""
         names = ["_"] * len(rows.columns)
         table = self._schema.table(rows.table) if self._may_be_damaged else None

@@ -22,10 +22,10 @@ from ...sqltext.statement import Statement
 from ...sqltext.subquery import Subquery
 from ...sqltext.tokens import tokens
 from ...system.atomic_file import AtomicFile, explained
-from ...system.environment import Writer
+from ...system.environment import OutputStream
 from ...system.interrupts import raise_if_interrupted
 from ...wording import listed
-from .consistent_read import Reader, read_consistently
+from .consistent_read import Queryable, read_consistently
 from .importing.table import TargetTable, named_columns
 from .lossy_values import lossy_values, report
 from .nul_texts import WholeTexts
@@ -97,7 +97,7 @@ class TableExport:
         else:
             read_consistently(self._session, self._console, lambda _: [self._query], self._write, write)
 
-    def _write(self, reader: Reader, write: Write) -> None:
+    def _write(self, reader: Queryable, write: Write) -> None:
         whole = WholeTexts(reader, self._query.sql, self._names, self._lossy)
         _write_rows(whole, self._settings, write, self._console.caveat)
         report(whole, self._settings, self._console)
@@ -178,7 +178,7 @@ def export_to_file(
     """
     if os.path.exists(path) and (path.startswith(OWN_STREAMS) or not os.path.isfile(path)):
         with explained("write", path):
-            with BufferedWriter(Writer(path, "a"), 1 << 16) as device:
+            with BufferedWriter(OutputStream(path, "a"), 1 << 16) as device:
                 settings.for_terminal = device.isatty()
                 _fill(device, export, path)
             check()

@@ -14,7 +14,7 @@ from ...render.settings import Settings
 from ...render.values import MIN_ROUNDED_INTEGER
 from .column_kinds import STRICT_ANY, converts_nothing, is_for_numbers, takes_blobs
 from .importing.table import named_columns
-from .nul_texts import Conditions, Found, WholeTexts
+from .nul_texts import ColumnFindings, Conditions, WholeTexts
 
 _WITHOUT_TYPES = ("csv", "tsv", "list")
 _JSON = ("json", "jsonl")
@@ -70,18 +70,18 @@ def _texts(kind: str, is_required: bool, mode: str) -> Sequence[str]:
 
 def report(whole: WholeTexts, settings: Settings, console: Console) -> None:
     """Say in one message which columns have such values."""
-    names: dict[Found, list[str]] = defaultdict(list)
+    names: dict[ColumnFindings, list[str]] = defaultdict(list)
     for name, found in zip(whole.names, whole.found, strict=True):
         for one in found:
             names[one].append(name)
     effects = {
-        Found.BLOB: "turn the blobs in the {} into texts",
-        Found.NUMBER: "not keep the type of numbers in the {}",
-        Found.TEXT: "take texts in the {} for NULL, numbers or blobs",
+        ColumnFindings.BLOB: "turn the blobs in the {} into texts",
+        ColumnFindings.NUMBER: "not keep the type of numbers in the {}",
+        ColumnFindings.TEXT: "take texts in the {} for NULL, numbers or blobs",
     }
     if settings.mode in _JSON:  # the other formats cut such texts off, which has a message of its own
-        effects[Found.NUL] = "refuse texts with a NUL in the {}"
+        effects[ColumnFindings.NUL] = "refuse texts with a NUL in the {}"
     if parts := [effect.format(named_columns(names[found])) for found, effect in effects.items() if names[found]]:
-        tell = console.warning if names[Found.BLOB] else console.notice
+        tell = console.warning if names[ColumnFindings.BLOB] else console.notice
         all_effects = ". It would also ".join(parts)
         tell(f"an import of these rows as new ones would {all_effects}. For an exact copy, export to .sql")

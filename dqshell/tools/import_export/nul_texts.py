@@ -13,13 +13,13 @@ from ...driver import Result, Session, Value
 from ...driver.quirks.releases import RUNS_ALONE, needs_cleanup
 from ...sqltext.chains import joined
 from ...sqltext.subquery import Subquery
-from .consistent_read import Reader
+from .consistent_read import Queryable
 
 _TEXT_AS_HEX = "CASE typeof({0}) WHEN 'text' THEN hex({0}) ELSE {0} END"
 _ENCODINGS = {"61": "utf-8", "6100": "utf-16le", "0061": "utf-16be"}  # by the bytes of the letter a
 
 
-class Found(IntEnum):
+class ColumnFindings(IntEnum):
     """What a column has: a text with a NUL, or a value for which one of its Conditions holds."""
 
     NUL = 1
@@ -36,21 +36,23 @@ class Conditions(NamedTuple):
     blob: str = "0"
 
     def test(self, column: str) -> str:
-        """The SQL for what is Found in one value; 0 or NULL for nothing."""
+        """The SQL for what is found in one value; 0 or NULL for nothing."""
         number, text, blob = (condition.format(column) for condition in self)
         # Numbers sort before all texts, and blobs after them. These comparisons are quicker than typeof().
         return (
-            f"CASE WHEN {column} < '' THEN ({number}) * {Found.NUMBER:d} "
-            f"WHEN {column} >= x'' THEN ({blob}) * {Found.BLOB:d} "
-            f"WHEN instr({column}, char(0)) THEN {Found.NUL:d} "
-            f"WHEN ({text}) AND {column} NOT NULL THEN {Found.TEXT:d} END"
+            f"CASE WHEN {column} < '' THEN ({number}) * {ColumnFindings.NUMBER:d} "
+            f"WHEN {column} >= x'' THEN ({blob}) * {ColumnFindings.BLOB:d} "
+            f"WHEN instr({column}, char(0)) THEN {ColumnFindings.NUL:d} "
+            f"WHEN ({text}) AND {column} NOT NULL THEN {ColumnFindings.TEXT:d} END"
         )
 
 
 class WholeTexts:
     """Runs a query so that its texts arrive whole. If none has a NUL, the original query is run."""
 
-    def __init__(self, reader: Reader, sql: str, names: Sequence[str], conditions: Sequence[Conditions] = ()) -> None:
+    def __init__(
+        self, reader: Queryable, sql: str, names: Sequence[str], conditions: Sequence[Conditions] = ()
+    ) -> None:
         self._reader = reader
         self.names = names  # of the query's columns; without them, no NUL is looked for
         self._query = Subquery(sql, len(names))
@@ -59,23 +61,23 @@ class WholeTexts:
         self._conditions = conditions or [Conditions()] * len(names)
         self.found = self._find()  # for each column
         # The positions of the columns in which servers would cut a text off.
-        self.cut = [place for place, found in enumerate(self.found) if Found.NUL in found]
+        self.cut = [place for place, found in enumerate(self.found) if ColumnFindings.NUL in found]
         if self.cut:
             # A new connection knows the encoding only once it has read the schema.
             [(letter,)] = reader.run("SELECT hex('a') FROM sqlite_master LIMIT 1").fetchall()
             self._encoding = _ENCODINGS[str(letter)]
 
-    def _find(self) -> list[set[Found]]:
+    def _find(self) -> list[set[ColumnFindings]]:
         if not self.names:
             return []
         seen: list[set[Value]] = [set() for _ in self.names]
         for page in self._reader.run(self._search()).pages:
             for place, flags in enumerate(zip(*page, strict=True)):
                 seen[place].update(flags)
-        return [{found for found in Found if found in flags} for flags in seen]
+        return [{found for found in ColumnFindings if found in flags} for flags in seen]
 
     def _search(self) -> str:
-        """A query with a flag for each column. All that is Found in the column is its flag in at least one row."""
+        """A query with a flag for each column. All that is found in the column is its flag in at least one row."""
         tests = list(map(Conditions.test, self._conditions, self._places))
         flags = ", ".join(f"{test} AS _" for test in tests)  # each message repeats the names
         any_flag = joined(" OR ", tests)

@@ -19,7 +19,7 @@ from ...sqltext.chains import joined
 from ...sqltext.quoting import quoted
 from ...sqltext.schema import Table
 from ...sqltext.subquery import Subquery
-from .consistent_read import Reader
+from .consistent_read import Queryable
 
 
 def is_damage(error: Error) -> bool:
@@ -27,7 +27,7 @@ def is_damage(error: Error) -> bool:
     return error.code == CORRUPT_VTAB
 
 
-def has_zeroed_rows(reader: Reader, table: Table) -> bool:
+def has_zeroed_rows(reader: Queryable, table: Table) -> bool:
     """Whether SQLite takes zeros for rows of this table. It reads the whole table. Raises Error."""
     if not _key(table):
         return False
@@ -37,7 +37,7 @@ def has_zeroed_rows(reader: Reader, table: Table) -> bool:
     return bool(has_any)
 
 
-def readable_parts(reader: Reader, table: Table, query: Subquery) -> dict[str, int]:
+def readable_parts(reader: Queryable, table: Table, query: Subquery) -> dict[str, int]:
     """Queries for those rows of `query` that can be read, with the number of rows of each. Raises Error.
 
     `query` is a SELECT on the table that ends with its name.
@@ -77,7 +77,7 @@ def _has_values(table: Table) -> str:
     return f"({joined(' OR ', list(is_given.values()))})" if columns else "1"
 
 
-def _count_readable(reader: Reader, sql: str, width: int) -> tuple[int, bool]:
+def _count_readable(reader: Queryable, sql: str, width: int) -> tuple[int, bool]:
     """How many rows a query returns before it meets damage, and whether these are all."""
     readable, unreadable = 0, 0  # limits that were tried; no limit is known to fail while the latter is 0
     while unreadable != readable + 1:

@@ -30,7 +30,7 @@ _SHARED_BY_VERSIONS = {
 
 
 @dataclass(frozen=True)
-class Stored:
+class StoredObject:
     """An object in the table, in the form in which the API server would serve it."""
 
     key: ObjectKey
@@ -102,7 +102,7 @@ class ObjectCatalog:
                 return resource
         return None
 
-    def objects(self, resource: Resource | None = None, namespace: str | None = None) -> Iterator[Stored]:
+    def objects(self, resource: Resource | None = None, namespace: str | None = None) -> Iterator[StoredObject]:
         """Yield the objects of a resource, or of all that the API lists; in one namespace, or everywhere."""
         prefix = resource.prefix if resource else ROOT
         if resource and not resource.is_namespaced:
@@ -119,7 +119,7 @@ class ObjectCatalog:
         for head, value in self.kine.with_values(filter(is_wanted, self.kine.heads(prefix))):
             yield self._stored(head, value)
 
-    def object(self, key: str) -> Stored | None:
+    def object(self, key: str) -> StoredObject | None:
         row = self.kine.living(key)
         if row is None or split(key) is None:
             return None
@@ -127,7 +127,7 @@ class ObjectCatalog:
         head = NewestRow(key, row.id, deleted=False, lease=row.lease, size=size, rows=1, bytes=size)
         return self._stored(head, row.value)
 
-    def _stored(self, head: NewestRow, value: bytes) -> Stored:
+    def _stored(self, head: NewestRow, value: bytes) -> StoredObject:
         key = split(head.name)
         assert key is not None
         try:
@@ -135,11 +135,11 @@ class ObjectCatalog:
                 raise too_large(head.size)
             decoded = decode(value)
         except Undecodable as error:
-            return Stored(key, head, {}, problem=error)
+            return StoredObject(key, head, {}, problem=error)
         obj = decoded.object
         obj["metadata"]["resourceVersion"] = str(head.id)  # it is not stored: the id of the row is the version
         _convert(obj, self.at(key.path))
-        return Stored(key, head, obj, decoded.lacks)
+        return StoredObject(key, head, obj, decoded.lacks)
 
 
 def _resource_defined_by(definition: Object) -> Resource:

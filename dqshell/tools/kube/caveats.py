@@ -8,7 +8,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
 from ...wording import listed
-from .catalog import LAST_APPLIED, Stored
+from .catalog import LAST_APPLIED, StoredObject
 from .kubectl import kubectl
 from .protobuf import Object
 from .resources import BUILT_IN, ObjectKey
@@ -62,13 +62,13 @@ def address_of(service: Object) -> str:
 class Caveats:
     """Collects the caveats of the objects that are exported. `services` are all those of the old cluster."""
 
-    def __init__(self, services: Iterable[Stored]) -> None:
+    def __init__(self, services: Iterable[StoredObject]) -> None:
         self._changing = {address_of(one.object) for one in services if not keeps_address(one.object)}
         self._concerned: dict[str, list[str]] = defaultdict(list)  # the names of objects, by caveat
         self._volumes: set[str] = set()
         self._claims: dict[ObjectKey, str] = {}  # the volume of each
 
-    def note(self, stored: Stored) -> None:
+    def note(self, stored: StoredObject) -> None:
         """Look at an object as it is stored."""
         key, obj = stored.key, stored.object
         spec = dig(obj, "spec", of=dict)

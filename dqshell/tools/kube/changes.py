@@ -26,7 +26,7 @@ _PLAIN = re.compile(r"[\w-]+|\[.*\]")
 
 
 @dataclass(frozen=True)
-class Difference:
+class FieldDifference:
     """A field with another value. None stands for null, or a missing field."""
 
     path: Path
@@ -56,11 +56,11 @@ class ObjectChange:
     change: str  # CREATED, CHANGED or DELETED
     key: ObjectKey
     by: str  # the program that wrote the row, or "" if that does not show
-    differences: list[Difference]
+    differences: list[FieldDifference]
     note: str  # a remark for the user, such as that a value cannot be read; or ""
 
 
-def differences(old: Any, new: Any, path: Path = ()) -> Iterator[Difference]:
+def differences(old: Any, new: Any, path: Path = ()) -> Iterator[FieldDifference]:
     """Yield the innermost fields that differ, except the record of who manages which."""
     if path == _BOOKKEEPING or old is new:
         return
@@ -71,16 +71,16 @@ def differences(old: Any, new: Any, path: Path = ()) -> Iterator[Difference]:
         old, new = old or {}, new or {}
         for name in sorted(old.keys() | new.keys()):
             if old.get(name) is new.get(name) is None and (name in old) != (name in new):  # a null came or went
-                yield Difference((*path, name), None, None)
+                yield FieldDifference((*path, name), None, None)
             yield from differences(old.get(name), new.get(name), (*path, name))
     elif isinstance(old, list) and isinstance(new, list) and (paired := _pair_items(old, new)):
         for name, (before, after) in paired.items():
             if before is None or after is None:
-                yield Difference((*path, f"[{name}]"), before, after)
+                yield FieldDifference((*path, f"[{name}]"), before, after)
             else:
                 yield from differences(before, after, (*path, f"[{name}]"))
     else:
-        yield Difference(path, old, new)
+        yield FieldDifference(path, old, new)
 
 
 def _json_text(value: Any) -> str:
@@ -145,7 +145,7 @@ def _owns(fields: Any, path: Path) -> bool:
 
 
 @dataclass(frozen=True)
-class Choice:
+class ObjectFilter:
     """The objects whose rows the user wants to see."""
 
     resources: tuple[Resource, ...] = ()  # empty for all resources
@@ -221,12 +221,12 @@ def _change_of(row: Row, clock: RevisionClock, decoder: ValueDecoder, shows_secr
     return ObjectChange(row.id, time, change, key, writer(old, new), changed, decoded.lacks)
 
 
-def _without_secret_data(difference: Difference) -> Difference:
+def _without_secret_data(difference: FieldDifference) -> FieldDifference:
     """Hide the values of a field that holds a Secret's data. It still shows whether the field came or went."""
     if not is_sensitive(difference.path):
         return difference
     old, new = (None if value is None else HIDDEN for value in (difference.old, difference.new))
-    return Difference(difference.path, old, new)
+    return FieldDifference(difference.path, old, new)
 
 
 def _claimed_time(old: Object, new: Object) -> float | None:

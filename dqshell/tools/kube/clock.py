@@ -15,7 +15,7 @@ MAX_RENEWAL_GAP_SECONDS = 120.0
 
 
 @dataclass(frozen=True)
-class Tick:
+class RevisionTime:
     """A revision, and when it was written, in seconds since 1970."""
 
     revision: int
@@ -30,14 +30,14 @@ def renewal(name: str, value: bytes, old_value: bytes) -> float | None:
     return new if new != old else None
 
 
-def nearest_tick(kine: Kine, revision: int, step: int) -> Tick | None:
+def nearest_tick(kine: Kine, revision: int, step: int) -> RevisionTime | None:
     """The first renewal from a revision on, going up (`step` is 1) or down (-1). Raises Error."""
     for _ in range(MAX_TRIED_LEASE_ROWS):
         row = kine.nearest(LEASES.prefix, revision, revision + step * LEASE_SEARCH_REVISIONS)
         if row is None:
             return None
         if (time := renewal(row.name, row.value, row.old_value)) is not None:
-            return Tick(row.id, time)
+            return RevisionTime(row.id, time)
         revision = row.id + step
     return None
 
@@ -48,8 +48,8 @@ class RevisionClock:
     def __init__(self, kine: Kine) -> None:
         self._kine = kine
         self._known = range(0)  # the revisions between `_before` and `_after`
-        self._before: Tick | None = None
-        self._after: Tick | None = None
+        self._before: RevisionTime | None = None
+        self._after: RevisionTime | None = None
 
     def time(self, revision: int, own: float | None = None) -> float | None:
         """Return the time of a revision, or None if nothing tells it. Raises Error.

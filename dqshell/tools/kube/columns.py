@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from .catalog import Stored
+from .catalog import StoredObject
 from .protobuf import Object
 from .values import Encrypted, dig, is_being_deleted, records
 
@@ -17,7 +17,7 @@ def kubectl_age(seconds: float) -> str:
     return f"{int(max(seconds, 0))}s"
 
 
-def status(stored: Stored) -> str:
+def status(stored: StoredObject) -> str:
     """Return the text of the column STATUS."""
     if stored.problem:
         if isinstance(stored.problem, Encrypted):

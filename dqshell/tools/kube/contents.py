@@ -72,7 +72,7 @@ class ClearText:
 
 
 @dataclass
-class Contents:
+class ValueFindings:
     """What the current values have shown."""
 
     checked: int = 0  # values
@@ -85,7 +85,7 @@ class Contents:
     clear_text: dict[str, ClearText] = field(default_factory=dict)  # by resource, if some of it is encrypted
 
 
-def read_contents(kine: Kine, keys: CurrentKeys, progress: Callable[[str], None]) -> Contents:
+def read_contents(kine: Kine, keys: CurrentKeys, progress: Callable[[str], None]) -> ValueFindings:
     """Check the values of these keys. Raises Error."""
     reader = _Reader()
     contents = reader.contents
@@ -127,7 +127,7 @@ class _Reader:
     """Checks one value after the other. Most are neither decoded nor is their key split, which would take too long."""
 
     def __init__(self) -> None:
-        self.contents = Contents()
+        self.contents = ValueFindings()
         self.encrypted: dict[Resource, None] = {}
         self._soundness = Soundness()
         self._events = 0

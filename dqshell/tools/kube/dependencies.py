@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from .catalog import ObjectCatalog, Stored
+from .catalog import ObjectCatalog, StoredObject
 from .protobuf import Object
 from .resources import DEFINITIONS, SHORT_LIVED_RESOURCES, ObjectKey
 from .values import dig
@@ -40,7 +40,7 @@ class NamespaceExport:
     The attributes are complete when `objects` has ended.
     """
 
-    def __init__(self, catalog: ObjectCatalog, namespace: Stored) -> None:
+    def __init__(self, catalog: ObjectCatalog, namespace: StoredObject) -> None:
         self._catalog = catalog
         self._namespace = namespace
         self._name = namespace.key.name
@@ -50,10 +50,10 @@ class NamespaceExport:
             for stored in catalog.objects(None, "")
             if stored.key != namespace.key
         }
-        self._needed: list[Stored] = []
+        self._needed: list[StoredObject] = []
         self.elsewhere: dict[str, ObjectKey] = {}  # "namespace/name" of what is referred to, and one object that does
 
-    def objects(self) -> Iterator[Stored]:
+    def objects(self) -> Iterator[StoredObject]:
         yield self._namespace
         for stored in self._catalog.objects(None, self._name):
             if stored.key.path not in SHORT_LIVED_RESOURCES:
@@ -67,13 +67,13 @@ class NamespaceExport:
             self._follow(stored)
         yield from sorted(self._needed, key=lambda stored: stored.key)
 
-    def referring(self) -> Iterator[Stored]:
+    def referring(self) -> Iterator[StoredObject]:
         """Yield the other cluster-wide objects that refer to the namespace, such as a binding for its accounts."""
         for stored in self._others.values():
             if any(part.get("namespace") == self._name for part in _parts(stored.object)):
                 yield stored
 
-    def _follow(self, stored: Stored) -> None:
+    def _follow(self, stored: StoredObject) -> None:
         self._need(DEFINITIONS.kind, stored.key.resource.full_name)
         for part in _parts(stored.object):
             for field in _NAMING_FIELDS.keys() & part.keys():

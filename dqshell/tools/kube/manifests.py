@@ -12,7 +12,7 @@ from urllib.parse import quote
 from ...errors import Error, Refused, reason_of
 from ...system.scratch_folder import temporary_folder
 from .built_in import OF_MACHINES, is_default, is_kept_by_control_plane
-from .catalog import LAST_APPLIED, Stored
+from .catalog import LAST_APPLIED, StoredObject
 from .caveats import Caveats, address_of, keeps_address
 from .printing import as_yaml
 from .protobuf import Object
@@ -50,7 +50,7 @@ _JOB_LABELS = ("controller-uid", "batch.kubernetes.io/controller-uid")
 
 
 @dataclass
-class Exported:
+class ExportResult:
     """The result of an export."""
 
     caveats: Caveats
@@ -138,7 +138,7 @@ def _remove(holder: Object, *names: str) -> None:
         holder.pop(name, None)
 
 
-def _file_name(stored: Stored) -> str:
+def _file_name(stored: StoredObject) -> str:
     key = stored.key
     if key.path == SERVICES.path and address_of(stored.object) and keeps_address(stored.object):
         return "2-services-with-addresses.yaml"  # before the other Services, which might be given these addresses
@@ -150,8 +150,8 @@ def _file_name(stored: Stored) -> str:
 
 
 def export(
-    objects: Iterable[Stored], services: Sequence[Stored], path: str, progress: Callable[[str], None]
-) -> Exported:
+    objects: Iterable[StoredObject], services: Sequence[StoredObject], path: str, progress: Callable[[str], None]
+) -> ExportResult:
     """Write a file for each resource and namespace into a new directory, which only its owner can read.
 
     The directory gets its name when it is complete. Raises Error.
@@ -170,12 +170,12 @@ def export(
 
 
 def _write(
-    objects: Iterable[Stored], services: Sequence[Stored], directory: str, progress: Callable[[str], None]
-) -> Exported:
-    exported = Exported(Caveats(services))
+    objects: Iterable[StoredObject], services: Sequence[StoredObject], directory: str, progress: Callable[[str], None]
+) -> ExportResult:
+    exported = ExportResult(Caveats(services))
     selecting = {(one.key.namespace, one.key.name) for one in services if dig(one.object, "spec", "selector")}
 
-    def is_wanted(stored: Stored) -> bool:
+    def is_wanted(stored: StoredObject) -> bool:
         if reason := why_left_out(stored.key, stored.object, selecting):
             exported.left_out[reason] += 1
         elif stored.problem:

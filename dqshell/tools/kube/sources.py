@@ -30,7 +30,7 @@ _TIME_MARGIN_SECONDS = 1800  # seconds by which the times in an archive may be o
 
 
 @dataclass(frozen=True)
-class Past:
+class HistoryLimits:
     """How much of what compaction has removed is wanted from an archive. Without a limit, all of it is read."""
 
     since: float | None = None  # back to this time
@@ -48,7 +48,7 @@ class Removal(NamedTuple):
 
 
 @dataclass
-class Source:
+class KineSource:
     """A table `kine`, in a cluster or in files, and what is known about its origin."""
 
     kine: Kine
@@ -74,7 +74,7 @@ def moment(text: str) -> float:
 
 
 @contextmanager
-def open_source(path: str, database: str, at: str | None, past: Past | None = None) -> Iterator[Source]:
+def open_source(path: str, database: str, at: str | None, past: HistoryLimits | None = None) -> Iterator[KineSource]:
     """Open the table at a path, as it was at the entry or time `at`, or else in its newest state. Raises Error.
 
     With `past`, the rows that compaction has removed are added, as far as a raft log has them.
@@ -91,7 +91,9 @@ def open_source(path: str, database: str, at: str | None, past: Past | None = No
             node = stack.enter_context(open_file(path, "file"))
         else:
             node = _from_dbctl(stack, path)
-        yield Source(_table(stack, node, database, path), node, has_revisions=is_file, caveats=node.damage_caveats())
+        yield KineSource(
+            _table(stack, node, database, path), node, has_revisions=is_file, caveats=node.damage_caveats()
+        )
 
 
 def _table(stack: ExitStack, node: FileNode, database: str, path: str) -> Kine:
@@ -110,7 +112,7 @@ def _from_dbctl(stack: ExitStack, path: str) -> FileNode:
     return FileNode(connection, "file", file, path)
 
 
-def _from_log(stack: ExitStack, path: str, database: str, at: str | None, past: Past | None) -> Source:
+def _from_log(stack: ExitStack, path: str, database: str, at: str | None, past: HistoryLimits | None) -> KineSource:
     places = _parts_to_read(stack.enter_context(find_data([path])), at, past)
     log = stack.enter_context(open_newest(places))
     index = log.last
@@ -121,7 +123,7 @@ def _from_log(stack: ExitStack, path: str, database: str, at: str | None, past: 
         notices.append(f"{database} as it was after entry {index}{remark}")
     node = stack.enter_context(open_moment(log, database, index, "file"))
     caveats = log.left_out() + node.damage_caveats()
-    source = Source(_table(stack, node, database, path), node, notices=notices, caveats=caveats, warning=warning)
+    source = KineSource(_table(stack, node, database, path), node, notices=notices, caveats=caveats, warning=warning)
     if log.loss and at is None:
         source.is_damaged = True
         source.notices.append(f"lost because of damage: {log.loss.described(database)}")
@@ -136,7 +138,7 @@ def _from_log(stack: ExitStack, path: str, database: str, at: str | None, past: 
     return source
 
 
-def _parts_to_read(places: Sequence[DataPlace], at: str | None, past: Past | None) -> Sequence[DataPlace]:
+def _parts_to_read(places: Sequence[DataPlace], at: str | None, past: HistoryLimits | None) -> Sequence[DataPlace]:
     """Return the same places, but of archives only the part that must be read."""
     first = last = at
     if at is not None and not at.isdecimal():
@@ -207,7 +209,7 @@ def _blob(value: object) -> bytes:
     return value if isinstance(value, bytes) else b""
 
 
-def _add_compacted(source: Source, connection: sqlite3.Connection, log: Log, database: str, last: int) -> None:
+def _add_compacted(source: KineSource, connection: sqlite3.Connection, log: Log, database: str, last: int) -> None:
     """Put each row that the log has written or removed back into a copy of the table, and note it in `source`."""
     revision = 2**63  # higher ones are from before a restore of the whole table
     if connection.execute("SELECT 1 FROM sqlite_master WHERE name = 'sqlite_sequence'").fetchall():

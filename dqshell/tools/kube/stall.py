@@ -78,7 +78,7 @@ class Cause:
 
 
 @dataclass(frozen=True)
-class Pulse:
+class LeaseActivity:
     """What the newest leases tell."""
 
     time: float | None = None  # of the last renewal, in seconds since 1970
@@ -95,11 +95,11 @@ class Pulse:
         )
 
 
-def pulse_of(query: Query) -> Pulse:
+def pulse_of(query: Query) -> LeaseActivity:
     """Read the newest leases, with a single query. Raises Error."""
     leases = _rows(query, _NEWEST_LEASES)
     times = [time for time in map(_renewed, leases) if time is not None]
-    return Pulse(max(times, default=None), any(row.name == _MANAGER and _renewed(row) for row in leases))
+    return LeaseActivity(max(times, default=None), any(row.name == _MANAGER and _renewed(row) for row in leases))
 
 
 def stalled_watch(kine: Kine) -> Cause | None:

@@ -18,7 +18,7 @@ _GROUP_VERSION = re.compile(r"(?<![\w./:-])([a-z0-9-]+(?:\.[a-z0-9-]+)+)/(v\d+[a
 
 
 @dataclass
-class Stuck:
+class StuckNamespaces:
     """The namespaces that stay Terminating, by their cause."""
 
     undiscovered: list[str] = field(default_factory=list)  # those that wait for an API that does not answer
@@ -26,9 +26,9 @@ class Stuck:
     apis: list[str] = field(default_factory=list)  # the names of the APIServices that do not answer
 
 
-def find_stuck(kine: Kine, now: float) -> Stuck:
+def find_stuck(kine: Kine, now: float) -> StuckNamespaces:
     """Judge the namespaces as of a time, in seconds since 1970. Raises Error."""
-    stuck = Stuck()
+    stuck = StuckNamespaces()
     named = []  # APIServices that do not answer, by their own conditions or those of a namespace
     for name, namespace in _objects(kine, NAMESPACES):
         if not is_being_deleted(namespace):

@@ -31,14 +31,14 @@ _WATCH_SECONDS = 1.0  # seconds for which writes are counted if no lease tells t
 
 
 @dataclass
-class Share:
+class SpaceUsed:
     """The space that some keys take in the table."""
 
     objects: int = 0  # keys that are not deleted
     rows: int = 0
     bytes: int = 0  # of the values and old values in all rows
 
-    def add(self, other: Share) -> None:
+    def add(self, other: SpaceUsed) -> None:
         self.objects += other.objects
         self.rows += other.rows
         self.bytes += other.bytes
@@ -70,12 +70,12 @@ class Usage:
     compaction: Compaction
     size: int  # bytes of the database
     free: int  # bytes of its free pages
-    total: Share = field(default_factory=Share)
+    total: SpaceUsed = field(default_factory=SpaceUsed)
     current: int = 0  # bytes of the newest values
     gap_rows: int = 0  # rows with which old releases fill missing revisions
     rate: float | None = None  # writes a second
-    resources: dict[str, Share] = field(default_factory=lambda: defaultdict(Share))
-    namespaces: dict[str, Share] = field(default_factory=lambda: defaultdict(Share))
+    resources: dict[str, SpaceUsed] = field(default_factory=lambda: defaultdict(SpaceUsed))
+    namespaces: dict[str, SpaceUsed] = field(default_factory=lambda: defaultdict(SpaceUsed))
     busiest: list[NewestRow] = field(default_factory=list)  # the keys with the most rows
     largest: list[NewestRow] = field(default_factory=list)  # the keys with the most bytes
     activity: Activity = field(default_factory=Activity)
@@ -88,7 +88,7 @@ def page_bytes(kine: Kine) -> tuple[int, int]:
     return pages * size, free * size
 
 
-def survey(kine: Kine, is_running: bool, progress: Callable[[str], None], has_revisions: bool = True) -> Usage:
+def measure_usage(kine: Kine, is_running: bool, progress: Callable[[str], None], has_revisions: bool = True) -> Usage:
     """Count all rows, and find out who writes. Raises Error.
 
     `is_running` says that it is a cluster, not a file. Without `has_revisions`, the ids tell nothing of the writes.
@@ -117,7 +117,7 @@ def _count_keys(usage: Usage, heads: list[NewestRow]) -> None:
     ranked = []
     for _, neighbours in groupby(heads, _folder):  # splitting each key would be slow
         group = list(neighbours)
-        share = Share(0, sum(head.rows for head in group), sum(head.bytes for head in group))
+        share = SpaceUsed(0, sum(head.rows for head in group), sum(head.bytes for head in group))
         if key := split(group[0].name):
             living = [head for head in group if not head.deleted]
             share.objects = len(living)

@@ -29,7 +29,7 @@ class Encrypted(Undecodable):
 
 
 @dataclass(frozen=True)
-class Decoded:
+class DecodedObject:
     """An object as it is stored."""
 
     object: Object
@@ -55,12 +55,12 @@ def type_name(version: str, kind: str) -> str:
     return f"{group.partition('.')[0] or 'core'}.{release}.{kind}"
 
 
-def decode(value: bytes, seen: dict[tuple[str, bytes], Any] | None = None) -> Decoded:
+def decode(value: bytes, seen: dict[tuple[str, bytes], Any] | None = None) -> DecodedObject:
     """Decode a whole object. Decoder explains `seen`. Raises Undecodable, or Encrypted."""
     if len(value) > MAX_VALUE_BYTES:
         raise too_large(len(value))
     if not value.startswith(PROTOBUF):
-        return Decoded(_decode_json_or_cbor(value))
+        return DecodedObject(_decode_json_or_cbor(value))
     if value.endswith(_STAND_IN_ENDING):
         raise Undecodable("it was damaged")
     version, kind, body = _envelope(value)
@@ -72,10 +72,10 @@ def decode(value: bytes, seen: dict[tuple[str, bytes], Any] | None = None) -> De
     if not isinstance(obj.get("metadata"), dict):
         raise Undecodable("it has no metadata")
     if not is_known(type):
-        return Decoded(obj, f"the kind {kind} of {version} is unknown, so only its metadata is decoded")
+        return DecodedObject(obj, f"the kind {kind} of {version} is unknown, so only its metadata is decoded")
     if decoder.unknown:
-        return Decoded(obj, f"unknown fields are not decoded: {', '.join(list(decoder.unknown)[:20])}")
-    return Decoded(obj)
+        return DecodedObject(obj, f"unknown fields are not decoded: {', '.join(list(decoder.unknown)[:20])}")
+    return DecodedObject(obj)
 
 
 class ValueDecoder:
@@ -85,7 +85,7 @@ class ValueDecoder:
         self._seen: dict[tuple[str, bytes], Any] = {}
         self._size = 0
 
-    def decode(self, value: bytes) -> Decoded:
+    def decode(self, value: bytes) -> DecodedObject:
         self._size += len(value)
         if self._size > _MAX_CACHED_BYTES or len(self._seen) > 20_000:
             self._seen, self._size = {}, 0

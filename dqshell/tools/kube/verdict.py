@@ -10,13 +10,13 @@ from time import time
 
 from ...system.shell_command import shell_command
 from ...wording import counted, listed, plural
-from .contents import Contents
+from .contents import ValueFindings
 from .ending_claims import ending_claims, rescues
 from .kine import Kine
 from .kubectl import kubectl
 from .resources import split
-from .stall import NO_MANAGER, Cause, Pulse, pulse_of, stalled_watch
-from .stuck import Stuck, find_stuck
+from .stall import NO_MANAGER, Cause, LeaseActivity, pulse_of, stalled_watch
+from .stuck import StuckNamespaces, find_stuck
 from .usage import DELETIONS, UNNAMED, Usage
 from .values import short_size
 
@@ -31,7 +31,7 @@ _NOTABLE_OBJECTS_PER_RESOURCE = 10_000
 
 
 @dataclass(frozen=True)
-class Verdict:
+class KubeVerdict:
     """The findings, the most urgent one first; what was looked at; and what could not be, with the reason."""
 
     causes: list[Cause]
@@ -44,7 +44,7 @@ class Verdict:
         return self.causes or [Cause(f"No problems were found in these checks: {listed(self.checked)}.")]
 
 
-def judge(kine: Kine, usage: Usage, contents: Contents, is_running: bool) -> Verdict:
+def judge(kine: Kine, usage: Usage, contents: ValueFindings, is_running: bool) -> KubeVerdict:
     """Ask the table what is still missing, and conclude. `is_running`: it is a cluster, not a file. Raises Error."""
     has_revisions = bool(usage.compaction.revision)
     pulse = pulse_of(kine.query)
@@ -62,10 +62,10 @@ def judge(kine: Kine, usage: Usage, contents: Contents, is_running: bool) -> Ver
         *_load(usage),
         *_size(usage),
     ]
-    return Verdict(causes, *_scope(usage, contents, pulse))
+    return KubeVerdict(causes, *_scope(usage, contents, pulse))
 
 
-def _scope(usage: Usage, contents: Contents, pulse: Pulse) -> tuple[list[str], list[str]]:
+def _scope(usage: Usage, contents: ValueFindings, pulse: LeaseActivity) -> tuple[list[str], list[str]]:
     """What was checked, and what was not."""
     checked, unchecked = ["the size", "the numbers of objects"], []
     if not usage.compaction.revision:
@@ -89,7 +89,7 @@ def _kube(*words: str) -> str:
     return shell_command("dqshell", "kube", *words)
 
 
-def _damage(contents: Contents) -> Iterator[Cause]:
+def _damage(contents: ValueFindings) -> Iterator[Cause]:
     for key, why in islice(contents.undecodable.items(), MAX_SINGLE_FINDINGS):
         yield Cause(
             f"{key} cannot be decoded: {why}. One damaged value makes every list of {key.resource.name} fail.",
@@ -100,7 +100,7 @@ def _damage(contents: Contents) -> Iterator[Cause]:
         yield Cause(f"{len(contents.undecodable):,} values cannot be decoded in all.")
 
 
-def _stuck(stuck: Stuck) -> Iterator[Cause]:
+def _stuck(stuck: StuckNamespaces) -> Iterator[Cause]:
     if stuck.undiscovered or stuck.apis:
         yield _unavailable_api(stuck)
     for name, reason in islice(stuck.others.items(), MAX_SINGLE_FINDINGS):
@@ -114,7 +114,7 @@ def _stuck(stuck: Stuck) -> Iterator[Cause]:
         yield Cause(f"These namespaces stay Terminating, too: {listed(list(stuck.others)[MAX_SINGLE_FINDINGS:], 10)}.")
 
 
-def _unavailable_api(stuck: Stuck) -> Cause:
+def _unavailable_api(stuck: StuckNamespaces) -> Cause:
     apis, namespaces = stuck.apis, stuck.undiscovered
     finding = "An APIService was unavailable when Kubernetes last tried it"
     if apis:
@@ -138,7 +138,7 @@ def _unavailable_api(stuck: Stuck) -> Cause:
     return Cause(finding, f"{cure} If that is gone for good, delete its APIService:", command)
 
 
-def _clear_text(contents: Contents) -> Iterator[Cause]:
+def _clear_text(contents: ValueFindings) -> Iterator[Cause]:
     elsewhere = "Free pages, the raft log, snapshots and backups may keep it longer, so rotate these credentials."
     for name, clear in contents.clear_text.items():
         places = []
@@ -161,7 +161,7 @@ def _clear_text(contents: Contents) -> Iterator[Cause]:
             yield Cause(finding, f"Compaction removes it from the table within minutes. {elsewhere}")
 
 
-def _crowds(usage: Usage, contents: Contents) -> Iterator[Cause]:
+def _crowds(usage: Usage, contents: ValueFindings) -> Iterator[Cause]:
     """Objects that do harm by their number, even if they are small: each list reads them all, and may time out."""
     finished, events = contents.finished, contents.events
     if finished.total() >= _NOTABLE_FINISHED_PODS:

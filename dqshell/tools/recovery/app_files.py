@@ -14,7 +14,7 @@ from dataclasses import dataclass
 
 from ...applications import Application
 from ...data_directory.configuration import StoredMember
-from ...data_directory.damage import Finding, is_about_this_process
+from ...data_directory.damage import FileFinding, is_about_this_process
 from ...data_directory.description import DataDirectory
 from ...data_directory.files import Folder
 from ...data_directory.start import BOOTSTRAP_ID
@@ -50,11 +50,11 @@ class _Node:
     address: str
 
 
-def unknown_files(directory: DataDirectory) -> list[Finding]:
+def unknown_files(directory: DataDirectory) -> list[FileFinding]:
     """The findings for files that belong neither to dqlite nor to a known program, and are not damage."""
     explained = _USUAL_FILES | {finding.file for finding in (*directory.damage, *directory.notes)}
     problem = "neither dqlite nor a known program writes such a file"
-    return [Finding(name, "unknown", problem) for name in directory.foreign if name not in explained]
+    return [FileFinding(name, "unknown", problem) for name in directory.foreign if name not in explained]
 
 
 def belongs_to_app(directory: DataDirectory, owner: Owner) -> bool:
@@ -67,7 +67,7 @@ def check_both_missing(directory: DataDirectory, owner: Owner, member: StoredMem
     """Yield a note if both files are missing. That may be no damage: a copy need not have them."""
     is_first_node = member is not None and member.id == BOOTSTRAP_ID
     if owner.kind != APP and belongs_to_app(directory, owner) and not is_first_node:
-        finding = Finding("", "missing", f"there is neither {INFO} nor {CLUSTER}")
+        finding = FileFinding("", "missing", f"there is neither {INFO} nor {CLUSTER}")
         means = "Without them, a program made with go-dqlite starts under another ID."
         yield Diagnosis(finding, means, "Put them back. If the cluster needs a recovery anyway, that writes them, too.")
 
@@ -82,23 +82,23 @@ def check_app_files(
     for name, other in ((INFO, CLUSTER), (CLUSTER, INFO)):
         remedy = remedies[name]
         if name not in directory.foreign:
-            yield Diagnosis(Finding(name, "missing", f"there is only {other}"), _NO_START, *remedy)
+            yield Diagnosis(FileFinding(name, "missing", f"there is only {other}"), _NO_START, *remedy)
             continue
         try:
             nodes = _read_nodes(directory.files, name)
         except _Flawed as flaw:
             means = "The program does not start, or finds no node."
-            yield Diagnosis(Finding(name, "corrupt", str(flaw)), means, *remedy)
+            yield Diagnosis(FileFinding(name, "corrupt", str(flaw)), means, *remedy)
         except OSError as error:
             if is_about_this_process(error):
                 raise
-            finding = Finding(name, "unreadable", f"it cannot be read: {reason_of(error)}")
+            finding = FileFinding(name, "unreadable", f"it cannot be read: {reason_of(error)}")
             yield Diagnosis(finding, "It was not checked.", *remedy)
         else:
             if name == INFO:
                 yield from _check_info(nodes[0], directory, member, shown, application)
             elif directory.members and not _lists_a_member(nodes, directory.members):
-                finding = Finding(name, "contradiction", "it lists the address of no member that the log has")
+                finding = FileFinding(name, "contradiction", "it lists the address of no member that the log has")
                 yield Diagnosis(finding, "The program finds no leader.", *remedy)
 
 
@@ -113,16 +113,16 @@ def _check_info(
     """Compare `node`, which is the content of info.yaml, and the file join with the members in the log."""
     listed = next((stored for stored in directory.members if stored.id == node.id), None)
     if listed and JOIN in directory.foreign:
-        finding = Finding(JOIN, "contradiction", "it says that the node has yet to join, but it is a member")
+        finding = FileFinding(JOIN, "contradiction", "it says that the node has yet to join, but it is a member")
         yield Diagnosis(finding, "The program does not start, or never gets ready.", "Move it out of the directory.")
     knows_members = directory.members and not directory.lost  # an unreadable entry may have added this node
     if knows_members and not listed and JOIN not in directory.foreign:
-        finding = Finding(INFO, "contradiction", f"no member has its ID {node.id}")
+        finding = FileFinding(INFO, "contradiction", f"no member has its ID {node.id}")
         means = "The node never votes or leads: it was removed from the cluster, or the file is wrong."
         yield Diagnosis(finding, means, *_info_remedy(member))
     elif listed and listed.address != node.address:
         problem = f"it has the address {node.address}, but the log has {listed.address}"
-        finding = Finding(INFO, "contradiction", problem)
+        finding = FileFinding(INFO, "contradiction", problem)
         means = "The program and the other nodes look for the node at the address in the log."
         advice = f"Write {listed.address} into it again, unless the node has really moved."
         if len(directory.members) == 1:

@@ -9,12 +9,12 @@ from ...data_directory.pages import SizeCollector
 from ...system.atomic_file import MachineError, free_space, scratch_directory
 from ...system.progress import ReportProgress
 from .page_file import PageFile, scratch_database
-from .soundness import Verdict, check
+from .soundness import IntegrityResult, check
 
 _MAX_OPEN_COPIES = 200  # each copy keeps files open, of which a process may have only so many
 
 
-class Copies(SizeCollector):
+class DatabaseCopies(SizeCollector):
     """Collects all databases in temporary files.
 
     It uses at most half of the free disk space. If it cannot copy them all, it goes on with the sizes alone, and
@@ -62,7 +62,7 @@ class Copies(SizeCollector):
             problem = f"{scratch_directory()} has too little free space to copy them"
             raise MachineError(problem, advice="Set TMPDIR to a larger disk.")
 
-    def check(self, progress: ReportProgress) -> dict[str, Verdict]:
+    def check(self, progress: ReportProgress) -> dict[str, IntegrityResult]:
         """The verdict on each database, as far as no `failure` prevents it. Raises Interrupted."""
         verdicts = {}
         for database, copy in self.files.items():

@@ -17,7 +17,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
-from ...data_directory.damage import DELETED, Finding
+from ...data_directory.damage import DELETED, FileFinding
 from ...data_directory.description import DataDirectory
 from ...driver.quirks.releases import CANNOT_DELETE, Releases
 from .diagnosis import Diagnosis
@@ -36,17 +36,19 @@ def check_deletions(directory: DataDirectory, library: Callable[[], str]) -> Ite
     version = library()
     is_new = bool(version) and not Releases(version, version).may(CANNOT_DELETE)
     if snapshot and snapshot.half_deleted:
-        finding = Finding(snapshot.file, DELETED, f"it has the pages of the deleted {_named(snapshot.half_deleted)}")
+        finding = FileFinding(
+            snapshot.file, DELETED, f"it has the pages of the deleted {_named(snapshot.half_deleted)}"
+        )
         means = "The node starts with dqlite up to 1.18.2, but not with a later release."
         remedy = "To upgrade this node, remove it from the cluster, move its data aside, and add it as a new one."
         yield Diagnosis(finding, means, remedy), is_new
     elif is_new:
         return
     elif snapshot and in_snapshot and not snapshot.wal:
-        finding = Finding(snapshot.file, DELETED, f"it has the deleted {_named(in_snapshot)}")
+        finding = FileFinding(snapshot.file, DELETED, f"it has the deleted {_named(in_snapshot)}")
         yield Diagnosis(finding, "The node starts only with dqlite 1.18.3 or later.", ""), False
     elif directory.deleted:
-        finding = Finding("", DELETED, f"the log deletes the {_named(directory.deleted)}")
+        finding = FileFinding("", DELETED, f"the log deletes the {_named(directory.deleted)}")
         means = "With dqlite before 1.18.3, the node may crash at its next snapshot, or not start after it."
         yield Diagnosis(finding, means, "If it has such a release, stop it now, and upgrade it."), False
 

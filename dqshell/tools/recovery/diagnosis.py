@@ -14,10 +14,10 @@ from functools import cached_property
 from ...applications import Application
 from ...cluster.status.quorum import majority
 from ...data_directory.configuration import StoredMember
-from ...data_directory.damage import DELETED, Finding, entries
+from ...data_directory.damage import DELETED, FileFinding, entries
 from ...data_directory.description import DataDirectory
 from ...data_directory.names import META, METADATA, closed_segments, snapshot_in
-from ...data_directory.start import Start, predict_start
+from ...data_directory.start import PredictedStart, predict_start
 from ...driver import VOTER
 from ...driver.routing.advice.finding import Fact
 from ...system.shell_command import shell_command
@@ -43,7 +43,7 @@ _UNLESS_ALONE = (
 class Diagnosis:
     """A finding, with what it means for the node and what to do about it."""
 
-    finding: Finding
+    finding: FileFinding
     means: str  # the consequence for the node, in sentences
     remedy: str  # what to do, in sentences; "" if there is nothing to do
     to_type: Sequence[str] = ()  # the command or text that the remedy ends with, as lines to be typed as they are
@@ -88,10 +88,10 @@ class Diagnostician:
         self._is_needed = _is_needed_for_majority(member, directory.members)
 
     @cached_property
-    def start(self) -> Start:
+    def start(self) -> PredictedStart:
         """What happens if the node is started as it is."""
         if not self._directory.damage:
-            return Start(last=self._directory.last.index)
+            return PredictedStart(last=self._directory.last.index)
         return predict_start(self._directory, self._id)
 
     def diagnose_all(self) -> list[Diagnosis]:
@@ -116,7 +116,7 @@ class Diagnostician:
             return self.start.loads(self._directory.last.index)
         return predict_start(self._directory, self._id, moved, extended).loads(self._directory.last.index)
 
-    def _give_up(self, finding: Finding, means: str = "") -> Diagnosis:
+    def _give_up(self, finding: FileFinding, means: str = "") -> Diagnosis:
         """The diagnosis for damage that has no remedy in this directory."""
         condition = ""
         has_own_recovery = self._directory.path and self._application.recover_command(self._directory.path)
@@ -177,7 +177,7 @@ class Diagnostician:
             return f"The node starts, but loses {entries(start.last + 1, self._directory.end)}."
         return f"The node starts, with all entries up to {start.last}."
 
-    def _diagnose(self, finding: Finding) -> Diagnosis:
+    def _diagnose(self, finding: FileFinding) -> Diagnosis:
         """Explain one finding, as if it were the only damage."""
         if finding.proper_name:
             return self._diagnose_renamed(finding)
@@ -210,20 +210,20 @@ class Diagnostician:
             return "Start this node after the other members."
         return "Start this node when the other members have a leader."
 
-    def _diagnose_renamed(self, finding: Finding) -> Diagnosis:
+    def _diagnose_renamed(self, finding: FileFinding) -> Diagnosis:
         command = shell_command("mv", "-i", "--", finding.file, finding.proper_name)
         advice = (
             f"If that was done on purpose, move it out of {self._shown}. Otherwise, run this there, and inspect again:"
         )
         return Diagnosis(finding, self._verdict, advice, [command])
 
-    def _diagnose_stray(self, finding: Finding) -> Diagnosis:
+    def _diagnose_stray(self, finding: FileFinding) -> Diagnosis:
         advice = "Move it away before the node starts."
         if dropped := self._dropped.get(finding.file):
             advice += f" Keep it: it has {dropped.described()} that the log lacks."
         return Diagnosis(finding, self._verdict, advice, moves=[finding.file])
 
-    def _diagnose_metadata(self, finding: Finding) -> Diagnosis:
+    def _diagnose_metadata(self, finding: FileFinding) -> Diagnosis:
         directory = self._directory
         # There are two such files, and the node needs only one that knows the term of its last entry.
         knows_term = directory.metadata is not None and directory.metadata.term >= directory.last.term
@@ -237,7 +237,7 @@ class Diagnostician:
             return Diagnosis(finding, means, self._start_advice())
         return Diagnosis(finding, means, f"Move {finding.file} away. {self._start_advice()}", moves=[finding.file])
 
-    def _diagnose_snapshot(self, finding: Finding) -> Diagnosis:
+    def _diagnose_snapshot(self, finding: FileFinding) -> Diagnosis:
         directory = self._directory
         file = finding.file.removesuffix(META)
         if not directory.has_all_pages:
@@ -257,7 +257,7 @@ class Diagnostician:
         means = f"{self._verdict} But {others} the same data."
         return Diagnosis(finding, means, f"Move {file} and {file}{META} away.", moves=[file, file + META])
 
-    def _diagnose_deleted(self, finding: Finding) -> Diagnosis:
+    def _diagnose_deleted(self, finding: FileFinding) -> Diagnosis:
         means = "The node does not start with any release. dqlite before 1.18.3 cannot delete a database."
         as_damaged = self._diagnose_snapshot(finding)
         if as_damaged.is_loss:
@@ -266,7 +266,7 @@ class Diagnostician:
         remedy = f"Stop the node if it runs. {as_damaged.remedy} Then start it with dqlite 1.18.3 or later."
         return Diagnosis(finding, f"{means} The other files have the same data.", remedy, moves=as_damaged.moves)
 
-    def _diagnose_closed_segment(self, finding: Finding) -> Diagnosis:
+    def _diagnose_closed_segment(self, finding: FileFinding) -> Diagnosis:
         [segment] = closed_segments([finding.file])
         if finding.file not in self._in_log and not self.start.fails_at:
             return _harmless(finding, "a snapshot has its entries")
@@ -281,7 +281,7 @@ class Diagnostician:
             return Diagnosis(finding, means, self._start_advice())
         return self._give_up(finding)
 
-    def _diagnose_open_segment(self, finding: Finding) -> Diagnosis:
+    def _diagnose_open_segment(self, finding: FileFinding) -> Diagnosis:
         if finding.last < self._directory.end:  # later segments have entries, which the node would lose
             return self._give_up(finding)
         if finding.kind == "cut-off":
@@ -292,7 +292,7 @@ class Diagnostician:
         means = f"{self._verdict} A power cut does that to the entry that is being written."
         return Diagnosis(finding, means, "After a power cut, or a repair with truncate, just start the node.")
 
-    def _diagnose_cut_off(self, finding: Finding) -> Diagnosis:
+    def _diagnose_cut_off(self, finding: FileFinding) -> Diagnosis:
         """A node drops a last batch that is damaged, but fails at one that its file is too short for."""
         means = f"{self._verdict} {entries(finding.first, finding.last).capitalize()} and all that follows are missing."
         with self._directory.files.source(finding.file) as source:
@@ -321,12 +321,12 @@ def _is_needed_for_majority(member: StoredMember | None, members: Sequence[Store
     return others < majority(len(voters))
 
 
-def _harmless(finding: Finding, why: str) -> Diagnosis:
+def _harmless(finding: FileFinding, why: str) -> Diagnosis:
     means = f"The node does not need it: {why}."
     return Diagnosis(finding, means, "Check the disk: it may be failing.", is_harmless=True)
 
 
-def odd_entry(finding: Finding) -> Diagnosis:
+def odd_entry(finding: FileFinding) -> Diagnosis:
     """Explain a finding of the kind ODD_ENTRY."""
     return Diagnosis(
         finding,
@@ -335,7 +335,7 @@ def odd_entry(finding: Finding) -> Diagnosis:
     )
 
 
-def remark(finding: Finding, directory: DataDirectory) -> Diagnosis:
+def remark(finding: FileFinding, directory: DataDirectory) -> Diagnosis:
     """Explain one of the directory's notes."""
     if finding.kind == UNCHECKED and finding.file:
         return Diagnosis(finding, "No damage was found in the rest.", ASK_THE_SERVER)

@@ -10,13 +10,13 @@ from dataclasses import dataclass, replace
 from ...applications import Application
 from ...cluster.status.quorum import majority
 from ...data_directory.configuration import StoredMember
-from ...data_directory.damage import DELETED, Finding
-from ...data_directory.description import DataDirectory, Position, Snapshot
+from ...data_directory.damage import DELETED, FileFinding
+from ...data_directory.description import DataDirectory, LogPosition, Snapshot
 from ...data_directory.directory import read_directory
 from ...data_directory.files import Folder
 from ...data_directory.names import LOCK
 from ...data_directory.pages import SizeCollector
-from ...data_directory.start import Start
+from ...data_directory.start import PredictedStart
 from ...driver import SPARE, VOTER
 from ...driver.quirks.releases import ABORTS_ON_WAL, READS_ONE_COMPRESSION, Releases
 from ...system.progress import ReportProgress, ignore
@@ -24,7 +24,7 @@ from ...wording import readable_size
 from .app_files import check_app_files, check_both_missing, unknown_files
 from .data_owner import Owner, application_of, owner_of, steady, why_running
 from .data_places import DataPlace
-from .database_copies import Copies
+from .database_copies import DatabaseCopies
 from .deleted_databases import check_deletions
 from .diagnosis import ODD_ENTRY, UNCHECKED, WRONG_PAGES, Diagnosis, Diagnostician, odd_entry, remark
 from .disk import space_needed
@@ -44,7 +44,7 @@ class Inspection:
     databases: dict[str, int]  # their sizes in bytes, by name
     damage: list[Diagnosis]
     notes: list[Diagnosis]  # facts that are not damage
-    start: Start  # what libdqlite makes of the files
+    start: PredictedStart  # what libdqlite makes of the files
     names: Mapping[str, str]  # the application's names for the members, by address
     # `compare` fills in the rest.
     newest: bool = False  # no other directory has a newer log, apart from those that it has parted from
@@ -72,7 +72,7 @@ def inspect(
     Raises OSError if the directory cannot be read.
     """
     owner = owner_of(place.files)
-    with steady(place.files) as (files, reason), closing(Copies()) as copies:
+    with steady(place.files) as (files, reason), closing(DatabaseCopies()) as copies:
         # The databases of a running node are not copied for SQLite, because that could slow it.
         sizes: SizeCollector = copies
         if reason:
@@ -102,7 +102,7 @@ def inspect(
     for diagnosis, is_fatal in by_release:
         if is_fatal:
             damage.append(diagnosis)
-            start = Start(diagnosis.finding.file)
+            start = PredictedStart(diagnosis.finding.file)
         else:
             notes.append(diagnosis)
     running: bool | None = bool(reason)
@@ -117,7 +117,7 @@ def inspect(
 
 def _note_if_left_behind(why: str) -> Iterator[Diagnosis]:
     if why:
-        finding = Finding("", "left-behind", f"the file {why}")
+        finding = FileFinding("", "left-behind", f"the file {why}")
         advice = "For a backup or a recovery, prefer the data of a voter or a stand-by."
         yield Diagnosis(finding, "Its data may be far behind the cluster.", advice)
 
@@ -127,7 +127,9 @@ def _check_start(application: Application, files: Folder) -> Iterator[Diagnosis]
     fault, cure = application.start_obstacle(files)
     if fault:
         remedy, *to_type = map(str.strip, cure.splitlines())
-        yield Diagnosis(Finding(application.beside, "contradiction", fault), "That has cost no data.", remedy, to_type)
+        yield Diagnosis(
+            FileFinding(application.beside, "contradiction", fault), "That has cost no data.", remedy, to_type
+        )
 
 
 def check_format(snapshot: Snapshot, version: str, compresses: bool) -> Iterator[tuple[Diagnosis, bool]]:
@@ -137,17 +139,19 @@ def check_format(snapshot: Snapshot, version: str, compresses: bool) -> Iterator
     """
     release = Releases(version, version)
     if snapshot.wal and version and release.may(ABORTS_ON_WAL):
-        finding = Finding(snapshot.file, "format", "it has a WAL, as nodes before dqlite 1.17 wrote it")
+        finding = FileFinding(snapshot.file, "format", "it has a WAL, as nodes before dqlite 1.17 wrote it")
         means = f"Nodes abort on it at every start with libdqlite {version}, which this machine has."
         yield Diagnosis(finding, means, "Install another release of libdqlite."), True
     if not snapshot.compressed and compresses:
-        finding = Finding(snapshot.file, "format", "it is not compressed")
+        finding = FileFinding(snapshot.file, "format", "it is not compressed")
         means = "Nodes do not start from it with dqlite 1.18.3 or later, unless their program turns compression off."
         advice = "An older dqlite starts, and writes a new one after some 1,000 changes."
         yield Diagnosis(finding, means, advice), bool(version) and release.may(READS_ONE_COMPRESSION)
 
 
-def read_and_check(files: Folder, copies: Copies, progress: ReportProgress, *, to_start: bool = False) -> DataDirectory:
+def read_and_check(
+    files: Folder, copies: DatabaseCopies, progress: ReportProgress, *, to_start: bool = False
+) -> DataDirectory:
     """Read a directory, and let SQLite check `copies` of its databases. Adds a finding for each damaged one, and
     a note for what was not checked. `to_start`: as for `read_directory`.
 
@@ -157,21 +161,21 @@ def read_and_check(files: Folder, copies: Copies, progress: ReportProgress, *, t
     directory = read_directory(files, copies, to_start=to_start)
     if _has_only_open_segments(directory) and not directory.damage:
         directory.damage.append(
-            Finding(directory.segments[0].file, "gap", "all closed segments and snapshots are missing")
+            FileFinding(directory.segments[0].file, "gap", "all closed segments and snapshots are missing")
         )
     if not (directory.has_all_pages and directory.last.index):  # there is no whole database to check
         return directory
     for name, verdict in copies.check(progress).items():
         if verdict.flaws:
             flaw = verdict.flaws[0].removeprefix("*** in database main ***\n").partition("\n")[0]
-            directory.damage.append(Finding(f"database {name}", WRONG_PAGES, f"SQLite says: {flaw}"))
+            directory.damage.append(FileFinding(f"database {name}", WRONG_PAGES, f"SQLite says: {flaw}"))
         else:
-            directory.notes += [Finding(f"database {name}", UNCHECKED, reason) for reason in verdict.unchecked]
+            directory.notes += [FileFinding(f"database {name}", UNCHECKED, reason) for reason in verdict.unchecked]
     if failure := copies.failure:
         what = f"SQLite did not check all databases: {failure.message}. {failure.advice}"
-        directory.notes.append(Finding("", UNCHECKED, what.rstrip(". ")))
+        directory.notes.append(FileFinding("", UNCHECKED, what.rstrip(". ")))
     holed = {f"database {name}" for name in directory.holed} - {finding.file for finding in directory.damage}
-    directory.damage += [Finding(file, WRONG_PAGES, "the log lacks some of its pages") for file in sorted(holed)]
+    directory.damage += [FileFinding(file, WRONG_PAGES, "the log lacks some of its pages") for file in sorted(holed)]
     return directory
 
 
@@ -201,7 +205,7 @@ def _check_free_space(directory: DataDirectory) -> Iterator[Diagnosis]:
     free = disk.f_bavail * disk.f_frsize
     needed = space_needed(snapshot.size for snapshot in directory.snapshots)
     if free < needed:
-        finding = Finding("", "full", f"the disk has {readable_size(free)} of free space")
+        finding = FileFinding("", "full", f"the disk has {readable_size(free)} of free space")
         yield Diagnosis(finding, f"The node needs {readable_size(needed)} to continue.", "Make room before it starts.")
 
 
@@ -247,12 +251,12 @@ def newest_of(inspections: Sequence[Inspection]) -> Inspection:
     return max(inspections, key=lambda inspection: age(inspection.directory))
 
 
-def age(directory: DataDirectory) -> Position:
+def age(directory: DataDirectory) -> LogPosition:
     """The position that nodes compare in an election: the greater term wins, then the greater index.
 
     dqlite's own recovery (raft_recover) ends the log with an entry of term 1. Then the terms before it count.
     """
-    return Position(max([directory.last.term, *(start.term for start in directory.terms)]), directory.last.index)
+    return LogPosition(max([directory.last.term, *(start.term for start in directory.terms)]), directory.last.index)
 
 
 def only_in(directory: DataDirectory, newest: DataDirectory) -> tuple[int, int] | None:
@@ -270,7 +274,7 @@ def only_in(directory: DataDirectory, newest: DataDirectory) -> tuple[int, int] 
     return index + 1, directory.last.index
 
 
-def find_odd_entries(directories: Sequence[DataDirectory]) -> list[Finding | None]:
+def find_odd_entries(directories: Sequence[DataDirectory]) -> list[FileFinding | None]:
     """The finding for each directory: its first entry that differs from the one in most others, although index and term
     are equal. If only two differ, either may be wrong.
 
@@ -283,10 +287,10 @@ def find_odd_entries(directories: Sequence[DataDirectory]) -> list[Finding | Non
         if len({term for term, _ in known}) == len(set(known)):  # each term has one content
             continue
         problem = f"entry {index} differs from the other directories, although its term is the same"
-        findings: list[Finding | None] = []
+        findings: list[FileFinding | None] = []
         for directory, content in zip(directories, contents, strict=True):
             if content is not None and known.count(content) < majority(len(known)):
-                findings.append(Finding(_file_of(directory, index), ODD_ENTRY, problem))
+                findings.append(FileFinding(_file_of(directory, index), ODD_ENTRY, problem))
             else:
                 findings.append(None)
         return findings

@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from ...applications import PLAIN, Application
-from ...applications.facts import Recovered
+from ...applications.facts import RecoveryFacts
 from ...system.atomic_file import explained
 from ...system.next_step import NextStep
 from ...system.scratch_folder import scratch_folder
@@ -66,7 +66,7 @@ class NewMachine:
         if not self.application.files.is_tested:
             yield f"not tested: whether {title} comes back from an archive"
 
-    def corrected(self, recovered: Recovered) -> bytes | None:
+    def corrected(self, recovered: RecoveryFacts) -> bytes | None:
         """The content of MEMBER in the recovered directory; None if it needs none. Raises Error."""
         files = self.files
         if not (self.saved and files):

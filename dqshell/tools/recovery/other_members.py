@@ -34,7 +34,7 @@ _HANDSHAKE_SECONDS = 2.0
 
 
 @dataclass
-class Answers:
+class MemberAnswers:
     """What was found at the addresses of the members. The dictionaries have the reason for each address."""
 
     members: list[Node] = field(default_factory=list)  # they answer, and have data of this cluster
@@ -111,7 +111,7 @@ class Answers:
             )
 
 
-def ask_members(members: Sequence[StoredMember], ways: Iterable[Network]) -> Answers:
+def ask_members(members: Sequence[StoredMember], ways: Iterable[Network]) -> MemberAnswers:
     """Ask these members, and all that they name. Where a program does not talk to us, try the next of the `ways`."""
     known = {(member.id, member.address) for member in members}
     addresses = list(dict.fromkeys(member.address for member in members))
@@ -159,8 +159,8 @@ def _knowledge(node: Node) -> int:
     return 1
 
 
-def _sort(nodes: Collection[Node], known: Collection[tuple[int, str]]) -> Answers:
-    answers = Answers()
+def _sort(nodes: Collection[Node], known: Collection[tuple[int, str]]) -> MemberAnswers:
+    answers = MemberAnswers()
     for node in nodes:
         if node.error is None or _has_answered(node):
             if any((member.id, member.address) in known for member in node.members):

@@ -23,7 +23,7 @@ from ...data_directory.source import ByteSource
 from ...errors import Error, reason_of
 from ...system.shell_command import shell_command
 from .file_times import plausible
-from .packed_file import FileHeader, Mark, read_head, unpack, unpack_as_needed
+from .packed_file import FileHeader, TimeMark, read_head, unpack, unpack_as_needed
 
 SUFFIX = ".packed"
 
@@ -129,7 +129,7 @@ class PackedFolder(Folder):
             return super().modified(name)
         return marks[-1].time  # the packed file was written later than the node's
 
-    def marks(self, name: str) -> list[Mark]:
+    def marks(self, name: str) -> list[TimeMark]:
         """Up to which entries a file was written, and when."""
         try:
             return self.head(name).marks

@@ -3,7 +3,7 @@
 NAME.packed begins with lines of text, up to an empty one:
 
     dqshell archive 2 SIZE       the format, and the bytes of NAME
-    ENTRY TIME TERM SINCE SUM    for each Mark
+    ENTRY TIME TERM SINCE SUM    for each TimeMark
     outline BASE64               of a segment: what its entries write, so that a reader need not unpack it
     parts HEX...                 of a long segment: the CRC-32 of each 128 KiB, so that a reader can stop early
     crc32 HEX                    of the lines before this one
@@ -47,7 +47,7 @@ _MAX_IN_MEMORY_BYTES = 1 << 20  # larger files are unpacked to the disk
 
 
 @dataclass(frozen=True)
-class Mark:
+class TimeMark:
     """The record that the log was on the node's disk up to a certain entry at a certain time.
 
     By `term`, `since` and `sum`, an archive recognises the log that it continues.
@@ -66,12 +66,12 @@ class FileHeader:
 
     version: int  # of the format
     size: int  # of the unpacked content, in bytes
-    marks: list[Mark]
+    marks: list[TimeMark]
     outline: bytes  # what the entries of a segment write; may be empty
     parts: list[int]  # the CRC-32 of each part of the content; may be empty
 
 
-def pack(file: BinaryIO, size: int, pieces: Iterable[bytes], marks: Sequence[Mark], outline: bytes = b"") -> None:
+def pack(file: BinaryIO, size: int, pieces: Iterable[bytes], marks: Sequence[TimeMark], outline: bytes = b"") -> None:
     """Compress `pieces`, which have `size` bytes, into a file. Raises OSError."""
     head = b"%b%d %d\n" % (_FORMAT, FORMAT_VERSION, size)
     head += "".join(f"{mark.entry} {mark.time:.3f} {mark.term} {mark.since} {mark.sum}\n" for mark in marks).encode()
@@ -227,7 +227,7 @@ def read_head(file: BinaryIO) -> FileHeader:
         # The optional lines are taken from the end, so that only the marks remain.
         parts = [int(crc, 16) for crc in _pop_line(lines, b"parts ").split()]
         outline = b64decode(_pop_line(lines, b"outline "))
-        marks = [Mark(int(entry), float(time), *map(int, rest)) for entry, time, *rest in map(bytes.split, lines)]
+        marks = [TimeMark(int(entry), float(time), *map(int, rest)) for entry, time, *rest in map(bytes.split, lines)]
     except (ValueError, TypeError):
         raise OSError("it is damaged: its first lines are wrong") from None
     return FileHeader(version, size, marks, outline, parts)

@@ -10,11 +10,11 @@ from glob import glob
 
 from ... import applications
 from ...applications import PLAIN, Application
-from ...applications.facts import Recovered, Tables
+from ...applications.facts import RecoveryFacts, Tables
 from ...cluster.status.application_members import tables_of, tables_sql
 from ...cluster.status.node import find_member
 from ...data_directory.configuration import StoredMember
-from ...data_directory.description import DataDirectory, Position
+from ...data_directory.description import DataDirectory, LogPosition
 from ...data_directory.names import LOCK
 from ...data_directory.recovery import find_flaw, recover_log
 from ...driver import ROLE_NAMES, SPARE, STANDBY, VOTER
@@ -28,13 +28,13 @@ from . import recover_directory
 from .app_files import JOIN, belongs_to_app, new_app_files
 from .data_owner import APP, INFO, Owner, application_of, is_of_this_machine, owner_of, why_running
 from .data_places import DataPlace
-from .database_copies import Copies
+from .database_copies import DatabaseCopies
 from .deleted_databases import check_deletions
 from .diagnosis import ODD_ENTRY, WRONG_PAGES
 from .inspect import age, check_format, find_odd_entries, own_member, read_and_check
 from .losses import describe_losses
 from .new_machine import NewMachine
-from .other_members import Answers
+from .other_members import MemberAnswers
 from .packed import PackedFolder, is_packed
 from .recover_directory import UNREPORTED, mark_of
 from .saved_member import MEMBER, SavedFolder, SavedMember, UnusableMember, application_in, read_member
@@ -97,7 +97,7 @@ class Recovery:
     before: tuple[StoredMember, ...]  # the present members
     after: tuple[StoredMember, ...]  # those of the new cluster, the voter first
     losses: list[str] = field(default_factory=list)  # data that is or may be lost
-    answers: Answers = field(default_factory=Answers)  # those of the members, once they were asked
+    answers: MemberAnswers = field(default_factory=MemberAnswers)  # those of the members, once they were asked
     obstacles: list[str] = field(default_factory=list)  # reasons why the node may abort even afterwards
     corrected: list[str] | None = None  # the application's files that were changed, too; None until that has succeeded
     machine: NewMachine | None = None  # if the target is a folder of `dqshell archive`
@@ -250,12 +250,12 @@ class Recovery:
         return {member.address for member in (*self.before, *self.after) if member.id in ids}
 
     @property
-    def for_the_application(self) -> Recovered:
+    def for_the_application(self) -> RecoveryFacts:
         """The facts that the application needs to correct its files, and to name its next steps."""
         # The source comes last, so that its names win.
         names = {id: name for home in [*self.homes, self.source] for id, name in home.names.items()}
         moved = [new for _, new in self.moved]
-        return Recovered(self.target.path, self.kept, self.lost, moved, names, self._former_directory)
+        return RecoveryFacts(self.target.path, self.kept, self.lost, moved, names, self._former_directory)
 
     @property
     def _former_directory(self) -> str:
@@ -313,7 +313,7 @@ class Recovery:
 def read_home(place: DataPlace, progress: ReportProgress = ignore) -> Home:
     """Read a data directory. Raises Error."""
     owner = owner_of(place.files)
-    with explained("read", place.shown, sudo=True), closing(Copies()) as copies:
+    with explained("read", place.shown, sudo=True), closing(DatabaseCopies()) as copies:
         directory = read_and_check(place.files, copies, progress, to_start=True)
         tables, names = _application_tables(copies, owner, directory.members)
         # The steps of a recovery remove MEMBER when they have put the member's files back.
@@ -366,7 +366,9 @@ def as_before_its_recovery(home: Home, progress: ReportProgress = ignore) -> Hom
     return replace(archive, path=home.path, shown=home.shown, recovered_with=present.members)
 
 
-def _application_tables(copies: Copies, owner: Owner, members: Sequence[StoredMember]) -> tuple[Tables, dict[int, str]]:
+def _application_tables(
+    copies: DatabaseCopies, owner: Owner, members: Sequence[StoredMember]
+) -> tuple[Tables, dict[int, str]]:
     """The tables of the application's database, and its names for the members, by id. Its files often lack them."""
     ids = {member.address: member.id for member in members}
     names = {ids[address]: name for address, name in owner.names.items() if address in ids}
@@ -446,7 +448,7 @@ def _choose_source(homes: Sequence[Home]) -> Home:
     return source
 
 
-def _merit(home: Home) -> tuple[bool, bool, Position, bool]:
+def _merit(home: Home) -> tuple[bool, bool, LogPosition, bool]:
     """What makes a directory the better source, the most important first.
 
     Sound data comes before new data: no node starts from a damaged snapshot, and wrong pages would spread to all.

@@ -22,7 +22,7 @@ from typing import BinaryIO, cast
 from ... import applications
 from ...applications import PLAIN, Application
 from ...data_directory.files import Folder
-from .database_copies import Copies
+from .database_copies import DatabaseCopies
 from .member_flaws import Flaw, Grade, flaw_of, has_known_form, misfits, partner_of
 
 MEMBER = "member.tar.gz"
@@ -159,7 +159,7 @@ class SavedFolder(Folder):
         return BytesIO(self._saved.files[path].content)
 
 
-def application_in(copies: Copies) -> Application:
+def application_in(copies: DatabaseCopies) -> Application:
     """The application that the tables of these databases suggest, for an archive that does not name one."""
     for database in sorted(applications.DATABASES):
         if application := applications.by_tables(

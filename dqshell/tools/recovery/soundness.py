@@ -62,7 +62,7 @@ _COMPLAINT = r"""(?xs)
 
 
 @dataclass
-class Verdict:
+class IntegrityResult:
     """The result of a check. The database is sound if both lists are empty."""
 
     flaws: list[str] = field(default_factory=list)  # the first damage, in SQLite's words
@@ -99,7 +99,7 @@ def knows_all_syntax(written_by: int) -> bool:
 
 def check_file(
     path: str, progress: ReportProgress, written_by: int = 0, options: str = "mode=ro&immutable=1"
-) -> Verdict:
+) -> IntegrityResult:
     """Check a file that nothing writes to, as `check` does."""
     try:
         connection = open_database(path, options)
@@ -111,7 +111,7 @@ def check_file(
 
 def check(
     connection: sqlite3.Connection, name: str, progress: ReportProgress, *, is_quick: bool = False, written_by: int = 0
-) -> Verdict:
+) -> IntegrityResult:
     """Check a database without changing it. Afterwards, the connection ignores definitions that it cannot read.
 
     A quick check does not compare indexes with their tables. `written_by`: the version of the server's SQLite, such as
@@ -126,13 +126,15 @@ def check(
         if str(error) == "interrupted":
             raise Interrupted("interrupted") from None
         if not is_machine_failure(error):
-            return Verdict([str(error)])
+            return IntegrityResult([str(error)])
         if checker.has_copy:
             advice = "Set TMPDIR to a larger disk."
             raise MachineError(f"cannot check a temporary copy of {name}: {error}", advice=advice) from None
         raise MachineError(f"cannot check {name}: {error}") from None
     except UnicodeError:
-        return Verdict(checker.verdict.flaws, ["it has a name that is not UTF-8, which Python cannot pass to SQLite"])
+        return IntegrityResult(
+            checker.verdict.flaws, ["it has a name that is not UTF-8, which Python cannot pass to SQLite"]
+        )
     except MemoryError:
         raise MachineError(f"cannot check {name}: out of memory") from None
     return checker.verdict
@@ -142,7 +144,7 @@ class _Checker:
     """One check with this PRAGMA, which fills in `verdict`. Its methods raise sqlite3.Error."""
 
     def __init__(self, pragma: str, progress: ReportProgress) -> None:
-        self.verdict = Verdict()
+        self.verdict = IntegrityResult()
         self.has_copy = False
         self._pragma = pragma
         self._progress = progress

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from dqshell.cluster.leadership.quorum_check import with_check
-from dqshell.cluster.planning.approval import Approval, Lapsed
+from dqshell.cluster.planning.approval import Approval, ApprovalLapsed
 from dqshell.cluster.planning.differences import signs_of_another_cluster
 from dqshell.cluster.planning.plan import drain
 from dqshell.cluster.status.quorum import Member
@@ -39,7 +39,7 @@ def test_an_application_may_hand_over_the_vote_of_the_node_that_is_being_drained
     ("roles", "changed"), [((VOTER, STANDBY, VOTER, VOTER, SPARE), "n2"), ((VOTER, VOTER, VOTER, VOTER, VOTER), "n4")]
 )
 def test_a_drain_stops_if_the_application_changes_the_majority_that_was_to_be_checked(roles, changed):
-    with pytest.raises(Lapsed, match=changed):
+    with pytest.raises(ApprovalLapsed, match=changed):
         drain_in_an_application().check(Cluster(*roles).view)
 
 

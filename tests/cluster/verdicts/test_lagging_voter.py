@@ -10,7 +10,7 @@ from dqshell import errors
 from dqshell.cluster.maintenance.rolling import state
 from dqshell.cluster.maintenance.rolling.run import RollingRestart
 from dqshell.cluster.membership import change
-from dqshell.cluster.membership.administrator import Administrator
+from dqshell.cluster.membership.cluster_admin import ClusterAdmin
 from dqshell.cluster.planning.plan import AssignStep, Plan
 from dqshell.driver import VOTER
 from tests.cli.conftest import on_sim
@@ -91,7 +91,7 @@ def test_a_restarted_node_has_its_time_to_become_a_voter(sim, monkeypatch):
 def test_a_resumed_run_waits_until_its_restarted_voter_follows(sim, monkeypatch, tmp_path, wait, is_dry_run, seconds):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     cluster = Lagging(sim, monkeypatch, deaf_after=0)
-    admin = Administrator(cluster.target, sim.told, cluster.policy)
+    admin = ClusterAdmin(cluster.target, sim.told, cluster.policy)
     _, members = admin.members()
     earlier = state.new(members, [])
     earlier.restarted = [N2]

@@ -10,7 +10,7 @@ import pytest
 
 from dqshell.cluster.leadership.quorum_check import QuorumCheckStep, in_turn, is_needed, why_impossible, with_check
 from dqshell.cluster.planning.plan import AddStep, AssignStep, Plan, TransferStep, add, assign, drain, remove, undrain
-from dqshell.cluster.status.quorum import Member, Standing
+from dqshell.cluster.status.quorum import Member, QuorumState
 from dqshell.driver import SPARE, STANDBY, VOTER
 from tests.cluster.verdicts.voters import address, number_of
 from tests.facts import Facts
@@ -354,8 +354,8 @@ def test_a_plan_knows_whose_role_it_changes():
     [("", 1, -1), ("V", 1, 0), ("V V S", 2, 0), ("V V V- P-", 2, 0), ("V V V- V-", 3, -1), ("V V V V V", 3, 2)],
 )
 def test_a_majority_is_more_than_half_of_the_voters(words, quorum, tolerates):
-    standing = Standing(members_of(words))
-    assert (standing.quorum, standing.tolerates, standing.works) == (quorum, tolerates, tolerates >= 0)
+    quorum_state = QuorumState(members_of(words))
+    assert (quorum_state.quorum, quorum_state.tolerates, quorum_state.works) == (quorum, tolerates, tolerates >= 0)
 
 
 def test_a_member_that_is_cut_off_answers_but_is_not_online():

@@ -6,9 +6,9 @@ import pytest
 
 from dqshell import errors
 from dqshell.cluster.leadership.leadership_round import LeadershipRound
-from dqshell.cluster.leadership.old_leader import Withheld
-from dqshell.cluster.leadership.quorum_check import Unproven
-from dqshell.cluster.planning.approval import Approval, Lapsed
+from dqshell.cluster.leadership.old_leader import TransferWithheld
+from dqshell.cluster.leadership.quorum_check import WithheldCheck
+from dqshell.cluster.planning.approval import Approval, ApprovalLapsed
 from dqshell.cluster.planning.plan import Plan
 from dqshell.cluster.status.quorum_check_result import NotAnswering, QuorumCheckResult, StoppedAnswering
 from tests.cluster.verdicts.voters import Voters
@@ -76,30 +76,33 @@ def test_an_approval_that_has_lapsed_before_the_check_moves_nothing(cluster_of):
     approve(cluster, step)
     cluster.drained = {2}
     refusal = cluster.run(step)
-    assert (type(refusal), refusal.details, cluster.asked) == (Lapsed, (), [])
+    assert (type(refusal), refusal.details, cluster.asked) == (ApprovalLapsed, (), [])
 
 
 def test_an_approval_that_lapses_during_the_check_says_that_another_node_may_lead(cluster_of):
     cluster = cluster_of(3)
-    cluster.errors = {2: Lapsed("the members have changed")}
+    cluster.errors = {2: ApprovalLapsed("the members have changed")}
     refusal = cluster.check(1)
-    assert (type(refusal), refusal.details) == (Lapsed, (Facts("another node may lead"),))
+    assert (type(refusal), refusal.details) == (ApprovalLapsed, (Facts("another node may lead"),))
 
 
 @pytest.mark.parametrize("has_failed", [False, True])
 def test_a_withheld_transfer_hides_no_failure(cluster_of, has_failed):
     cluster = cluster_of(5)
-    cluster.errors = {3: DOES_NOT_TAKE_OVER if has_failed else Withheld("unsafe"), 2: Withheld("unsafe")}
+    cluster.errors = {
+        3: DOES_NOT_TAKE_OVER if has_failed else TransferWithheld("unsafe"),
+        2: TransferWithheld("unsafe"),
+    }
     cluster.instead = {2: [1]}
     refusal = cluster.check(5)
-    assert (isinstance(refusal, Withheld), "check failed" in refusal.reason) == (not has_failed, has_failed)
+    assert (isinstance(refusal, TransferWithheld), "check failed" in refusal.reason) == (not has_failed, has_failed)
 
 
 def test_a_withheld_check_of_all_voters_keeps_what_it_has_found(cluster_of):
     cluster = cluster_of(3)
-    cluster.errors = {2: DOES_NOT_TAKE_OVER, 3: Withheld("unsafe")}
+    cluster.errors = {2: DOES_NOT_TAKE_OVER, 3: TransferWithheld("unsafe")}
     findings = cluster.check_all(1, 2, 3)
-    assert (type(findings), findings.leader, list(findings.failed)) == (Unproven, N1, [N2])
+    assert (type(findings), findings.leader, list(findings.failed)) == (WithheldCheck, N1, [N2])
 
 
 def test_a_node_that_fell_silent_by_a_transfer_is_told_from_one_that_died():

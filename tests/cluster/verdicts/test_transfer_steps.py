@@ -2,8 +2,8 @@
 
 import pytest
 
-from dqshell.cluster.leadership.old_leader import Withheld
-from dqshell.cluster.membership.administrator import Administrator
+from dqshell.cluster.leadership.old_leader import TransferWithheld
+from dqshell.cluster.membership.cluster_admin import ClusterAdmin
 from dqshell.cluster.planning.plan import Plan, TransferStep
 from dqshell.errors import LeaderElsewhere, TimedOut
 from tests.cluster.verdicts.voters import Voters, address
@@ -17,7 +17,7 @@ def voters(sim, monkeypatch):
 
 def move_to_2(voters, **options):
     members = voters.view().members()
-    admin = Administrator(voters.target, voters.sim.told, voters.policy)
+    admin = ClusterAdmin(voters.target, voters.sim.told, voters.policy)
     admin.perform(Plan(members, [TransferStep(members[1].id, address(2), members[0].id, **options)]))
     return admin
 
@@ -38,7 +38,7 @@ def test_another_leader_than_the_planned_one_is_named(voters):
 
 
 def test_an_optional_transfer_that_might_harm_the_leader_fails_no_change(voters):
-    voters.errors[2] = Withheld("a long write may still be running")
+    voters.errors[2] = TransferWithheld("a long write may still be running")
     admin = move_to_2(voters, is_optional=True)
     assert admin.taken == [f"{address(1)} leads"]
     assert voters.sim.told.warnings == [Facts("not moved", "long write")]

@@ -11,7 +11,7 @@ from dqshell.cluster.leadership import transfer
 from dqshell.cluster.leadership.quorum_check import QuorumCheckStep, check_all, check_without, with_check
 from dqshell.cluster.planning.plan import drain
 from dqshell.cluster.planning.policy import Policy
-from dqshell.cluster.status.observer import Observer
+from dqshell.cluster.status.poller import ClusterPoller
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
 from dqshell.cluster.status.target import Target
 from dqshell.errors import Refused
@@ -65,7 +65,7 @@ class Voters:
         self.asked: list[int] = []
         self.policy = Policy()
         self.target = Target([address(1)], sim.network)
-        monkeypatch.setattr(Observer, "look", lambda observer: self.view(observer._awaited))
+        monkeypatch.setattr(ClusterPoller, "probe", lambda poller: self.view(poller._awaited))
         monkeypatch.setattr(transfer, "hand_over", self.hand_over)
         monkeypatch.setattr(transfer, "is_stuck", lambda *_: False)
 

@@ -4,7 +4,7 @@ from contextlib import closing, nullcontext
 
 import pytest
 
-from dqshell.cluster.status.lookup import look_at_all
+from dqshell.cluster.status.lookup import probe_all_nodes
 from dqshell.cluster.status.target import Target
 from dqshell.commands.framework.kept_options import missing_options
 from dqshell.driver import SPARE, Connection, Limits, Listener, ServerInfo, Session
@@ -50,7 +50,7 @@ def write(land, servers, **options):
 
 
 def view_of(target):
-    return look_at_all(Listener(), target, needs_members=False)
+    return probe_all_nodes(Listener(), target, needs_members=False)
 
 
 @pytest.mark.parametrize(
@@ -287,20 +287,20 @@ def test_a_watch_follows_a_shrink_to_the_first_node_while_the_others_run(land, n
     land.run("A b c", "a")
     with closing(_Watcher(Target([address(one) for one in named], land.network), Listener(), print)) as watcher:
         for listed in steps:
-            watcher.glance(1.0)
+            watcher.probe_quickly(1.0)
             land.run("A b c", at="bc")
             land.run(listed, "a", is_decoy=is_emptied and listed == "A")
-        assert [watcher.glance(1.0).leader_is_confirmed for _ in range(3)] == [not is_emptied] * 3
+        assert [watcher.probe_quickly(1.0).leader_is_confirmed for _ in range(3)] == [not is_emptied] * 3
 
 
 def test_a_watch_of_a_cluster_yaml_goes_on_with_its_first_node_alone(land):
     notices, cluster = [], from_yaml("A b c")
     land.run("A b c", "c")
     watcher = _Watcher(Target(cluster.servers, land.network, listed=cluster.listed), Listener(), notices.append)
-    watcher.glance(1.0)
+    watcher.probe_quickly(1.0)
     land.kill("abc")
     land.run("A", "a")
-    assert (watcher.glance(1.0).leader.address, notices) == (address("a"), [Facts("the members were")])
+    assert (watcher.probe_quickly(1.0).leader.address, notices) == (address("a"), [Facts("the members were")])
 
 
 @pytest.mark.parametrize(("decoy", "named", "is_strict"), [("A", "a", True), ("A", "b", False), ("B", "b", False)])
@@ -489,17 +489,17 @@ def test_a_watch_stays_while_a_member_answers_and_then_goes_on_with_a_recovered_
     notices, letter = [], kept[1]
     land.run("1a 2b 3c", "c")
     watcher = _Watcher(Target([address(one) for one in "abc"], land.network), Listener(), notices.append)
-    watcher.glance(1.0)
+    watcher.probe_quickly(1.0)
     land.kill("ab")
     land.run("1a 2b 3c", at="c")
     land.run(kept, letter)
-    assert (watcher.glance(1.0).leader, notices) == (None, [])
+    assert (watcher.probe_quickly(1.0).leader, notices) == (None, [])
     land.kill("c")
-    assert watcher.glance(1.0).leader.address == address(letter)
+    assert watcher.probe_quickly(1.0).leader.address == address(letter)
     land.run(f"{kept} 4d 5e", letter)
-    watcher.glance(1.0)
+    watcher.probe_quickly(1.0)
     land.run("1a 2b 3c", at="c")
-    assert (watcher.glance(1.0).leader.address, notices) == (address(letter), [Facts("ANOTHER cluster")])
+    assert (watcher.probe_quickly(1.0).leader.address, notices) == (address(letter), [Facts("ANOTHER cluster")])
 
 
 class TestRememberedMembers:

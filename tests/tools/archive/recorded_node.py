@@ -6,7 +6,7 @@ import shutil
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
-from dqshell.data_directory.configuration import Configuration, StoredMember, encode_configuration
+from dqshell.data_directory.configuration import RaftConfiguration, StoredMember, encode_configuration
 from dqshell.data_directory.segments import COMMAND, CONFIGURATION
 from dqshell.tools.history.log import open_newest
 from dqshell.tools.history.opened import open_moment
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from dqshell.tools.history.log import Log
 
-THREE = Configuration(tuple(StoredMember(number, f"n{number}.invalid:9001", 0) for number in (1, 2, 3)), 1)
+THREE = RaftConfiguration(tuple(StoredMember(number, f"n{number}.invalid:9001", 0) for number in (1, 2, 3)), 1)
 IN_A_SEGMENT = 7  # entries
 SNAPSHOT_EVERY = 10  # entries
 
@@ -29,7 +29,7 @@ SNAPSHOT_EVERY = 10  # entries
 class RecordedNode:
     """One of three voters. `states`: all rows after each entry."""
 
-    def __init__(self, path: Path, members: Configuration = THREE) -> None:
+    def __init__(self, path: Path, members: RaftConfiguration = THREE) -> None:
         self.path = path / "node"
         self.members = members
         self.database = Recorded(path / "library")

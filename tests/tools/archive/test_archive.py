@@ -16,9 +16,9 @@ from typing import Any
 
 import pytest
 
-from dqshell.data_directory.configuration import Configuration, StoredMember
+from dqshell.data_directory.configuration import RaftConfiguration, StoredMember
 from dqshell.errors import Cancelled
-from dqshell.tools.archive.store import Store
+from dqshell.tools.archive.store import ArchiveStore
 from dqshell.tools.recovery.packed import PackedFolder
 from tests.cli.program import within
 from tests.conftest import ROOT
@@ -165,7 +165,7 @@ def test_another_cluster_is_refused(tmp_path: Path, node: RecordedNode, to: Path
     before = {path.name: path.read_bytes() for path in to.iterdir()}
     (tmp_path / "other").mkdir()
     members = tuple(StoredMember(number, f"other{number}.invalid:9001", 0) for number in (4, 5, 6))
-    other = RecordedNode(tmp_path / "other", Configuration(members, 1))
+    other = RecordedNode(tmp_path / "other", RaftConfiguration(members, 1))
     other.fill(80)
     other.save(first)
     done = copy(other, to)
@@ -209,7 +209,7 @@ def test_a_wiped_node_continues_when_it_has_joined_again(node: RecordedNode, to:
 def test_two_runs_do_not_write_at_once(node: RecordedNode, to: Path) -> None:
     node.fill(3)
     node.save()
-    with Store(str(to)):
+    with ArchiveStore(str(to)):
         done = copy(node, to)
     assert (done.code, "in use" in done.stderr) == (1, True)
 
@@ -372,7 +372,7 @@ def test_every_does_not_hoard_its_earlier_runs(node: RecordedNode, to: Path, mon
     kept: list[int] = []
 
     def between_runs(_seconds: float) -> None:
-        kept.append(sum(type(one) is Store for one in gc.get_objects()))
+        kept.append(sum(type(one) is ArchiveStore for one in gc.get_objects()))
         if len(kept) == 4:
             raise Cancelled("interrupted")
         node.fill(1)
@@ -413,7 +413,7 @@ def test_the_id_that_every_first_node_has_does_not_make_it_the_same_cluster(
         addresses = [f"n{at}.c{number if size == 1 else 0}.invalid:9001" for at in range(size)]
         (tmp_path / str(number)).mkdir()
         members = tuple(StoredMember(id, address, 0) for id, address in zip(ids, addresses, strict=False))
-        node = RecordedNode(tmp_path / str(number), Configuration(members, 1))
+        node = RecordedNode(tmp_path / str(number), RaftConfiguration(members, 1))
         node.fill(number + 8)
         node.save(number - 9)
         return node

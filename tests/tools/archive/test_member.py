@@ -20,7 +20,7 @@ from dqshell import applications
 from dqshell.commands.history.archive import _directory_state
 from dqshell.data_directory.configuration import encode_configuration
 from dqshell.data_directory.segments import COMMAND, CONFIGURATION
-from dqshell.tools.recovery.other_members import Answers
+from dqshell.tools.recovery.other_members import MemberAnswers
 from dqshell.tools.recovery.saved_member import MEMBER, SavedFile, read_member
 from tests import certificates
 from tests.cli.program import Finished, within
@@ -116,7 +116,7 @@ class Machine:
 
 @pytest.fixture(autouse=True)
 def nobody_is_asked(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("dqshell.commands.recovery.recovery.ask_members", lambda *_: Answers())
+    monkeypatch.setattr("dqshell.commands.recovery.recovery.ask_members", lambda *_: MemberAnswers())
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ import pytest
 
 from dqshell.errors import Cancelled, NoLeader
 from dqshell.tools.backups import restore
-from dqshell.tools.backups.by_table.loading import TableLoading
+from dqshell.tools.backups.by_table.loading import TableLoader
 from dqshell.tools.kube.kine import COLUMNS
 from tests.cli.program import within
 from tests.facts import Facts
@@ -240,7 +240,7 @@ def test_an_interrupt_leaves_everything_as_it_was(live, both_ways, monkeypatch):
     live.begin(LIBRARY)
     live.change("UPDATE books SET title = id")
     before = live.everything()
-    monkeypatch.setattr(TableLoading, "_finish_tables", interrupt)
+    monkeypatch.setattr(TableLoader, "_finish_tables", interrupt)
     assert live.restore("books").code == 130
     assert live.everything() == before
 
@@ -251,7 +251,7 @@ def test_no_suggested_command_replaces_the_whole_database(live, monkeypatch):
 
     live.begin(LIBRARY)
     monkeypatch.setattr(restore, "MAX_ONE_TRANSACTION_BYTES", 0)
-    monkeypatch.setattr(TableLoading, "swap", lose_the_leader)
+    monkeypatch.setattr(TableLoader, "swap", lose_the_leader)
     for arguments in ["saved.db"], [live.name, "saved.db"], ["saved.db", live.name]:
         done = live.dqshell("restore", "--force", "--yes", "--table", "books", *arguments)
         assert "dqshell restore --force --table books" in done.stderr
@@ -264,13 +264,13 @@ def test_the_next_leader_gets_the_whole_transaction(fresh_cluster, both_ways, tm
     live = Database(fresh_cluster(), "library")
     live.begin(LIBRARY)
     live.change("UPDATE books SET title = id; DROP TABLE loans")
-    finish, doomed = TableLoading._finish_tables, [leader_of(live.cluster)]
+    finish, doomed = TableLoader._finish_tables, [leader_of(live.cluster)]
 
     def finish_and_kill(*arguments):
         finish(*arguments)
         if doomed:
             live.cluster.kill(doomed.pop())
 
-    monkeypatch.setattr(TableLoading, "_finish_tables", finish_and_kill)
+    monkeypatch.setattr(TableLoader, "_finish_tables", finish_and_kill)
     assert (live.restore("books", "loans").code, doomed) == (0, [])
     assert live.everything() == in_file("saved.db")

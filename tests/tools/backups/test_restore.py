@@ -26,7 +26,7 @@ from dqshell.tools.backups.dump import dump
 from dqshell.tools.backups.obstacles import check_restorable
 from dqshell.tools.backups.restore import plan
 from dqshell.tools.backups.sqlite_file import SqliteFile
-from dqshell.tools.import_export.importing.tokens import Tokens
+from dqshell.tools.import_export.importing.tokens import UsingTokens
 from tests.cli.program import within
 from tests.conftest import UNHURRIED_MS
 from tests.driver.nodes import leader_of, leads, wait_until
@@ -158,7 +158,7 @@ def run(
         Session(cluster.addresses, database, limits=Limits(wait=30.0), exactly_once=exactly_once) as session,
     ):
         planned = plan(session, source, force)
-        with Tokens(session) if planned.in_batches else nullcontext():
+        with UsingTokens(session) if planned.in_batches else nullcontext():
             return planned.carry_out(progress)
 
 

@@ -11,7 +11,7 @@ import pytest
 from dqshell.driver import Session
 from dqshell.render.settings import Settings
 from dqshell.tools.backups.dump import CopyOptions
-from dqshell.tools.backups.scratch_copy import CopyReader, Unreadable, scratch_copy
+from dqshell.tools.backups.scratch_copy import CopyReader, UnreadableCopy, scratch_copy
 from dqshell.tools.import_export.exporting import _write_rows
 from dqshell.tools.import_export.nul_texts import WholeTexts
 from dqshell.wire.rows import compiled
@@ -62,5 +62,5 @@ def test_the_compiled_module_exports_what_python_does(monkeypatch, width, last) 
 def test_a_failure_after_some_rows_is_not_taken_for_their_end() -> None:
     with closing(sqlite3.connect(":memory:")) as database:
         result = CopyReader(database).run("SELECT abs(column1) FROM (VALUES (1), (2), (3), (-9223372036854775808))")
-        with pytest.raises(Unreadable, match="overflow"):
+        with pytest.raises(UnreadableCopy, match="overflow"):
             result.fetchall()

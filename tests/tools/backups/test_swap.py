@@ -8,7 +8,7 @@ import pytest
 
 from dqshell.errors import Cancelled, Error
 from dqshell.tools.backups import batches, loading, restore, staging
-from dqshell.tools.import_export.importing.tokens import Tokens
+from dqshell.tools.import_export.importing.tokens import UsingTokens
 from tests.aftermath.client import Client
 from tests.cli.program import within
 from tests.facts import Facts
@@ -55,10 +55,10 @@ def stop(node, *, cleans_up: bool):
         raise Cancelled("interrupted")
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(loading.Loading, "finish", interrupt)
+        patch.setattr(loading.BackupLoader, "finish", interrupt)
         if not cleans_up:
-            patch.setattr(batches.Batches, "_drop_staged", interrupt)
-            patch.setattr(Tokens, "__exit__", lambda *_: None)
+            patch.setattr(batches.BatchedRestore, "_drop_staged", interrupt)
+            patch.setattr(UsingTokens, "__exit__", lambda *_: None)
             patch.setattr("dqshell.driver.Session._end_once", lambda *_: None)
         return dqshell(node, *FORCE, "new.db", "library")
 

@@ -17,7 +17,7 @@ from dqshell.data_directory.segments import Frames
 from dqshell.tools.history.changes import SCHEMA, UNREADABLE
 from dqshell.tools.history.history import history
 from dqshell.tools.history.log import LogEvent, open_log
-from dqshell.tools.history.moment import Pages
+from dqshell.tools.history.moment import DatabasePages
 from dqshell.tools.recovery.data_places import DataPlace
 from dqshell.tools.recovery.packed import PackedFolder
 from tests.cli.program import within
@@ -76,7 +76,7 @@ def test_an_index_with_long_keys_may_get_the_root_of_a_table(tmp_path: Path) -> 
 
 def test_a_page_that_was_skipped_replaces_one_in_memory(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("dqshell.tools.history.moment._MAX_DIRTY_PAGES", 1)
-    with closing(Pages()) as pages:
+    with closing(DatabasePages()) as pages:
         pages.keep({2: page(1)})
         pages.defer(LogEvent(2, 1, Frames("library", SIZE, [2], 0)), lambda *_: page(2))
         pages.keep({3: page(3), 4: page(4)})  # too many, so all go to the file

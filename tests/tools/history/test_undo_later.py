@@ -14,7 +14,7 @@ from dqshell.tools.history.history import history
 from dqshell.tools.history.log import open_log
 from dqshell.tools.history.undo import checks, later
 from dqshell.tools.history.undo.current_schema import CurrentTable
-from dqshell.tools.history.undo.identity import Identity
+from dqshell.tools.history.undo.identity import RowIdentity
 from dqshell.tools.history.undo.rows import UndoneRow
 from dqshell.tools.recovery.data_places import DataPlace
 from dqshell.tools.recovery.packed import PackedFolder
@@ -53,7 +53,7 @@ def spy(monkeypatch, module, name):
 
 
 def break_between_4_and_6(rowid=3, **table):
-    identity = Identity(SimpleNamespace(last=9, table=lambda _: later.LaterTable(**table)), None)
+    identity = RowIdentity(SimpleNamespace(last=9, table=lambda _: later.LaterTable(**table)), None)
     keyless = CurrentTable("t", "", {}, (), False, "rowid", ())
     return identity.broken(keyless, UndoneRow("t", 3, rowid, {"v": 0}, {"v": 1}, 1), 4, 6)
 

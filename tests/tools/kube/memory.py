@@ -12,7 +12,7 @@ from dqshell.tools.kube.values import decode
 from dqshell.tools.kube.writing import plans
 from dqshell.tools.kube.writing.declared import ObjectState
 from dqshell.tools.kube.writing.draft import Draft
-from dqshell.tools.kube.writing.statements import Written, write
+from dqshell.tools.kube.writing.statements import WriteResult, write
 from tests.tools.kube.table import OLD_PAIR, Table, encode, key_of, thing
 
 CAT = "example.com/v1/Cat"
@@ -71,7 +71,7 @@ class Memory(Table):
         return plans.plan(self.draft(**steps), may_erase)
 
     def carry_out(self, plan, written=None):
-        written = written or Written()
+        written = written or WriteResult()
         write(self.kine, plan.groups, written, lambda _: None)
         return written
 

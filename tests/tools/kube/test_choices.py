@@ -14,7 +14,7 @@ from dqshell.tools.kube.writing.declared import ObjectState, is_derived
 from dqshell.tools.kube.writing.deletion import deletion
 from dqshell.tools.kube.writing.editing import with_field_of, without_deletion
 from dqshell.tools.kube.writing.restoration import restoration
-from dqshell.tools.kube.writing.undeletion import NotThere, PartlyThere, undeletion
+from dqshell.tools.kube.writing.undeletion import NotInSource, PartlyInSource, undeletion
 from tests.facts import Facts
 from tests.tools.kube.memory import CAT, CATS, config, made_again, state, table_with, with_metadata
 from tests.tools.kube.table import ENCRYPTED, encode, key_of, owned_by, stamp, terminating, thing
@@ -423,17 +423,17 @@ def test_undelete_brings_back_what_was_deleted_because_of_the_object(history, ob
 @pytest.mark.parametrize(
     ("history", "source", "obj", "error"),
     [
-        ([SHOP], None, A, NotThere),
-        ([SHOP, A, Gone(A), COMPACTION], None, A, NotThere),
-        ([SHOP], None, SHOP, NotThere),
+        ([SHOP], None, A, NotInSource),
+        ([SHOP, A, Gone(A), COMPACTION], None, A, NotInSource),
+        ([SHOP], None, SHOP, NotInSource),
         ([SHOP, A, Gone(A), A], None, A, Refused),
         ([SHOP, LONE_POD, terminating(LONE_POD)], None, LONE_POD, Refused),
         ([SHOP, A, Gone(A, SHOP)], [A], A, Refused),
         ([SHOP, A, Gone(A), terminating(SHOP)], None, A, Refused),
         ([], [SHOP, A], A, Refused),
-        ([SHOP, terminating(SHOP), COMPACTION, Gone(SHOP)], None, SHOP, PartlyThere),
-        ([terminating(SHOP), Gone(SHOP)], None, SHOP, PartlyThere),
-        ([terminating(SHOP), Gone(SHOP), made_again(SHOP)], None, SHOP, PartlyThere),
+        ([SHOP, terminating(SHOP), COMPACTION, Gone(SHOP)], None, SHOP, PartlyInSource),
+        ([terminating(SHOP), Gone(SHOP)], None, SHOP, PartlyInSource),
+        ([terminating(SHOP), Gone(SHOP), made_again(SHOP)], None, SHOP, PartlyInSource),
     ],
 )
 def test_undelete_refuses_what_it_cannot_bring_back_whole(history, source, obj, error):
@@ -447,7 +447,7 @@ def test_a_part_is_enough_for_what_is_urgent_or_useful_unless_an_older_source_ma
     table = after(obj, terminating(obj), COMPACTION, *history)
     draft = undeleting(table, obj)
     assert (len(draft.steps), draft.is_partial) == (1, True)
-    with pytest.raises(PartlyThere):
+    with pytest.raises(PartlyInSource):
         undeleting(table, obj, is_last=False)
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from dqshell.commands.kube.history import _old_and_new
-from dqshell.tools.kube.changes import Difference
+from dqshell.tools.kube.changes import FieldDifference
 from tests.cli.program import within
 from tests.facts import Facts
 from tests.tools.kube.conftest import File
@@ -101,7 +101,7 @@ def test_history_says_what_it_cannot_read_and_what_compaction_has_removed(file: 
 
 
 def test_long_values_are_shortened_around_the_place_where_they_differ() -> None:
-    _, old, new = _old_and_new(Difference(("data",), "a" * 99 + "OLD" + "z" * 99, "a" * 99 + "NEW"), 80)
+    _, old, new = _old_and_new(FieldDifference(("data",), "a" * 99 + "OLD" + "z" * 99, "a" * 99 + "NEW"), 80)
     assert ("aOLDz" in old, "aNEW" in new, max(len(old), len(new)) < 80) == (True, True, True)
 
 

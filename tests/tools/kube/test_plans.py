@@ -13,7 +13,7 @@ from dqshell.tools.kube.writing import plans
 from dqshell.tools.kube.writing.declared import ObjectState
 from dqshell.tools.kube.writing.old_policies import policy_advice
 from dqshell.tools.kube.writing.references import references_of
-from dqshell.tools.kube.writing.steps import Action
+from dqshell.tools.kube.writing.steps import WriteAction
 from tests.facts import Facts
 from tests.tools.kube.memory import CAT, CATS, config, keys, made_again, state, table_with, with_metadata
 from tests.tools.kube.table import ENCRYPTED, key_of, owned_by, terminating, thing
@@ -53,7 +53,7 @@ CLAIM_ENDS = "somebody else has deleted its claim"
 
 
 def protected(plan):
-    return [step.key.name for step in plan.steps if step.action is Action.RETAIN]
+    return [step.key.name for step in plan.steps if step.action is WriteAction.RETAIN]
 
 
 def patches(table, plan):
@@ -218,7 +218,7 @@ SERVICE = thing("Service", "shop/web", spec={"type": "ClusterIP"})
 
 
 def groups(plan):
-    return [[step.name for step, _ in group if step.action is not Action.RETAIN] for group in plan.groups]
+    return [[step.name for step, _ in group if step.action is not WriteAction.RETAIN] for group in plan.groups]
 
 
 def order(plan):
@@ -424,7 +424,7 @@ def test_only_workloads_without_pods_in_a_cancelled_namespace_are_written_anew()
     table = table_with(terminating(SHOP), terminating(named_like_it), stuck, daemons("bank/stuck", 0), *others)
     rest = plans.remainder(table.plan(cancel=[SHOP, named_like_it], create=[bank]), table.draft())
     assert ([(step.action, step.name) for step in rest.steps], len(rest.warnings)) == (
-        [(Action.REPLACE, key_of(stuck))],
+        [(WriteAction.REPLACE, key_of(stuck))],
         1,
     )
 

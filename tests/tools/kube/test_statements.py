@@ -20,7 +20,7 @@ from dqshell.errors import (
 from dqshell.tools.kube.writing import plans
 from dqshell.tools.kube.writing.declared import ObjectState
 from dqshell.tools.kube.writing.second_look import second_look
-from dqshell.tools.kube.writing.statements import Written, write
+from dqshell.tools.kube.writing.statements import WriteResult, write
 from tests.clock import Clock
 from tests.facts import Facts
 from tests.tools.kube.memory import CAT, config, keys, made_again, table_with, with_metadata
@@ -314,7 +314,7 @@ def interrupt_in_doubt():
     ],
 )
 def test_an_error_says_what_became_of_the_whole_plan(failure, statements_before, code, has_done, has_left):
-    table, written = table_with(), Written()
+    table, written = table_with(), WriteResult()
 
     def fail():
         if len(table.statements) == statements_before:
@@ -395,7 +395,10 @@ def test_only_the_last_step_of_a_key_counts_and_its_protection():
     table.delete(A)
     table.carry_out(table.plan(create=[A]), written)
     look = second_look(table.kine, written.done)
-    assert (sorted(step.action.value for step in look.standing), look.undone) == (["create", "delete", "retain"], [])
+    assert (sorted(step.action.value for step in look.standing), look.undone) == (
+        ["create", "delete", "retain"],
+        [],
+    )
 
 
 @pytest.mark.parametrize(

@@ -37,7 +37,7 @@ HEAD = b'{"apiVersion":"v","kind":"W","metadata":{},"spec":'
 
 @pytest.mark.parametrize("found", [POD, WIDGET])
 def test_an_object_comes_out_as_it_was(found: dict[str, Any]) -> None:
-    assert decode(encode(found)) == values.Decoded(found, "")
+    assert decode(encode(found)) == values.DecodedObject(found, "")
 
 
 def test_cbor() -> None:

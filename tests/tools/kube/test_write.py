@@ -299,7 +299,7 @@ def test_a_failure_in_the_middle_says_how_much_was_written(
     file.put(*[_map(f"shop/m{number}") for number in range(40)])
     insert = statements._insert
 
-    def fail_the_second(kine: Any, batch: Any, written: statements.Written) -> bool:
+    def fail_the_second(kine: Any, batch: Any, written: statements.WriteResult) -> bool:
         if written.done:
             raise failure("gone")
         return insert(kine, batch, written)
@@ -319,7 +319,7 @@ def test_a_statement_that_was_applied_before_an_interrupt_is_not_called_undone(l
     insert = statements._insert
 
     def interrupt_behind_it(kine, batch, _):
-        insert(kine, batch, statements.Written())
+        insert(kine, batch, statements.WriteResult())
         raise interrupted_behind("INSERT")
 
     monkeypatch.setattr(statements, "_insert", interrupt_behind_it)

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from dqshell.data_directory.configuration import Configuration, StoredMember
-from dqshell.data_directory.damage import Finding, LeftOut, Loss
-from dqshell.data_directory.description import DataDirectory, Position, Snapshot
+from dqshell.data_directory.configuration import RaftConfiguration, StoredMember
+from dqshell.data_directory.damage import FileFinding, LeftOut, LostEntries
+from dqshell.data_directory.description import DataDirectory, LogPosition, Snapshot
 from dqshell.data_directory.files import Folder
 from dqshell.data_directory.log import Segment
 from dqshell.data_directory.misplaced import NEWER
@@ -26,15 +26,15 @@ THREE = members(VOTER, VOTER, VOTER)
 
 def log(last, *flaws, of=THREE, new_term_at=None):
     """A directory with the entries from 1 to `last`. Each of the `flaws` changes it."""
-    terms = [Position(1, 1)]
+    terms = [LogPosition(1, 1)]
     if new_term_at:
-        terms.append(Position(2, new_term_at))
+        terms.append(LogPosition(2, new_term_at))
     directory = DataDirectory(
         Folder(""),
         segments=[Segment("segment", True, 1, last, 0)],
         terms=terms,
-        configuration=Configuration(of, 1),
-        last=Position(terms[-1].term, last),
+        configuration=RaftConfiguration(of, 1),
+        last=LogPosition(terms[-1].term, last),
     )
     for flaw in flaws:
         flaw(directory)
@@ -43,8 +43,8 @@ def log(last, *flaws, of=THREE, new_term_at=None):
 
 def unreadable_until(last):
     def flaw(directory):
-        directory.damage.append(Finding("torn", "corrupt", "a checksum is wrong"))
-        directory.lost = Loss(directory.last.index + 1, last, {"library": 2, "other": 1}, 0)
+        directory.damage.append(FileFinding("torn", "corrupt", "a checksum is wrong"))
+        directory.lost = LostEntries(directory.last.index + 1, last, {"library": 2, "other": 1}, 0)
 
     return flaw
 
@@ -53,7 +53,7 @@ def dropped(file="open-7"):
     """Damage keeps the transactions of a file out of the log."""
 
     def flaw(directory):
-        directory.damage.append(Finding(file, "misplaced", "it does not follow the others"))
+        directory.damage.append(FileFinding(file, "misplaced", "it does not follow the others"))
         put_aside(file)(directory)
 
     return flaw
@@ -65,11 +65,11 @@ def put_aside(file):
 
 
 def noted(kind, file):
-    return lambda directory: directory.notes.append(Finding(file, kind, "something"))
+    return lambda directory: directory.notes.append(FileFinding(file, kind, "something"))
 
 
 def damaged(kind, file):
-    return lambda directory: directory.damage.append(Finding(file, kind, "something"))
+    return lambda directory: directory.damage.append(FileFinding(file, kind, "something"))
 
 
 def foreign(*files):

@@ -4,7 +4,7 @@ import shlex
 
 import pytest
 
-from dqshell.data_directory.configuration import Configuration, StoredMember
+from dqshell.data_directory.configuration import RaftConfiguration, StoredMember
 from tests.cli.program import within
 from tests.conftest import UNHURRIED_MS
 from tests.data_directory.build import Home, flip
@@ -42,7 +42,7 @@ def directory_of(application, tmp_path):
     (state / "truststore").mkdir()
     (state / "truststore/m1.yaml").write_text("name: m1\naddress: old.invalid:1\n")
     home = Home(state / "database")
-    home.snapshot(4, members=Configuration((StoredMember(1, "old.invalid:1", 0),), 1))
+    home.snapshot(4, members=RaftConfiguration((StoredMember(1, "old.invalid:1", 0),), 1))
     for name, indent in ("info.yaml", ("", "")), ("cluster.yaml", ("- ", "  ")):
         (home.path / name).write_text("{0}Address: old.invalid:1\n{1}ID: 1\n{1}Role: 0\n".format(*indent))
     return home

@@ -4,7 +4,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.data_directory.configuration import Configuration, StoredMember, encode_configuration
+from dqshell.data_directory.configuration import RaftConfiguration, StoredMember, encode_configuration
 from dqshell.data_directory.description import DataDirectory
 from dqshell.data_directory.segments import COMMAND, CONFIGURATION
 from dqshell.tools.recovery.data_places import DataPlace
@@ -16,7 +16,7 @@ from tests.facts import Facts
 if TYPE_CHECKING:
     from pathlib import Path
 
-MEMBERS = Configuration(tuple(StoredMember(id, f"n{id}.invalid:9", 0) for id in (1, 2, 3)), 1)
+MEMBERS = RaftConfiguration(tuple(StoredMember(id, f"n{id}.invalid:9", 0) for id in (1, 2, 3)), 1)
 
 
 def odd(*logs: dict[int, tuple[int, int]]) -> list[bool]:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.data_directory.configuration import Configuration, StoredMember
+from dqshell.data_directory.configuration import RaftConfiguration, StoredMember
 from dqshell.tools.recovery.data_places import DataPlace
 from dqshell.tools.recovery.inspect import compare, inspect
 from dqshell.tools.recovery.recovery import plan, read_home
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from dqshell.tools.recovery.inspect import Inspection
 
-THREE = Configuration(tuple(StoredMember(id, f"n{id}.invalid:9001", 0) for id in (1, 2, 3)), 1)
+THREE = RaftConfiguration(tuple(StoredMember(id, f"n{id}.invalid:9001", 0) for id in (1, 2, 3)), 1)
 
 
 def look(home: Home) -> Inspection:
@@ -77,7 +77,7 @@ def test_a_log_that_is_only_shorter_has_nothing_of_its_own(tmp_path: Path) -> No
 
 def test_directories_of_two_clusters(tmp_path: Path) -> None:
     one, other = homes(tmp_path, "one", "other")
-    other.snapshot(7, members=Configuration((StoredMember(1, "other.invalid:9001", 0),), 1))
+    other.snapshot(7, members=RaftConfiguration((StoredMember(1, "other.invalid:9001", 0),), 1))
     found = [look(home) for home in (one, other)]
     compare(found)
     assert [one.strange for one in found] == [True, False]
@@ -230,7 +230,7 @@ def test_without_room_for_copies_all_else_is_checked(tmp_path: Path, monkeypatch
 def test_nobody_is_told_to_delete_the_only_copy(tmp_path: Path, members: int, deletes: bool) -> None:
     (tmp_path / "one").mkdir()
     home = Home(tmp_path / "one")
-    home.snapshot(4, members=Configuration(THREE.members[:members], 1))
+    home.snapshot(4, members=RaftConfiguration(THREE.members[:members], 1))
     home.closed(5, 7)
     flip(home.closed(8, 9), 50)
     [one] = look(home).damage

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from dqshell.data_directory.description import Position
+from dqshell.data_directory.description import LogPosition
 from dqshell.data_directory.misplaced import ASIDE
 from dqshell.driver import SPARE, STANDBY, VOTER
 from dqshell.tools.recovery.diagnosis import UNCHECKED
@@ -139,7 +139,7 @@ def test_the_entries_of_a_longer_log_of_an_older_term_were_not_committed():
 
 def test_a_sound_log_of_the_same_age_is_not_called_damaged():
     recovered = log(10, new_term_at=5)
-    recovered.last = Position(1, 10)  # dqlite's own recovery ends the log with an entry of term 1
+    recovered.last = LogPosition(1, 10)  # dqlite's own recovery ends the log with an entry of term 1
     recovered.terms.append(recovered.last)
     *_, (_, line) = verdicts(n1=recovered, n2=log(10, new_term_at=5))
     assert (line, "damaged" in line) == (Facts("10", "n2"), False)

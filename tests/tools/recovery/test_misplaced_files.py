@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.data_directory.configuration import Configuration, StoredMember
+from dqshell.data_directory.configuration import RaftConfiguration, StoredMember
 from dqshell.data_directory.directory import read_directory
 from dqshell.data_directory.segments import COMMAND, encode_frames
 from tests.cli.program import within
@@ -20,12 +20,12 @@ from tests.facts import Facts
 pytestmark = pytest.mark.usefixtures("no_route_out")
 
 HERE, THERE = "n1.invalid:9", "n2.invalid:9"
-MEMBERS = Configuration((StoredMember(1, HERE, 0), StoredMember(2, THERE, 1)), 1)
+MEMBERS = RaftConfiguration((StoredMember(1, HERE, 0), StoredMember(2, THERE, 1)), 1)
 LAST = f"{9:016}-{12:016}"
 NOTHING = "lost: nothing that these files hold"
 
 
-def filled(path: Path, members: Configuration = MEMBERS) -> Path:
+def filled(path: Path, members: RaftConfiguration = MEMBERS) -> Path:
     """A directory with a snapshot, and the entries 5 to 12."""
     path.mkdir()
     Home(path).snapshot(4, members=members)
@@ -148,7 +148,7 @@ def test_an_open_segment_from_before_the_snapshot_is_no_loss(home: Path) -> None
 
 @pytest.mark.parametrize(("name", "address"), [("other", "n9.invalid:9"), ("node.undone-20260101-000000", HERE)])
 def test_another_cluster_and_an_undone_recovery_are_not_the_end(home: Path, name: str, address: str) -> None:
-    other = filled(home / name, Configuration((StoredMember(1, address, 0),), 1))
+    other = filled(home / name, RaftConfiguration((StoredMember(1, address, 0),), 1))
     Home(other).closed(13, 20)
     (other / "metadata1").unlink()
     assert inspected(home) == {}

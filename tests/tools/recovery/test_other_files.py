@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.data_directory.configuration import Configuration, StoredMember
+from dqshell.data_directory.configuration import RaftConfiguration, StoredMember
 from dqshell.data_directory.start import BOOTSTRAP_ID
 from tests.cli.program import command, surroundings, within
 from tests.data_directory.build import Database, Home, flip
@@ -28,7 +28,7 @@ def home(tmp_path: Path) -> Path:
     """The directory of a program's only node."""
     path = tmp_path / "node"
     path.mkdir()
-    Home(path).snapshot(4, members=Configuration((StoredMember(7, HERE, 0),), 1))
+    Home(path).snapshot(4, members=RaftConfiguration((StoredMember(7, HERE, 0),), 1))
     database = Database(tmp_path / "books.db")
     Home(path).write(5, [database.run("CREATE TABLE t(a)"), database.run("INSERT INTO t VALUES (42)")])
     (path / "info.yaml").write_text(INFO)
@@ -75,7 +75,7 @@ def test_inspect_names_a_wrong_file_and_recover_mends_it(home: Path, file: str, 
 
 def test_both_files_are_written_for_a_cluster_that_go_dqlite_began(home: Path) -> None:
     members = StoredMember(BOOTSTRAP_ID, THERE, 0), StoredMember(7, HERE, 0)
-    Home(home).snapshot(4, members=Configuration(members, 1))
+    Home(home).snapshot(4, members=RaftConfiguration(members, 1))
     for path in home.glob("*.yaml"):
         path.unlink()
     assert ["neither info.yaml" in one["what"] for one in inspected(home, "notes")] == [True]
@@ -99,7 +99,7 @@ def test_an_unknown_file_is_named_and_kept(home: Path, tmp_path: Path) -> None:
 
 
 def test_what_only_a_damaged_directory_has_is_announced(tmp_path: Path) -> None:
-    members = Configuration(tuple(StoredMember(id, f"n{id}.invalid:9", 0) for id in (1, 2, 3)), 1)
+    members = RaftConfiguration(tuple(StoredMember(id, f"n{id}.invalid:9", 0) for id in (1, 2, 3)), 1)
     for name, last in (("one", 12), ("two", 8)):
         (tmp_path / name).mkdir()
         Home(tmp_path / name).snapshot(4, members=members)

@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from dqshell.data_directory.configuration import Configuration, encode_configuration
+from dqshell.data_directory.configuration import RaftConfiguration, encode_configuration
 from dqshell.data_directory.segments import CONFIGURATION
 from tests.cli.program import within
 from tests.facts import Facts
@@ -14,7 +14,7 @@ from tests.tools.archive.recorded_node import THREE, RecordedNode, rows_at
 
 pytestmark = pytest.mark.usefixtures("no_route_out")
 
-ALONE = Configuration(THREE.members[:1], 4)
+ALONE = RaftConfiguration(THREE.members[:1], 4)
 
 
 def side(path, term, writes, *, is_recovered=False, first=1):
@@ -170,7 +170,7 @@ def test_a_first_node_that_was_set_up_anew_is_a_side_of_its_own(tmp_path, term):
         (tmp_path / name).mkdir()
     anew, grown = RecordedNode(tmp_path / "anew", ALONE), RecordedNode(tmp_path / "grown", ALONE)
     anew.term = term
-    grown.entries.append((1, CONFIGURATION, encode_configuration(Configuration(THREE.members[:2]))))
+    grown.entries.append((1, CONFIGURATION, encode_configuration(RaftConfiguration(THREE.members[:2]))))
     grown.term = 2
     for node in anew, grown:
         node.fill(2)

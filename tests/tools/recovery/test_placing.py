@@ -16,7 +16,7 @@ from unittest.mock import patch
 import pytest
 
 from dqshell.tools.recovery.data_places import find_data
-from dqshell.tools.recovery.other_members import Answers
+from dqshell.tools.recovery.other_members import MemberAnswers
 from dqshell.tools.recovery.recovery import read_home
 from dqshell.tools.recovery.saved_member import MEMBER, SavedFile, SavedMember
 from tests.cli.program import Finished, within
@@ -52,7 +52,7 @@ def own_mounts() -> Iterator[None]:
 @pytest.fixture
 def lxd(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Machine:
     """An archive with the keys, and a machine on which LXD was installed again."""
-    monkeypatch.setattr("dqshell.commands.recovery.recovery.ask_members", lambda *_: Answers())
+    monkeypatch.setattr("dqshell.commands.recovery.recovery.ask_members", lambda *_: MemberAnswers())
     (top := tmp_path / "it's [a] $path").mkdir()
     machine = Machine(top, "lxd", "nodes", "nodes_roles")
     write(machine.home, "server.key", "former")

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import pytest
 import yaml
 
-from dqshell.data_directory.configuration import Configuration, StoredMember
+from dqshell.data_directory.configuration import RaftConfiguration, StoredMember
 from tests.cli.program import within
 from tests.config.machines import LXD, MICROK8S, write
 from tests.data_directory.build import Home
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.usefixtures("no_route_out")
 
 # Nobody listens at these: they are for documentation.
-MEMBERS = Configuration(
+MEMBERS = RaftConfiguration(
     (StoredMember(1, "n1.invalid:9", 0), StoredMember(2, "n2.invalid:9", 0), StoredMember(3, "n3.invalid:9", 0)), 1
 )
 

@@ -7,7 +7,7 @@ import pytest
 from dqshell.cluster.status.node import Node
 from dqshell.driver import VOTER, ServerInfo
 from dqshell.tools.recovery import recovery
-from dqshell.tools.recovery.other_members import Answers
+from dqshell.tools.recovery.other_members import MemberAnswers
 from dqshell.tools.recovery.packed import PackedFolder
 from tests.config.machines import MICROK8S
 from tests.facts import Facts
@@ -17,15 +17,15 @@ from tests.tools.recovery.test_recovery_plan import NEW, home, listening, plan
 __all__ = ["listening"]
 
 
-def leading() -> Answers:
+def leading() -> MemberAnswers:
     node = Node(address(2))
     node.named_leader = address(2)
     node.members = [ServerInfo(id, address(id), VOTER) for id in (1, 2, 3)]
-    return Answers(members=[node])
+    return MemberAnswers(members=[node])
 
 
-def rejecting() -> Answers:
-    return Answers(listening={address(2): "403"}, unusable=[address(2)], rejecting=[address(2)])
+def rejecting() -> MemberAnswers:
+    return MemberAnswers(listening={address(2): "403"}, unusable=[address(2)], rejecting=[address(2)])
 
 
 def planned(answers, *, moves=None, is_in_place=False):
@@ -56,7 +56,7 @@ def test_a_cluster_that_may_work_allows_only_a_copy_at_other_addresses(answers, 
 @pytest.mark.parametrize(
     ("answers", "data", "running", "excused"),
     [
-        (Answers, "of another machine", address(3), []),
+        (MemberAnswers, "of another machine", address(3), []),
         (leading, "of this machine", address(3), []),
         (leading, "of another machine", address(3), ["cluster is still running", "a node is running"]),
         (leading, "archived", address(3), ["cluster is still running", "a node is running"]),
@@ -76,5 +76,5 @@ def test_a_rehearsal_with_a_copy_passes_beside_the_cluster(listening, monkeypatc
 
 def test_another_program_at_the_address_of_a_lost_member_is_no_running_node(listening):
     listening.add(address(3))
-    assert planned(Answers()).running == [address(3)]
-    assert planned(Answers(other_programs=[address(3)])).running == []
+    assert planned(MemberAnswers()).running == [address(3)]
+    assert planned(MemberAnswers(other_programs=[address(3)])).running == []

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.system.atomic_file import MachineError
-from dqshell.tools.recovery.soundness import Verdict, check, check_file
+from dqshell.tools.recovery.soundness import IntegrityResult, check, check_file
 from tests.facts import Facts
 
 if TYPE_CHECKING:
@@ -74,7 +74,7 @@ def overwrite(path: Path, name: str, at: int, data: bytes) -> None:
         file.write(data)
 
 
-def verdict_on(path: Path, written_by: int = 0) -> Verdict:
+def verdict_on(path: Path, written_by: int = 0) -> IntegrityResult:
     before = path.read_bytes()
     verdict = check_file(str(path), str, written_by, "mode=rw")
     assert path.read_bytes() == before
@@ -132,14 +132,14 @@ def test_all_kinds_together_are_no_damage(path: Path, options: str) -> None:
 @pytest.mark.parametrize("call", ["later(a)", f"abs(a {MORE})"])
 def test_a_constraint_that_cannot_be_computed_hides_nothing_of_its_table(path: Path, call: str) -> None:
     write(path, f"CREATE TABLE t(a, b, CHECK ({call})); CREATE INDEX x ON t(b)")
-    assert verdict_on(path) == Verdict([], [Facts("CHECK constraints")])
+    assert verdict_on(path) == IntegrityResult([], [Facts("CHECK constraints")])
     path.write_bytes(path.read_bytes().replace(b"b299", b"b29x", 1))
     assert verdict_on(path).flaws == [Facts("missing from index x")]
 
 
 def test_a_sound_database_with_such_parts_that_agree_is_checked_completely(path: Path) -> None:
     write(path, "CREATE TABLE t(a, b, c AS (a + 1), CHECK (a > 0)); CREATE INDEX x ON t(lower(b), c) WHERE a > 7")
-    assert verdict_on(path) == Verdict()
+    assert verdict_on(path) == IntegrityResult()
 
 
 @pytest.mark.parametrize("module", ["fts4(a, content=t)", "fts4(CONTENT='t')", "fts5(a, content=t)"])

@@ -9,7 +9,7 @@ from contextlib import closing
 
 import pytest
 
-from dqshell.data_directory.configuration import Configuration
+from dqshell.data_directory.configuration import RaftConfiguration
 from dqshell.driver import SPARE, STANDBY, VOTER
 from dqshell.errors import Cancelled
 from tests.cli.program import within
@@ -132,7 +132,7 @@ def test_the_times_of_a_careless_copy_do_not_make_a_voter(node):
 
 
 def test_the_only_voter_is_no_spare(tmp_path):
-    alone = RecordedNode(tmp_path, Configuration((OWN,), 1))
+    alone = RecordedNode(tmp_path, RaftConfiguration((OWN,), 1))
     alone.save()
     as_go_dqlite(alone.path, SPARE)
     assert inspected(alone.path)["role"] == "voter"

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 
 @dataclass(frozen=True)
-class Options:
+class RollingOptions:
     """The options of one run.
 
     command       restarts a node; "" if a person does it

@@ -9,10 +9,10 @@ from ....errors import Refused, TimedOut
 from ....system.deadline import Deadline
 from ...leadership.quorum_check import QuorumCheckStep
 from ...leadership.transfer_guards import must_not_lead_again
-from ...membership.administrator import Administrator
+from ...membership.cluster_admin import ClusterAdmin
 from ...planning import drain_records
-from ...planning.approval import Approval, Scope
-from ...planning.differences import Change
+from ...planning.approval import Approval, Assumptions
+from ...planning.differences import DifferenceKind
 from ...planning.plan import Members, Plan
 from ...readiness.application import wait_until_online
 from ...status.absences import how_a_vote_returns
@@ -21,13 +21,13 @@ from ...status.quorum_check_result import IF_CUT_OFF
 from ..drain import perhaps_shutting_down
 from ..undrain import Undrain, has_lent_vote
 from .schedule import Schedule, as_restarted, foresee, order_nodes, plan_drain
-from .state import Phase, RunState
+from .state import RunState, TurnPhase
 
 # Seconds for a new stand-by to get its first data; until then, it looks like a wiped node.
 _FIRST_DATA_WAIT_SECONDS = 3.0
 
 
-def await_members(admin: Administrator, absent: Collection[str] = ()) -> list[Member]:
+def await_members(admin: ClusterAdmin, absent: Collection[str] = ()) -> list[Member]:
     """The members. All but the `absent` ones are needed, so from now on each gets the whole --timeout."""
     _, members = admin.members()
     addresses = {one.address for one in members}.difference(absent)
@@ -41,7 +41,7 @@ def await_members(admin: Administrator, absent: Collection[str] = ()) -> list[Me
     return await_restarted(admin, absent)
 
 
-def await_restarted(admin: Administrator, absent: Collection[str] = ()) -> list[Member]:
+def await_restarted(admin: ClusterAdmin, absent: Collection[str] = ()) -> list[Member]:
     """The members, once the restarted voters follow the leader, or their time is up."""
     for address, seconds in admin.policy.restarted.items():
         if address not in absent:
@@ -61,7 +61,7 @@ class Planner:
     """
 
     def __init__(
-        self, admin: Administrator, members: Members, state: RunState, checks: bool, skips_absent: bool
+        self, admin: ClusterAdmin, members: Members, state: RunState, checks: bool, skips_absent: bool
     ) -> None:
         self._admin = admin
         self._at_start = Plan(members, [])
@@ -88,7 +88,7 @@ class Planner:
         members = self._admin.known_members()
         self._forget_checks_without_new_voters(members)
         done = list(state.restarted)
-        if turn is not None and turn.phase is not Phase.DRAINING:
+        if turn is not None and turn.phase is not TurnPhase.DRAINING:
             state.heard.pop(turn.address, None)
             members = _after_return(turn.address, members)
             if turn.counts:
@@ -111,7 +111,9 @@ class Planner:
         members = await_members(self._admin, self.absent)
         pending = set(state.order)
         # Roles may have changed since the start, because each drain has a plan of its own.
-        Approval(self._at_start, scope=Scope(named=pending, ignored=[Change.ROLE])).check(self._admin.view)
+        Approval(self._at_start, scope=Assumptions(named=pending, ignored=[DifferenceKind.ROLE])).check(
+            self._admin.view
+        )
         _demand_all_up([one for one in self._others(members) if one.address not in self.absent])
         self._notice_other_leader()
         members = self._admin.known_members()
@@ -152,7 +154,7 @@ class Planner:
         address = node.address
         if node.is_managed and not has_lent_vote(node, self._admin.view.members()):
             self._wait_for_application()
-            self._admin.survey()
+            self._admin.probe_with_leader()
         for member in await_restarted(self._admin, self.absent):
             if not member.online and member.address not in self.absent:
                 raise Refused(f"{member.absence}, so {address} must not go down", advice="Wait until it is back.")
@@ -168,7 +170,7 @@ class Planner:
     def _put_in_order(self, members: Members, pending: set[str]) -> None:
         state, turn = self._state, self._state.turn
         first = []
-        if turn is not None and turn.phase is Phase.DRAINING:
+        if turn is not None and turn.phase is TurnPhase.DRAINING:
             first = [turn.address]
         pending = pending.difference(first)
         # An order is made for the quorum checks that came before, so it stays as long as it can.

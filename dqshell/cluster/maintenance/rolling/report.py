@@ -10,7 +10,7 @@ from ....errors import Cancelled, Error, Partial, partly_done
 from ....wording import joined, listed
 from ...planning.plan import Members
 from ...status.quorum import Member
-from .state import Phase, RunState, Turn
+from .state import RunState, Turn, TurnPhase
 from .watch import Sighting
 
 
@@ -69,9 +69,9 @@ def first_reports(
 def _state_in_turn(turn: Turn, node: Member) -> NodeState:
     if not node.answers:
         return NodeState.DOWN
-    if turn.phase is Phase.DRAINING:
+    if turn.phase is TurnPhase.DRAINING:
         return NodeState.DRAINED if node.drained else NodeState.PENDING
-    if turn.phase is Phase.RETURNING or node.marker is None:
+    if turn.phase is TurnPhase.RETURNING or node.marker is None:
         return NodeState.NOT_UNDRAINED
     return NodeState.NOT_RESTARTED
 
@@ -86,11 +86,11 @@ def stopped_by(error: Error | Cancelled, state: RunState) -> Error | Cancelled:
     left = state.order
     if state.restarted:
         done.append(f"restart {listed(state.restarted)}")
-    if turn is not None and turn.phase is Phase.DRAINING:
+    if turn is not None and turn.phase is TurnPhase.DRAINING:
         done.append(f"mark {turn.address} as drained")
     elif turn is not None:
         left = [address for address in left if address != turn.address]
-        if turn.phase is Phase.RESTARTING:
+        if turn.phase is TurnPhase.RESTARTING:
             done.append(f"drain {turn.address}")
             unknown = f"whether {turn.address} restarts"
         else:

@@ -15,7 +15,7 @@ from ....system.log import Logger
 from ...planning.drain_records import DrainRecord
 from ...status.drain_marker import DrainMarker, read_marker
 from .command import may_have_worked, process_identity, running_pid, start_command
-from .state import Phase, RunState, Turn
+from .state import RunState, Turn, TurnPhase
 from .watch import RestartWatch, Sighting
 
 _log = Logger(__name__)
@@ -45,8 +45,8 @@ class Restart:
         self._process: Popen[bytes] | None = None
         self._grace: Deadline | None = None  # set when the command has failed
         # When to say what to do if the node still runs: at once if an earlier run has asked for the restart.
-        self._reminder = Deadline(0) if turn.phase is Phase.RESTARTING else None
-        self.sighting = Sighting.RESTARTED if turn.phase is Phase.RETURNING else Sighting.UNCHANGED
+        self._reminder = Deadline(0) if turn.phase is TurnPhase.RESTARTING else None
+        self.sighting = Sighting.RESTARTED if turn.phase is TurnPhase.RETURNING else Sighting.UNCHANGED
 
     def close(self) -> None:
         self._watch.close()
@@ -59,7 +59,7 @@ class Restart:
                 f"{turn.address} does not show its drain marker, so a restart could not be recognised",
                 advice="Check that it runs, and that no program sets its weight.",
             )
-        turn.phase = Phase.RESTARTING
+        turn.phase = TurnPhase.RESTARTING
         turn.command = command
         turn.started = time()
         turn.command_exit = None
@@ -106,7 +106,7 @@ class Restart:
             self.sighting = self._watch.look()
             if self.sighting is not Sighting.RESTARTED:
                 return
-            self._turn.phase = Phase.RETURNING
+            self._turn.phase = TurnPhase.RETURNING
             self._state.save()  # before the marker is back, or the next run would think that it has not restarted
         self.keep_drained()
 

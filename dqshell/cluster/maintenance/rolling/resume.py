@@ -29,15 +29,15 @@ from ...planning.plan import Members
 from ...status.quorum import Member
 from . import state as states
 from .command import AGENT, running_pid
-from .options import Options
-from .state import Phase, RunState, Turn
+from .options import RollingOptions
+from .state import RunState, Turn, TurnPhase
 
 _MAX_STATE_AGE_SECONDS = 86400.0  # seconds after which the earlier restarts were probably for another purpose
 _MAX_QUORUM_CHECK_AGE_SECONDS = 600.0  # seconds for which the earlier run's quorum checks count
 
 
 def resume(
-    members: Members, named: Sequence[str], options: Options, listener: Listener, behind: Collection[str]
+    members: Members, named: Sequence[str], options: RollingOptions, listener: Listener, behind: Collection[str]
 ) -> RunState:
     """The state to begin with, not saved yet. `behind`: the nodes that hold up an upgrade. Raises Refused."""
     state = states.new(members, named)
@@ -138,7 +138,7 @@ def _resume_turn(
     turn: Turn,
     members: Members,
     state: RunState,
-    options: Options,
+    options: RollingOptions,
     goes_on: bool,
     listener: Listener,
     behind: Collection[str],
@@ -148,12 +148,14 @@ def _resume_turn(
         listener.notice(f"{turn.address}, whose turn it was, is no longer a member")
         return None
     failure = "no restart was seen"
-    if turn.phase is Phase.RESTARTING and _must_run_again(turn, node, members, options, goes_on):
-        turn.phase = Phase.DRAINING
-    elif turn.phase is Phase.RETURNING and node.address in behind and _may_upgrade_now(turn, node, options, goes_on):
-        turn.phase = Phase.DRAINING
+    if turn.phase is TurnPhase.RESTARTING and _must_run_again(turn, node, members, options, goes_on):
+        turn.phase = TurnPhase.DRAINING
+    elif (
+        turn.phase is TurnPhase.RETURNING and node.address in behind and _may_upgrade_now(turn, node, options, goes_on)
+    ):
+        turn.phase = TurnPhase.DRAINING
         failure = "it still has the old release"
-    if turn.phase is not Phase.DRAINING:
+    if turn.phase is not TurnPhase.DRAINING:
         turn.counts = turn.counts and goes_on
         return turn
     if state.named and turn.address not in state.named:
@@ -171,7 +173,7 @@ def _resume_turn(
     return turn
 
 
-def _must_run_again(turn: Turn, node: Member, members: Members, options: Options, goes_on: bool) -> bool:
+def _must_run_again(turn: Turn, node: Member, members: Members, options: RollingOptions, goes_on: bool) -> bool:
     command = options.command
     if running_pid(turn.process) is not None:
         return False
@@ -184,13 +186,13 @@ def _must_run_again(turn: Turn, node: Member, members: Members, options: Options
     return turn.has_failed or turn.command != command or not goes_on or _is_wanted_again(turn, options)
 
 
-def _may_upgrade_now(turn: Turn, node: Member, options: Options, goes_on: bool) -> bool:
+def _may_upgrade_now(turn: Turn, node: Member, options: RollingOptions, goes_on: bool) -> bool:
     if not node.online or running_pid(turn.process) is not None:
         return False
     return turn.has_failed or turn.command != options.command or not goes_on
 
 
-def _is_wanted_again(turn: Turn, options: Options) -> bool:
+def _is_wanted_again(turn: Turn, options: RollingOptions) -> bool:
     """Only a person can tell a refused login from a slow shutdown, so --yes is no answer to this question."""
     if not (turn.command and options.may_ask):
         return False

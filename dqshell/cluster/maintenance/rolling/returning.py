@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from ....errors import TimedOut
 from ....system.deadline import Deadline
-from ...membership.administrator import Administrator
+from ...membership.cluster_admin import ClusterAdmin
 from ...readiness.application import wait_for_heartbeat
-from ...readiness.upgrade import Versions
+from ...readiness.upgrade import MemberVersions
 from ...status import application_members
 from ..undrain import wait_until_back
 from .command import variables_for
-from .options import Options
+from .options import RollingOptions
 from .ready import wait_until_ready
 from .report import NodeReport
 from .restart import Restart
@@ -18,11 +18,11 @@ from .watch import why_unsteady
 
 
 def wait_until_reliable(
-    admin: Administrator,
+    admin: ClusterAdmin,
     restart: Restart,
     report: NodeReport,
-    options: Options,
-    versions: Versions,
+    options: RollingOptions,
+    versions: MemberVersions,
     with_application: bool,
 ) -> None:
     """Begins anew if the node may have gone down meanwhile. Raises TimedOut, NoLeader, Refused."""
@@ -44,7 +44,9 @@ def wait_until_reliable(
         listener.notice(f"waiting for {address} again: {problem}")
 
 
-def wait_for_application(admin: Administrator, report: NodeReport, options: Options, versions: Versions) -> None:
+def wait_for_application(
+    admin: ClusterAdmin, report: NodeReport, options: RollingOptions, versions: MemberVersions
+) -> None:
     """Wait for what the application's tables say, and then for the user's check. Raises TimedOut, NoLeader."""
     address = report.node.address
     versions.wait_until_upgraded(address)

@@ -10,26 +10,26 @@ from ....system import clock
 from ....system.log import Logger
 from ....wording import counted, joined
 from ...leadership.quorum_check import is_needed, not_proven, why_impossible
-from ...membership.administrator import Administrator, still_present
+from ...membership.cluster_admin import ClusterAdmin, still_present
 from ...planning import drain_records
-from ...planning.approval import Scope
-from ...planning.differences import REACHABILITY_CHANGES, Change
+from ...planning.approval import Assumptions
+from ...planning.differences import REACHABILITY_CHANGES, DifferenceKind
 from ...planning.plan import Members, Plan
-from ...readiness.upgrade import Versions
+from ...readiness.upgrade import MemberVersions
 from ...status.drain_marker import DrainMarker
 from ...status.quorum import Member
 from ..catch_up_check import CatchUpCheck, choose_check
 from ..drain import drain
 from ..undrain import Undrain, has_lent_vote, wait_until_back
 from .command import may_have_worked
-from .options import Options
+from .options import RollingOptions
 from .planner import Planner, await_restarted
 from .report import AFTER_SIGHTING, NodeReport, NodeState, first_reports, stopped_by
 from .restart import Restart
 from .resume import resume
 from .returning import wait_for_application, wait_until_reliable
 from .schedule import transfer_to_best
-from .state import Phase, Turn
+from .state import Turn, TurnPhase
 
 _log = Logger(__name__)
 
@@ -49,14 +49,14 @@ class RollingRestart:
     untested  the restarted nodes that may lag, and for which no test write was possible
     """
 
-    def __init__(self, admin: Administrator, members: Members, named: Sequence[str], options: Options) -> None:
+    def __init__(self, admin: ClusterAdmin, members: Members, named: Sequence[str], options: RollingOptions) -> None:
         self._admin = admin
         self._has_moved_leadership = False
         self._replans = 0
         self._roles_before: dict[int, int] = {}
         self.options = options
         self.untested: list[Member] = []
-        self.versions = Versions(admin.view, admin.target, admin.listener)
+        self.versions = MemberVersions(admin.view, admin.target, admin.listener)
         self._state = resume(members, named, options, admin.listener, {one.address for one in self.versions.behind})
         admin.policy.restarted = dict.fromkeys(self._state.restarted, options.wait)
         if not options.is_dry_run and not options.skips_absent:
@@ -65,14 +65,14 @@ class RollingRestart:
         self.schedule = self.planner.foresee()
         self.reports = first_reports(self._state, members, self.planner.absent, admin.view.names())
 
-    def scope(self, is_schedule_binding: bool) -> Scope:
+    def scope(self, is_schedule_binding: bool) -> Assumptions:
         """What the question about this run rests on. That all nodes are in service is checked before each turn."""
         state = self._state
         named = [*state.order, *([state.turn.address] if state.turn else [])]
-        ignored = [*REACHABILITY_CHANGES, Change.DRAINED]
+        ignored = [*REACHABILITY_CHANGES, DifferenceKind.DRAINED]
         if not is_schedule_binding:
-            ignored.append(Change.ROLE)
-        return Scope(named=named, on_voters=is_schedule_binding, ignored=ignored)
+            ignored.append(DifferenceKind.ROLE)
+        return Assumptions(named=named, on_voters=is_schedule_binding, ignored=ignored)
 
     def run(self) -> None:
         """Restart the nodes. Stops at the first error, which then tells what was done."""
@@ -80,8 +80,8 @@ class RollingRestart:
         _log.info("rolling restart of %s; done earlier: %s", list(state.order), list(state.restarted))
         try:
             if state.turn is not None and self._has_gone_down_after_all(state.turn):
-                state.turn.phase = Phase.RESTARTING
-            if state.turn is not None and state.turn.phase is not Phase.DRAINING:
+                state.turn.phase = TurnPhase.RESTARTING
+            if state.turn is not None and state.turn.phase is not TurnPhase.DRAINING:
                 self._finish_turn(state.turn)
             while state.order:
                 self._take_turn(*self.planner.next_drain())
@@ -96,7 +96,7 @@ class RollingRestart:
     def _has_gone_down_after_all(self, turn: Turn) -> bool:
         """Whether a command that was to be repeated has taken effect while the user was reading the question."""
         node = self.reports[turn.address].node
-        is_repeated = turn.phase is Phase.DRAINING and turn.started > 0 and turn.command == self.options.command
+        is_repeated = turn.phase is TurnPhase.DRAINING and turn.started > 0 and turn.command == self.options.command
         return is_repeated and node.marker is not None and self._admin.marker_of(node) is None
 
     def _take_turn(self, node: Member, plan: Plan) -> None:
@@ -125,7 +125,7 @@ class RollingRestart:
     def _finish_turn(self, turn: Turn) -> None:
         """Go on with a node whose restart an earlier run has asked for."""
         report = self.reports[turn.address]
-        if turn.phase is Phase.RESTARTING:
+        if turn.phase is TurnPhase.RESTARTING:
             self._announce(report, "its restart was asked for earlier, and is not repeated; waiting for it")
         with self._restart(turn, report) as restart:
             self._bring_back(restart, turn, report)
@@ -158,7 +158,7 @@ class RollingRestart:
                 yield restart
             finally:
                 report.command_exit = turn.command_exit
-                if turn.phase is not Phase.DRAINING:
+                if turn.phase is not TurnPhase.DRAINING:
                     report.state = AFTER_SIGHTING[restart.sighting]
 
     def _ask_for(self, restart: Restart, report: NodeReport) -> None:
@@ -233,8 +233,10 @@ class RollingRestart:
         """
         lapsed_by = self._admin.approval_of(plan).lapsed_by
         restarted = self._admin.policy.restarted
-        changes = {one.change for one in lapsed_by if one.change is not Change.CUT_OFF or one.address not in restarted}
-        final = {Change.DRAINED, *REACHABILITY_CHANGES} if plan.next_leaders else {Change.DRAINED}
+        changes = {
+            one.change for one in lapsed_by if one.change is not DifferenceKind.CUT_OFF or one.address not in restarted
+        }
+        final = {DifferenceKind.DRAINED, *REACHABILITY_CHANGES} if plan.next_leaders else {DifferenceKind.DRAINED}
         if (
             not lapsed_by
             or changes & final
@@ -243,7 +245,7 @@ class RollingRestart:
         ):
             return False
         clock.sleep(_REBALANCE_WAIT_SECONDS)
-        view = self._admin.survey()
+        view = self._admin.probe_with_leader()
         assert view.leader is not None
         if view.leader.address in plan.next_leaders:
             self._state.leader = view.leader.address

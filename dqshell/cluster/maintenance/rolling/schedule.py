@@ -36,7 +36,7 @@ from ...planning.choice import best_leader, leader_class, possible_leaders, subs
 from ...planning.plan import Members, Plan, TransferStep
 from ...planning.policy import FORMER_LEADER
 from ...planning.remedy import remedy
-from ...status.quorum import Member, Standing
+from ...status.quorum import Member, QuorumState
 
 
 @dataclass(frozen=True)
@@ -52,9 +52,9 @@ class Schedule:
         return count if self.last_transfer is None else count + 1
 
     @property
-    def at_worst(self) -> Standing:
+    def at_worst(self) -> QuorumState:
         """The votes during the restart that leaves the smallest reserve."""
-        return min((Standing(plan.meanwhile) for plan in self.drains.values()), key=lambda one: one.tolerates)
+        return min((QuorumState(plan.meanwhile) for plan in self.drains.values()), key=lambda one: one.tolerates)
 
 
 def order_nodes(members: Members, pending: Collection[str], checks: bool, own: str = "") -> list[str]:
@@ -72,7 +72,7 @@ def order_nodes(members: Members, pending: Collection[str], checks: bool, own: s
     else:
         # The best leaders form the first group. They restart last, so even on 1.18.2 they may lead in the end.
         followers = _with_last(followers[::-1], own)
-        outside_group = max(len(followers) - (Standing(members).quorum - 1), 0)
+        outside_group = max(len(followers) - (QuorumState(members).quorum - 1), 0)
         order = [*unusable, *followers[:outside_group], leader.address, *followers[outside_group:]]
         if not any(one.needs_restart and one.address == own for one in members):  # the checks could not use it
             order = _with_last(order, own)

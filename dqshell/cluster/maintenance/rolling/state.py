@@ -27,7 +27,7 @@ _FORMAT_VERSION = 1
 _FILE = "state.json"
 
 
-class Phase(Enum):
+class TurnPhase(Enum):
     """How far the turn of a node has come."""
 
     DRAINING = "draining"  # the command has not been started
@@ -50,7 +50,7 @@ class Turn:
 
     address: str
     marker: int
-    phase: Phase = Phase.DRAINING
+    phase: TurnPhase = TurnPhase.DRAINING
     command: str = ""
     started: float = 0.0
     process: str = ""
@@ -220,13 +220,13 @@ def _folder(members: Sequence[Member]) -> Path:
 def _read(path: Path) -> RunState | None:
     try:
         return state_file.load(path, partial(_parse, path))
-    except (OSError, state_file.Damaged):
+    except (OSError, state_file.DamagedState):
         return None
 
 
 def _parse(path: Path, facts: Any) -> RunState:
     if facts["version"] != _FORMAT_VERSION:
-        raise state_file.Damaged
+        raise state_file.DamagedState
     return RunState(
         path,
         members={int(id): str(address) for id, address in facts["members"].items()},
@@ -252,7 +252,7 @@ def _parse_turn(facts: Any) -> Turn | None:
     return Turn(
         address=str(facts["address"]),
         marker=int(facts["marker"]),
-        phase=Phase(facts["phase"]),
+        phase=TurnPhase(facts["phase"]),
         command=str(facts["command"]),
         started=float(int(facts["started"])),
         process=str(facts["process"]),

@@ -113,7 +113,7 @@ def _read(path: str) -> list[Doubt]:
     except OSError as error:
         problem, advice = reason_of(error), f"Run `{shell_command('dqshell', 'settle')}` as a user who may read it."
         advice = directories.how_to_mend(error) or advice
-    except state_file.Damaged:
+    except state_file.DamagedState:
         problem = "it is not a record of a transaction in doubt, or it is damaged"
         advice = (
             "It is named after the session and the transaction's number: where "

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from .... import applications
-from ....applications.facts import Listed
+from ....applications.facts import ListedMember
 from ....driver import Session
 from ....sqltext.quoting import quoted
 from ....sqltext.schema import Query, SchemaReader
@@ -55,13 +55,13 @@ class ApplicationCheck:
         keys = SchemaReader(query).foreign_keys(table)
         return [key.columns[0] for key in keys if identities and key.parent == identities.table]
 
-    def _has_rows(self, table: str, member: Listed) -> bool:
+    def _has_rows(self, table: str, member: ListedMember) -> bool:
         return any(
             self._query(f"SELECT 1 FROM {quoted(table)} WHERE {quoted(column)} = {member.row} LIMIT 1", [])
             for column in self._member_columns(self._query, table)
         )
 
-    def _new_members(self) -> list[Listed]:
+    def _new_members(self) -> list[ListedMember]:
         """Those that have joined since the file was made. It has no settings for their storage pools and networks."""
         if self._saved is None or self._live is None:
             return []

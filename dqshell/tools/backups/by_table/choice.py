@@ -12,7 +12,7 @@ from ....sqltext.schema import Column, Query, SchemaObject, SchemaReader, Table
 from ....sqltext.virtual_tables import with_content_from, written_by
 from ....wording import did_you_mean, listed, similar
 from ..obstacles import refusal
-from ..sqlite_file import SqliteFile, StoredTable
+from ..sqlite_file import FileTable, SqliteFile
 
 _MAX_LISTED_NAMES = 10
 WHOLE_INSTEAD = "Without --table, you can restore the whole file, but that replaces all other tables, too."
@@ -22,7 +22,7 @@ WHOLE_INSTEAD = "Without --table, you can restore the whole file, but that repla
 class ChosenTable:
     """A table that gets the rows which the file has for it."""
 
-    stored: StoredTable  # those rows, under the name and the definition that the table will have
+    stored: FileTable  # those rows, under the name and the definition that the table will have
     saved: list[SchemaObject]  # its definition, indexes and triggers in the file
     live: list[SchemaObject]  # the same in the database; none if it is missing there
     rows_before: int = 0
@@ -54,7 +54,7 @@ def count_rows(query: Query, table: str) -> int:
     return int(query(f"SELECT count(*) FROM {quoted(table)}", [])[0][0])
 
 
-def find_tables(source: SqliteFile, names: Sequence[str]) -> list[StoredTable]:
+def find_tables(source: SqliteFile, names: Sequence[str]) -> list[FileTable]:
     """The tables of the file that these names mean, each once. Raises Error."""
     tables = {fold(table.name): table for table in source.tables}
     found = []
@@ -82,7 +82,7 @@ def _no_such_table(source: SqliteFile, name: str) -> ProgrammingError | Refused:
     return ProgrammingError(f"{source.name} has no table {name!r}", advice=advice)
 
 
-class Comparison:
+class TableComparison:
     """Compares tables of the file `source` with those of the `database` that `live` queries. Raises Error."""
 
     def __init__(self, source: SqliteFile, live: Query, database: str) -> None:
@@ -92,7 +92,7 @@ class Comparison:
         self._saved_objects = source.schema.objects()
         self._live_objects = SchemaReader(live).objects()
 
-    def choose(self, table: StoredTable) -> ChosenTable:
+    def choose(self, table: FileTable) -> ChosenTable:
         saved = objects_of(table.name, self._saved_objects)
         live = objects_of(table.name, self._live_objects)
         self._refuse_virtual(table, live or saved)
@@ -100,10 +100,10 @@ class Comparison:
         if definition is None:
             self._refuse_taken_names(table.name, saved)
             return ChosenTable(table, saved, [])
-        stored = StoredTable(definition, is_shadow=False, columns=self._columns(table), count=table.count)
+        stored = FileTable(definition, is_shadow=False, columns=self._columns(table), count=table.count)
         return ChosenTable(stored, saved, live, count_rows(self._live, table.name))
 
-    def _refuse_virtual(self, table: StoredTable, its_objects: Sequence[SchemaObject]) -> None:
+    def _refuse_virtual(self, table: FileTable, its_objects: Sequence[SchemaObject]) -> None:
         if table.is_virtual:
             raise refusal(f"{named(table.name)} is a virtual table, whose data is in other tables", WHOLE_INSTEAD)
         if table.is_shadow:
@@ -130,7 +130,7 @@ class Comparison:
                 "If the table was renamed, rename it back. Otherwise, free these names first.",
             )
 
-    def _columns(self, table: StoredTable) -> list[str]:
+    def _columns(self, table: FileTable) -> list[str]:
         """Those to copy into an existing table. Their order does not matter."""
         saved, live = self._source.schema.table(table.name), SchemaReader(self._live).table(table.name)
         if saved is None or live is None:

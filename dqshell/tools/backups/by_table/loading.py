@@ -10,19 +10,21 @@ from collections.abc import Callable, Sequence
 
 from ....errors import Refused
 from ....sqltext.schema import Query, SchemaReader
-from ..loading import Loading
+from ..loading import BackupLoader
 from ..staging import Staging
 from ..unfinished import restore_command
 from .choice import ChosenTable, count_rows, named, objects_of
 
 
-class TableLoading(Loading):
+class TableLoader(BackupLoader):
     """Does for the `chosen` tables what `whole` would do for the database. Its file is narrowed to them.
 
     `check_references` raises Refused if a foreign key dangles at the end.
     """
 
-    def __init__(self, whole: Loading, chosen: Sequence[ChosenTable], check_references: Callable[[], None]) -> None:
+    def __init__(
+        self, whole: BackupLoader, chosen: Sequence[ChosenTable], check_references: Callable[[], None]
+    ) -> None:
         super().__init__(whole.session, whole.source, whole.contents, whole.encoding)
         self._chosen = chosen
         self._check_references = check_references

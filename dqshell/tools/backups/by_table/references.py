@@ -25,7 +25,7 @@ Values = set[tuple[str, ...]]
 """Values of a key, with an SQL literal for each column."""
 
 
-class Reference(NamedTuple):
+class FoldedReference(NamedTuple):
     """A foreign key. All names are folded, so that the same key of two databases is equal."""
 
     child: str
@@ -34,7 +34,7 @@ class Reference(NamedTuple):
     parent_columns: tuple[str, ...]  # none for its primary key
 
 
-class References:
+class ReferenceCheck:
     """The foreign keys from and to the `chosen` tables.
 
     `saved` queries the file, and `live` the database. Methods raise what those raise.
@@ -46,9 +46,9 @@ class References:
         self._chosen = set(map(fold, chosen))
         self._missing = self._chosen - {fold(table.name) for table in SchemaReader(live).objects("table")}
         self._is_all_utf8 = is_all_utf8
-        self._tolerated: dict[Reference, Values] = {}
+        self._tolerated: dict[FoldedReference, Values] = {}
 
-    def would_dangle(self) -> list[Reference]:
+    def would_dangle(self) -> list[FoldedReference]:
         """Before the restore."""
         in_file, in_database = self._keys(self._saved), self._keys(self._live)
         broken = []
@@ -62,22 +62,22 @@ class References:
                 broken.append(key)
         return broken
 
-    def dangle_now(self) -> list[Reference]:
+    def dangle_now(self) -> list[FoldedReference]:
         """In the transaction of the restore, when the tables have their new rows."""
         keys = self._keys(self._live)
         return [key for key in keys if self._dangling(self._live, key) - self._tolerated.get(key, set())]
 
-    def _keys(self, query: Query) -> list[Reference]:
+    def _keys(self, query: Query) -> list[FoldedReference]:
         keys = []
         for key in SchemaReader(query).foreign_keys():
             child, parent = fold(key.table), fold(key.parent)
             if child not in self._chosen and (parent not in self._chosen or parent in self._missing):
                 continue  # whatever refers to a missing table dangles already
             parent_columns = () if key.is_implicit else tuple(map(fold, key.parent_columns))
-            keys.append(Reference(child, tuple(map(fold, key.columns)), parent, parent_columns))
+            keys.append(FoldedReference(child, tuple(map(fold, key.columns)), parent, parent_columns))
         return keys
 
-    def _dangling_afterwards(self, key: Reference) -> Iterator[Values]:
+    def _dangling_afterwards(self, key: FoldedReference) -> Iterator[Values]:
         children = self._saved if key.child in self._chosen else self._live
         parents = self._saved if key.parent in self._chosen else self._live
         if children is parents:
@@ -98,10 +98,10 @@ class References:
             rows = ", ".join(f"({', '.join(row)})" for row in values[first : first + VALUES_PER_QUERY])
             yield self._select(parents, key, f"(SELECT {names} FROM (VALUES {rows}))", parent_columns)
 
-    def _dangling(self, query: Query, key: Reference) -> Values:
+    def _dangling(self, query: Query, key: FoldedReference) -> Values:
         return self._select(query, key, quoted(key.child), _parent_columns(query, key))
 
-    def _select(self, query: Query, key: Reference, rows: str, parent_columns: tuple[str, ...]) -> Values:
+    def _select(self, query: Query, key: FoldedReference, rows: str, parent_columns: tuple[str, ...]) -> Values:
         """The values of the key among these `rows` that the parent lacks. Without `parent_columns`, it lacks all."""
         columns = [f"child.{quoted(name)}" for name in key.columns]
         conditions = [f"{column} IS NOT NULL" for column in columns]
@@ -121,7 +121,7 @@ def literal(column: str, is_all_utf8: bool) -> str:
     return _EXACT_LITERAL.format(column) if is_all_utf8 else f"quote({column})"
 
 
-def _parent_columns(query: Query, key: Reference) -> tuple[str, ...]:
+def _parent_columns(query: Query, key: FoldedReference) -> tuple[str, ...]:
     """The columns to which the key refers in this database; none if they do not exist there."""
     parent = SchemaReader(query).table(key.parent)
     if parent is None or parent.is_view:

@@ -12,17 +12,17 @@ from ....sqltext.virtual_tables import trigger_targets
 from ....system.progress import ReportProgress
 from ....wording import counted, listed, plural
 from .. import restore
-from ..contents import UTF8, Contents
+from ..contents import UTF8, FileValues
 from ..obstacles import refusal
 from ..restoring_session import RestoringSession
 from ..sqlite_file import SqliteFile
 from ..unfinished import restore_command
 from .application import ApplicationCheck
 from .cascades import tables_with_losses
-from .choice import WHOLE_INSTEAD, ChosenTable, Comparison, find_tables, named
+from .choice import WHOLE_INSTEAD, ChosenTable, TableComparison, find_tables, named
 from .differences import Differences
-from .loading import TableLoading
-from .references import Reference, References
+from .loading import TableLoader
+from .references import FoldedReference, ReferenceCheck
 from .rehearsal import has_new_constraints, rehearse
 
 
@@ -43,7 +43,7 @@ class TableRestore(restore.Restore):
         self.source = source
         self._live = _queries_of(session)
         self._application = ApplicationCheck(session, source, self._live)
-        self._comparison = Comparison(source, self._live, session.database)
+        self._comparison = TableComparison(source, self._live, session.database)
         self._in_file = {fold(table.name): table for table in source.tables}
         self._unchecked: list[str] = []
         restore.check_name(session)
@@ -57,7 +57,7 @@ class TableRestore(restore.Restore):
         objects = [item for table in self.chosen for item in table.objects("index", "trigger")]
         source.narrow([table.stored for table in self.chosen], objects, min(sum(self._sizes), source.size))
 
-        contents = Contents(source, is_backup, progress)
+        contents = FileValues(source, is_backup, progress)
         super().__init__(source, contents, session, [table.name for table in existing], force=False)
         if self.no_swap:
             raise refusal(
@@ -68,10 +68,10 @@ class TableRestore(restore.Restore):
             self.unfinished = []  # it needs no room, so it need not disturb another restore
         progress("checking the foreign keys")
         self._is_all_utf8 = contents.encoding == self._encoding == UTF8
-        self._references = References(source.query, self._live, self._names, self._is_all_utf8)
+        self._references = ReferenceCheck(source.query, self._live, self._names, self._is_all_utf8)
         if dangling := self._references.would_dangle():
             raise refusal(self._describe(dangling), self._how_to_mend(dangling))
-        self.loading = TableLoading(self.loading, self.chosen, self._check_references)
+        self.loading = TableLoader(self.loading, self.chosen, self._check_references)
 
     def _choose(self, name: str) -> ChosenTable:
         if objection := self._application.objection(name):
@@ -102,18 +102,18 @@ class TableRestore(restore.Restore):
         if dangling := self._references.dangle_now():
             raise refusal(self._describe(dangling), "A program may have written meanwhile. Run the restore again.")
 
-    def _describe(self, dangling: Sequence[Reference]) -> str:
+    def _describe(self, dangling: Sequence[FoldedReference]) -> str:
         pairs = dict.fromkeys((self._spelled(key.child), self._spelled(key.parent)) for key in dangling)
         return "; ".join(f"rows of {named(one)} would refer to rows that {named(other)} lacks" for one, other in pairs)
 
-    def _how_to_mend(self, dangling: Sequence[Reference]) -> str:
+    def _how_to_mend(self, dangling: Sequence[FoldedReference]) -> str:
         try:
             others = self._with_needed([], dangling)
         except Refused as error:
             return f"{error.message}. Change the rows that refer to them first. {WHOLE_INSTEAD}"
         return self._how_to_add(others, named(*others))
 
-    def _with_needed(self, wanted: Sequence[str], dangling: Sequence[Reference] = ()) -> list[str]:
+    def _with_needed(self, wanted: Sequence[str], dangling: Sequence[FoldedReference] = ()) -> list[str]:
         """The `wanted` tables, those of the `dangling` keys, and all that these need in turn, except the chosen ones.
 
         Raises Refused, with a whole sentence, if they cannot be restored.
@@ -127,7 +127,9 @@ class TableRestore(restore.Restore):
             others += further
             if obstacle := next(filter(None, map(self._obstacle_to, further)), ""):
                 raise Refused(f"You cannot restore {named(*others)} too, because {obstacle}")
-            dangling = References(self.source.query, self._live, self._names + others, self._is_all_utf8).would_dangle()
+            dangling = ReferenceCheck(
+                self.source.query, self._live, self._names + others, self._is_all_utf8
+            ).would_dangle()
             wanted = []
         return others
 

@@ -30,24 +30,24 @@ from ....system.log import Logger
 from ..log import Log, open_rest
 from ..selection import application_of
 from .checks import Checks
-from .current_schema import Present, open_copy
-from .identity import Identity
-from .later import Later
-from .merges import Merges
-from .parents import Parents
+from .current_schema import CurrentDatabase, open_copy
+from .identity import RowIdentity
+from .later import LaterEntries
+from .merges import MergeFinder
+from .parents import ParentChecks
 from .plan import make_plan
 from .rehearsal import CHECK_EACH_ROW, find_advice, succeeds, without_doubts
 from .result import with_advice
-from .rows import Span, Undone, read_undone
+from .rows import Span, UndoneChanges, read_undone
 from .script import FINDS_MERGED, UndoScript
 from .signature import Signatures
 
-__all__ = ["Span", "Undone", "read_undone", "undo", "undo_with_advice"]
+__all__ = ["Span", "UndoneChanges", "read_undone", "undo", "undo_with_advice"]
 
 _log = Logger(__name__)
 
 
-def undo(log: Log, undone: Undone, *, partial: bool = False) -> Sequence[str]:
+def undo(log: Log, undone: UndoneChanges, *, partial: bool = False) -> Sequence[str]:
     """The lines of the script. `partial`: take back the rows that allow it, and name the others. Raises Error."""
     lines = _write_script(log, undone, partial=partial, may_merge=partial)
     sure = without_doubts(lines)
@@ -64,12 +64,12 @@ def undo(log: Log, undone: Undone, *, partial: bool = False) -> Sequence[str]:
     return lines
 
 
-def _would_succeed(log: Log, undone: Undone, lines: Sequence[str]) -> bool:
+def _would_succeed(log: Log, undone: UndoneChanges, lines: Sequence[str]) -> bool:
     with open_rest(log) as rest, open_copy(rest, undone.database, rest.last) as copy:
         return succeeds(copy.connection, lines)
 
 
-def _write_script(log: Log, undone: Undone, *, partial: bool, may_merge: bool) -> Sequence[str]:
+def _write_script(log: Log, undone: UndoneChanges, *, partial: bool, may_merge: bool) -> Sequence[str]:
     _log.debug(
         "undoing %d entries, which changed %d rows and %d definitions",
         len(undone.entries),
@@ -81,9 +81,9 @@ def _write_script(log: Log, undone: Undone, *, partial: bool, may_merge: bool) -
         open_copy(rest, undone.database, rest.last) as copy,
         closing(Signatures(rest, undone.database, undone.entries[0])) as signed,
     ):
-        present = Present(copy.connection)
-        later = Later(rest, undone, present, signed)
-        identity = Identity(later, present)
+        present = CurrentDatabase(copy.connection)
+        later = LaterEntries(rest, undone, present, signed)
+        identity = RowIdentity(later, present)
         plan = make_plan(undone, present, later, identity, partial=partial)
         _log.debug(
             "read the log up to entry %d; the plan changes %d tables, and has %d conflicts",
@@ -92,13 +92,13 @@ def _write_script(log: Log, undone: Undone, *, partial: bool, may_merge: bool) -
             len(plan.conflicts),
         )
         application = application_of(undone.tables)
-        parents = Parents(identity, present, application)
-        merges = Merges(plan, present, later, application, is_on=may_merge)
+        parents = ParentChecks(identity, present, application)
+        merges = MergeFinder(plan, present, later, application, is_on=may_merge)
         checks = Checks(plan, present, identity, parents, merges, partial=partial)
         return list(UndoScript(plan, present, checks, merges, partial=partial).lines())
 
 
-def undo_with_advice(log: Log, undone: Undone, command: Callable[..., str]) -> Sequence[str]:
+def undo_with_advice(log: Log, undone: UndoneChanges, command: Callable[..., str]) -> Sequence[str]:
     """The script of a whole undo, which says what to do if it fails. `command` is as for `find_advice`."""
     lines = undo(log, undone)
     with open_rest(log) as rest, open_copy(rest, undone.database, rest.last) as copy:

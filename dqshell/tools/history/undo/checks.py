@@ -9,10 +9,10 @@ from ....driver import Value
 from ....render.literals import expression, identifier
 from ....render.values import sanitize
 from ....sqltext.quoting import fold
-from .current_schema import CurrentTable, Present, Reference
-from .identity import Identity, doubt, may_be_another
-from .merges import Merges, is_merged
-from .parents import Check, Parents
+from .current_schema import CurrentDatabase, CurrentTable, Reference
+from .identity import RowIdentity, doubt, may_be_another
+from .merges import MergeFinder, is_merged
+from .parents import Check, ParentChecks
 from .plan import UndoPlan
 from .rows import UndoneRow
 from .terms import (
@@ -36,7 +36,14 @@ class Checks:
     """Writes the checks for a plan. Rows are named by SQL expressions, as `label` returns them."""
 
     def __init__(
-        self, plan: UndoPlan, present: Present, identity: Identity, parents: Parents, merges: Merges, *, partial: bool
+        self,
+        plan: UndoPlan,
+        present: CurrentDatabase,
+        identity: RowIdentity,
+        parents: ParentChecks,
+        merges: MergeFinder,
+        *,
+        partial: bool,
     ) -> None:
         self._plan = plan
         self._identity = identity

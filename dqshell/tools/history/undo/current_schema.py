@@ -76,7 +76,7 @@ class Reference:
     to: tuple[str, ...]
 
 
-class Write(NamedTuple):
+class PossibleWrite(NamedTuple):
     """A change that a statement may make."""
 
     table: str
@@ -99,7 +99,7 @@ def open_copy(log: Log, database: str, entry: int) -> Iterator[FileNode]:
             raise Error(f"cannot read the tables of {database}: {error}", advice=advice) from None
 
 
-class Present:
+class CurrentDatabase:
     """The database at the end of the log, in a private copy that may be changed. Methods raise sqlite3.Error."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
@@ -216,12 +216,12 @@ class Present:
         by_triggers = {write.table for write in writes if write.is_triggered}
         return by_triggers, {write.table for write in writes if not write.is_triggered}
 
-    def writes(self, statement: str) -> set[Write]:
+    def writes(self, statement: str) -> set[PossibleWrite]:
         found = set()
 
         def note(action: int, table: str | None, column: str | None, _database: object, trigger: str | None) -> int:
             if action in _WRITES and table and not table.startswith("sqlite_"):
-                found.add(Write(table, column, bool(trigger)))
+                found.add(PossibleWrite(table, column, bool(trigger)))
             return sqlite3.SQLITE_OK
 
         # While SQLite compiles a statement, it asks the authorizer about each write, also those of triggers and foreign
@@ -230,7 +230,7 @@ class Present:
         try:
             self.rows(f"EXPLAIN {statement}")
         except sqlite3.OperationalError:  # a trigger needs a function that only the node has
-            found.update(Write(name, None, is_triggered=True) for name in self.names())
+            found.update(PossibleWrite(name, None, is_triggered=True) for name in self.names())
         finally:
             # Before Python 3.11, None does not remove an authorizer.
             self._connection.set_authorizer(lambda *_: sqlite3.SQLITE_OK)

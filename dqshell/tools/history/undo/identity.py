@@ -22,48 +22,48 @@ from ....driver import Value
 from ....render.literals import identifier
 from ..changes import Change, Fields
 from ..clock import time_of
-from .current_schema import CurrentTable, Present, Reference
-from .later import Later, LaterChildren, LaterTable
+from .current_schema import CurrentDatabase, CurrentTable, Reference
+from .later import LaterChildren, LaterEntries, LaterTable
 from .rows import UndoneRow
 from .terms import key_of, loosely, values_of, without
 
 
-class Break(NamedTuple):
+class IdentityBreak(NamedTuple):
     """Why a key may not mean the same row any more."""
 
     why: str
     is_doubt: bool = False  # whether the log cannot tell
 
 
-class Identity:
+class RowIdentity:
     """Follows rows through the entries that are not taken back. Methods raise Error."""
 
-    def __init__(self, later: Later, present: Present) -> None:
+    def __init__(self, later: LaterEntries, present: CurrentDatabase) -> None:
         self._later = later
         self._present = present
         self.end = later.last + 1
 
-    def broken(self, table: CurrentTable, row: UndoneRow, since: int, until: int) -> Break | None:
+    def broken(self, table: CurrentTable, row: UndoneRow, since: int, until: int) -> IdentityBreak | None:
         """Tell whether the row has lived from one entry to another. Its values do not count."""
         later = self._later.table(table.name)
         steps = later.of(row, since, until)
         returns = _seeming_returns(later, steps)
         for entry, change in () if returns else steps:
             if change.after is None:
-                return Break(f"entry {entry} deleted it or changed its key")
+                return IdentityBreak(f"entry {entry} deleted it or changed its key")
             if change.before is None:
-                return Break(f"it is another row with the same key, inserted by entry {entry}")
+                return IdentityBreak(f"it is another row with the same key, inserted by entry {entry}")
         if entry := _first_between(sorted(set(later.new) - set(returns)), since, until):
-            return Break(f"entry {entry} replaced its table")
+            return IdentityBreak(f"entry {entry} replaced its table")
         if table.rowid in key_of(table, row):
             moving = [entry for entry, rowid in later.renumbered.items() if rowid <= (row.rowid or 0)]
             if entry := _first_between(moving, since, until):
-                return Break(f"entry {entry} gave other rowids to the rows of its table")
+                return IdentityBreak(f"entry {entry} gave other rowids to the rows of its table")
         if returns:
             why = f"the log cannot tell whether entry {returns[-1]} put it back, or added another with the same values"
-            return Break(why, is_doubt=True)
+            return IdentityBreak(why, is_doubt=True)
         if not table.counts_ids and (entry := _first_between(later.unknown, since, until)):
-            return Break(f"the log cannot tell what entry {entry} did to it", is_doubt=True)
+            return IdentityBreak(f"the log cannot tell what entry {entry} did to it", is_doubt=True)
         return None
 
     def is_gone(self, row: UndoneRow) -> bool:
@@ -71,7 +71,7 @@ class Identity:
         steps = self._later.table(row.table).of(row, row.changes[-1][0], self.end)
         return any(change.after is None for _, change in steps)
 
-    def lost(self, reference: Reference, parent: UndoneRow, since: int, until: int) -> Break | None:
+    def lost(self, reference: Reference, parent: UndoneRow, since: int, until: int) -> IdentityBreak | None:
         """Tell whether a foreign key has meant this row from one entry to another."""
         table = self._present.table(reference.parent)
         assert table
@@ -85,11 +85,11 @@ class Identity:
         later, columns = self._later.table(table.name), ", ".join(reference.to)
         steps = later.of(parent, since, until)
         if lasting := later.lasting(steps, moves):
-            return Break(f"entry {lasting[-1][0]} changed its {columns}")
+            return IdentityBreak(f"entry {lasting[-1][0]} changed its {columns}")
         if found:
             return found
         if entry := self.last_change(parent, reference.to, since, until):
-            return Break(
+            return IdentityBreak(
                 f"the log cannot tell whether entry {entry} gave the same row its {columns} back", is_doubt=True
             )
         for entry, change in steps:
@@ -148,8 +148,10 @@ def _first_between(entries: Iterable[int], since: int, until: int) -> int:
     return next((entry for entry in entries if since < entry < until), 0)
 
 
-def doubt(entry: int) -> Break:
-    return Break(f"the log cannot tell whether entry {entry} updated it, or gave its id to another row", is_doubt=True)
+def doubt(entry: int) -> IdentityBreak:
+    return IdentityBreak(
+        f"the log cannot tell whether entry {entry} updated it, or gave its id to another row", is_doubt=True
+    )
 
 
 def may_be_another(table: CurrentTable, before: Fields | None, after: Fields | None) -> bool:

@@ -18,8 +18,8 @@ from ..history import history
 from ..log import Log, schema_changes
 from ..opened import FileNode
 from ..trees import Trees
-from .current_schema import Present, Reference, open_copy
-from .rows import Undone, UndoneRow, identity_of
+from .current_schema import CurrentDatabase, Reference, open_copy
+from .rows import UndoneChanges, UndoneRow, identity_of
 from .signature import Signatures
 from .terms import loosely, values_of
 from .timestamps import find_timestamps
@@ -79,10 +79,10 @@ class LaterChildren:
     left: int = 0  # it was the last to change one that still referred to the key afterwards
 
 
-class Later:
+class LaterEntries:
     """Reads the log only when asked. `log` must reach to the end. Methods raise Error."""
 
-    def __init__(self, log: Log, undone: Undone, present: Present, signed: Signatures) -> None:
+    def __init__(self, log: Log, undone: UndoneChanges, present: CurrentDatabase, signed: Signatures) -> None:
         self.last = log.last
         self.timestamps = find_timestamps(present)
         self._signed = signed
@@ -195,7 +195,7 @@ class Later:
             found = self._untouched[entry] = {}
             if entry >= self._log.certain_from and not self._may_be_swap(entry):
                 with open_copy(self._log, self._database, entry) as node:
-                    then = Present(node.connection)
+                    then = CurrentDatabase(node.connection)
                     written = _written_tables(node, then, frames.numbers, frames.page_size)
                     for reference in then.references:
                         if reference.child not in written:
@@ -207,7 +207,7 @@ class Later:
         if entry not in self.schema_changes:
             return False
         with open_copy(self._log, self._database, entry - 1) as node:
-            return bool(staged_among(Present(node.connection).names()))
+            return bool(staged_among(CurrentDatabase(node.connection).names()))
 
 
 def _children_by_key(table: LaterTable, columns: tuple[str, ...]) -> dict[_Values, LaterChildren]:
@@ -233,7 +233,7 @@ def _note_renumbering(tables: dict[str, LaterTable], entry: int, changes: Iterab
             tables[change.table].renumbered.setdefault(entry, change.rowid)
 
 
-def _written_tables(node: FileNode, database: Present, numbers: Iterable[int], page_size: int) -> set[str]:
+def _written_tables(node: FileNode, database: CurrentDatabase, numbers: Iterable[int], page_size: int) -> set[str]:
     """The tables that have one of these pages."""
     names = {table.root: table.name for table in database.schema.objects("table") if table.root}
     trees = Trees()

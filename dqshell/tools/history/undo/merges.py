@@ -22,9 +22,9 @@ from ....render.literals import identifier
 from ....wording import counted
 from ..changes import UPDATE, Change, changed_columns
 from ..lines import masked, shown_value
-from .current_schema import CurrentTable, Present
+from .current_schema import CurrentDatabase, CurrentTable
 from .identity import marks_of
-from .later import Later
+from .later import LaterEntries
 from .parents import Check
 from .plan import UndoPlan
 from .rows import UndoneRow
@@ -33,7 +33,7 @@ from .terms import exists, has_key, has_values, is_as_left, is_row, key_of, labe
 _MAX_SHOWN_VALUES = 4  # of the columns that would be set back, and again of the others
 
 
-class Merge(NamedTuple):
+class MergedColumns(NamedTuple):
     """The columns that a row gets back if others have changed since."""
 
     columns: set[str]  # all of them must be untouched
@@ -45,24 +45,30 @@ def is_merged(table: CurrentTable, row: UndoneRow) -> str:
     return f"EXISTS (SELECT 1 FROM undo_merged WHERE what = {label(table, row)})"
 
 
-class Merges:
+class MergeFinder:
     """Finds the `rows` of a plan that may be merged with later changes, and writes the conditions for that."""
 
     def __init__(
-        self, plan: UndoPlan, present: Present, later: Later, application: Application | None, *, is_on: bool
+        self,
+        plan: UndoPlan,
+        present: CurrentDatabase,
+        later: LaterEntries,
+        application: Application | None,
+        *,
+        is_on: bool,
     ) -> None:
         self._application = application
         self._present = present
         self._later = later
         self._shared: dict[tuple[str, tuple[str, ...]], set[Hashable]] = {}  # by table and columns
-        self.rows: dict[UndoneRow, Merge] = {}
+        self.rows: dict[UndoneRow, MergedColumns] = {}
         if is_on:
             for table_plan in plan.changed:
                 for row in table_plan.rows:
                     if merge := self._merge_of(table_plan.table, row):
                         self.rows[row] = merge
 
-    def _merge_of(self, table: CurrentTable, row: UndoneRow) -> Merge | None:
+    def _merge_of(self, table: CurrentTable, row: UndoneRow) -> MergedColumns | None:
         ours = [change for _, change in row.changes]
         if not all(change.before and change.after for change in ours):
             return None
@@ -76,7 +82,7 @@ class Merges:
         has_others = bool(table.columns.keys() - columns - set(table.keys))
         if not columns or not has_others or columns & touched:
             return None
-        return Merge(columns, changed - columns - touched)
+        return MergedColumns(columns, changed - columns - touched)
 
     def _later_changes(self, row: UndoneRow) -> dict[int, Change]:
         return dict(self._later.table(row.table).of(row, row.entry, self._later.last + 1))

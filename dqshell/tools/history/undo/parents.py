@@ -14,8 +14,8 @@ from ....applications import Application
 from ....driver import Value
 from ..changes import Fields
 from ..clock import time_of
-from .current_schema import CurrentTable, Present, Reference
-from .identity import Identity
+from .current_schema import CurrentDatabase, CurrentTable, Reference
+from .identity import RowIdentity
 from .rows import UndoneRow
 from .terms import exists, is_row, label, values_of
 
@@ -30,10 +30,10 @@ class Check(NamedTuple):
     is_doubt: bool = False  # whether it only says that the log cannot tell
 
 
-class Parents:
+class ParentChecks:
     """Collects the checks of parent rows. Rows are named by SQL expressions, as `label` returns them."""
 
-    def __init__(self, identity: Identity, present: Present, application: Application | None) -> None:
+    def __init__(self, identity: RowIdentity, present: CurrentDatabase, application: Application | None) -> None:
         self._identity = identity
         self._present = present
         self._application = application

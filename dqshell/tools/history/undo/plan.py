@@ -9,11 +9,11 @@ from itertools import chain
 from ....render.literals import expression, identifier
 from ....sqltext.quoting import fold
 from ....sqltext.schema import SchemaObject
-from .current_schema import CurrentTable, Present
-from .identity import Identity
-from .later import Later
+from .current_schema import CurrentDatabase, CurrentTable
+from .identity import RowIdentity
+from .later import LaterEntries
 from .order import order_rows, order_tables
-from .rows import Undone, UndoneRow, identity_of
+from .rows import UndoneChanges, UndoneRow, identity_of
 from .terms import key_of
 from .timestamps import Timestamps
 
@@ -36,7 +36,7 @@ class TablePlan:
 class UndoPlan:
     """Everything that an undo script changes and checks. script.py turns it into statements."""
 
-    undone: Undone
+    undone: UndoneChanges
     log_end: int  # the last entry that is known
     definitions: list[SchemaObject]  # the tables and triggers at the end of the log
     timestamps: Mapping[str, Timestamps]  # for any table
@@ -53,7 +53,9 @@ class UndoPlan:
     kept_logs: list[str] = field(default_factory=list)  # tables whose new rows stay, because a trigger demands it
 
 
-def make_plan(undone: Undone, present: Present, later: Later, identity: Identity, *, partial: bool) -> UndoPlan:
+def make_plan(
+    undone: UndoneChanges, present: CurrentDatabase, later: LaterEntries, identity: RowIdentity, *, partial: bool
+) -> UndoPlan:
     """Make the plan, and change the schema of `present` as it will."""
     plan = UndoPlan(undone, identity.end - 1, present.schema.objects("table", "trigger"), later.timestamps)
     rows: dict[str, list[UndoneRow]] = {}
@@ -85,7 +87,7 @@ def make_plan(undone: Undone, present: Present, later: Later, identity: Identity
     return plan
 
 
-def _with_current_timestamps(row: UndoneRow, later: Later, is_only_time: bool) -> UndoneRow:
+def _with_current_timestamps(row: UndoneRow, later: LaterEntries, is_only_time: bool) -> UndoneRow:
     """Expect a row with the timestamps that it has at the end of the log, if nothing else in it differs.
 
     `is_only_time`: the transactions have changed nothing but timestamps.
@@ -105,15 +107,15 @@ def _with_current_timestamps(row: UndoneRow, later: Later, is_only_time: bool) -
     return replace(row, after=after, kept=kept)
 
 
-def _may_sign(table: CurrentTable, row: UndoneRow, later: Later, partial: bool) -> bool:
+def _may_sign(table: CurrentTable, row: UndoneRow, later: LaterEntries, partial: bool) -> bool:
     may_get_another_rowid = partial and row.after is None and table.rowid in key_of(table, row)
     return not may_get_another_rowid and later.is_unmistakable(row)
 
 
 def _plan_logs(
     plan: UndoPlan,
-    present: Present,
-    identity: Identity,
+    present: CurrentDatabase,
+    identity: RowIdentity,
     tables: dict[str, CurrentTable],
     rows: dict[str, list[UndoneRow]],
 ) -> set[str]:
@@ -132,7 +134,7 @@ def _plan_logs(
     return logs
 
 
-def _check_unchanged(plan: UndoPlan, present: Present, identity: Identity) -> None:
+def _check_unchanged(plan: UndoPlan, present: CurrentDatabase, identity: RowIdentity) -> None:
     """Find the keys that only seem to be as before the transactions, because another row had them in between."""
     for row in plan.undone.unchanged:
         table = present.table(row.table)
@@ -140,7 +142,7 @@ def _check_unchanged(plan: UndoPlan, present: Present, identity: Identity) -> No
             plan.conflicts.append((row.table, f"one of its rows seems to be as it was, but {found.why}"))
 
 
-def _side_effects(table: CurrentTable, rows: list[UndoneRow], present: Present) -> tuple[set[str], set[str]]:
+def _side_effects(table: CurrentTable, rows: list[UndoneRow], present: CurrentDatabase) -> tuple[set[str], set[str]]:
     """The tables that may be written to when these rows are taken back: by triggers, and by foreign keys."""
     by_triggers: set[str] = set()
     by_foreign_keys: set[str] = set()
@@ -154,7 +156,7 @@ def _side_effects(table: CurrentTable, rows: list[UndoneRow], present: Present) 
     return by_triggers, by_foreign_keys
 
 
-def _plan_schema(plan: UndoPlan, present: Present, rows: dict[str, list[UndoneRow]], partial: bool) -> None:
+def _plan_schema(plan: UndoPlan, present: CurrentDatabase, rows: dict[str, list[UndoneRow]], partial: bool) -> None:
     """Plan to drop what is new, and to create what was dropped. Removes the rows of tables that go, or cannot come."""
     definitions = plan.undone.definitions
     new_names = {definition.key for definition in definitions if definition.before is None}
@@ -181,7 +183,7 @@ def _kind(definition: UndoneRow) -> str:
     return str((definition.after or definition.before or {})["type"])
 
 
-def _why_irreversible(definition: UndoneRow, present: Present, partial: bool) -> str:
+def _why_irreversible(definition: UndoneRow, present: CurrentDatabase, partial: bool) -> str:
     """Why an undo does not drop what the transactions have created or altered; "" if it may."""
     if not definition.after:
         return ""
@@ -194,7 +196,7 @@ def _why_irreversible(definition: UndoneRow, present: Present, partial: bool) ->
     return ""
 
 
-def _why_outdated(definition: UndoneRow, present: Present, new_names: Container[object]) -> str:
+def _why_outdated(definition: UndoneRow, present: CurrentDatabase, new_names: Container[object]) -> str:
     """How later transactions have changed this part of the schema; "" if it is as ours left it."""
     kind, name, after = _kind(definition), str(definition.key), definition.after
     if not after:
@@ -207,7 +209,9 @@ def _why_outdated(definition: UndoneRow, present: Present, new_names: Container[
     return ""
 
 
-def _plan_drop(plan: UndoPlan, present: Present, definition: UndoneRow, rows: dict[str, list[UndoneRow]]) -> None:
+def _plan_drop(
+    plan: UndoPlan, present: CurrentDatabase, definition: UndoneRow, rows: dict[str, list[UndoneRow]]
+) -> None:
     kind, name = _kind(definition), str(definition.key)
     if kind == "table" and (table := present.table(name)):
         plan.dropped.append(TablePlan(table, rows.pop(name, [])))
@@ -216,7 +220,7 @@ def _plan_drop(plan: UndoPlan, present: Present, definition: UndoneRow, rows: di
     present.change(sql)
 
 
-def _plan_creation(plan: UndoPlan, present: Present, definition: UndoneRow, sql: str) -> None:
+def _plan_creation(plan: UndoPlan, present: CurrentDatabase, definition: UndoneRow, sql: str) -> None:
     if _kind(definition) != "table":
         plan.last.append(sql)  # after the rows, so that no trigger runs for them
         return
@@ -229,7 +233,7 @@ def _plan_creation(plan: UndoPlan, present: Present, definition: UndoneRow, sql:
         plan.first.append(f"INSERT INTO sqlite_sequence VALUES ({expression(name)}, {count})")
 
 
-def _is_used(name: str, present: Present, new_names: Container[object]) -> bool:
+def _is_used(name: str, present: CurrentDatabase, new_names: Container[object]) -> bool:
     """Whether a later index, trigger or foreign key belongs to this table."""
     # The index behind a constraint has no SQL, and is a part of the table itself.
     if any(entry.sql for entry in present.schema.objects("index", "trigger", table=name)):
@@ -238,7 +242,7 @@ def _is_used(name: str, present: Present, new_names: Container[object]) -> bool:
 
 
 def _classify_tables(
-    plan: UndoPlan, present: Present, rows: dict[str, list[UndoneRow]]
+    plan: UndoPlan, present: CurrentDatabase, rows: dict[str, list[UndoneRow]]
 ) -> tuple[dict[str, CurrentTable], set[str]]:
     """Return the tables whose rows statements can take back, and the names of the virtual tables that were changed.
 
@@ -261,7 +265,7 @@ def _classify_tables(
     return tables, virtual
 
 
-def _missing_column(table: CurrentTable, rows: list[UndoneRow], present: Present) -> str:
+def _missing_column(table: CurrentTable, rows: list[UndoneRow], present: CurrentDatabase) -> str:
     """Name a column that these rows have, and the table no longer has; "" if there is none."""
     existing = {column.name for column in present.schema.columns(table.name)}
     for row in rows:
@@ -271,7 +275,7 @@ def _missing_column(table: CurrentTable, rows: list[UndoneRow], present: Present
     return ""
 
 
-def _virtual_owner(name: str, present: Present) -> str:
+def _virtual_owner(name: str, present: CurrentDatabase) -> str:
     """Name the virtual table of which this is a shadow table; "" if it is none."""
     owner, _, part = name.rpartition("_")
     if owner in present.virtual and fold(part) in _SHADOW_SUFFIXES:

@@ -10,7 +10,7 @@ from ....sqltext.chains import joined
 from ....sqltext.quoting import text_literal
 from .current_schema import CurrentTable
 from .findings import THE_SCHEMA, make_finding, record, with_reason
-from .merges import Merge, is_merged
+from .merges import MergedColumns, is_merged
 from .plan import UndoPlan
 from .rows import UndoneRow
 from .terms import (
@@ -37,7 +37,7 @@ _EVENTS = {"INSERT": [("new", 1)], "DELETE": [("old", -1)], "UPDATE": [("old", -
 class ResultCheck:
     """Writes these parts of a script: `watch_tables` before the changes, and `check` and `verdict` after them."""
 
-    def __init__(self, plan: UndoPlan, merges: Mapping[UndoneRow, Merge], *, partial: bool) -> None:
+    def __init__(self, plan: UndoPlan, merges: Mapping[UndoneRow, MergedColumns], *, partial: bool) -> None:
         self._merges = merges
         self._plan = plan
         self._partial = partial

@@ -49,7 +49,7 @@ class UndoneRow:
 
 
 @dataclass
-class Undone:
+class UndoneChanges:
     """The transactions that are to be taken back, and their net effect on rows and definitions."""
 
     database: str
@@ -65,12 +65,12 @@ class Undone:
 
 def read_undone(
     log: Log, spans: Sequence[Span], database: str | None = None, is_noise: Callable[[HistoryEntry], bool] | None = None
-) -> Undone:
+) -> UndoneChanges:
     """Read these entries. Of a range, take only the transactions of `database` that are not noise.
 
     Raises InterfaceError if the log does not tell what they have changed.
     """
-    undone = Undone(_only_database(log, spans, database))
+    undone = UndoneChanges(_only_database(log, spans, database))
     named = {first for first, last in spans if first == last}  # these are taken even if they are noise
     by_identity: dict[Hashable, UndoneRow] = {}
     for first, last in _merge_spans(spans):
@@ -94,7 +94,7 @@ def read_undone(
     return undone
 
 
-def _add_entry(undone: Undone, by_identity: dict[Hashable, UndoneRow], step: HistoryEntry) -> None:
+def _add_entry(undone: UndoneChanges, by_identity: dict[Hashable, UndoneRow], step: HistoryEntry) -> None:
     index = step.event.index
     undone.entries.append(index)
     undone.tables |= step.tables
@@ -103,7 +103,7 @@ def _add_entry(undone: Undone, by_identity: dict[Hashable, UndoneRow], step: His
             _add_change(by_identity, change, index, undone.definitions if change.change == SCHEMA else undone.rows)
 
 
-def _keep_net_effect(undone: Undone) -> None:
+def _keep_net_effect(undone: UndoneChanges) -> None:
     """Set aside what the transactions have changed, and then changed back."""
     rows, undone.rows = undone.rows, []
     for row in rows:

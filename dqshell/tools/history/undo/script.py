@@ -22,10 +22,10 @@ from ....render.literals import expression, identifier
 from ....render.values import sanitize
 from ....sqltext.quoting import fold
 from .checks import Checks
-from .current_schema import CurrentTable, Present
+from .current_schema import CurrentDatabase, CurrentTable
 from .findings import THE_SCHEMA, make_finding, record, with_reason
 from .identity import may_be_another
-from .merges import Merges, is_merged
+from .merges import MergeFinder, is_merged
 from .parents import Check
 from .plan import TablePlan, UndoPlan
 from .result import ResultCheck
@@ -49,7 +49,9 @@ IN_DOUBT = "in doubt"  # the manual tells users to look for this comment
 class UndoScript:
     """Writes the SQL script for a plan, line by line."""
 
-    def __init__(self, plan: UndoPlan, present: Present, checks: Checks, merges: Merges, *, partial: bool) -> None:
+    def __init__(
+        self, plan: UndoPlan, present: CurrentDatabase, checks: Checks, merges: MergeFinder, *, partial: bool
+    ) -> None:
         self._plan = plan
         self._present = present
         self._checks = checks

@@ -10,7 +10,7 @@ from ....sqltext.assignments import assignments
 from ....sqltext.definition import conflict_actions
 from ....sqltext.quoting import fold
 from ....sqltext.triggers import Trigger
-from .current_schema import CurrentTable, Present
+from .current_schema import CurrentDatabase, CurrentTable
 
 
 class Timestamps(NamedTuple):
@@ -21,7 +21,7 @@ class Timestamps(NamedTuple):
     others: tuple[str, ...] = ()  # all that triggers set, to whatever value, except the moving ones
 
 
-def find_timestamps(present: Present) -> defaultdict[str, Timestamps]:
+def find_timestamps(present: CurrentDatabase) -> defaultdict[str, Timestamps]:
     """Return the timestamps by the name of their table."""
     # By the folded names of a table and a column: the table and event of each trigger, and whether it sets the time.
     setters: dict[str, dict[str, list[tuple[str, str, bool]]]] = {}
@@ -43,7 +43,7 @@ def find_timestamps(present: Present) -> defaultdict[str, Timestamps]:
 
 
 def _of_table(
-    present: Present, table: CurrentTable, setters: dict[str, list[tuple[str, str, bool]]], is_guarded: bool
+    present: CurrentDatabase, table: CurrentTable, setters: dict[str, list[tuple[str, str, bool]]], is_guarded: bool
 ) -> Timestamps:
     own = fold(table.name)
     # A time that another table's trigger sets is data, such as the end of a user's sessions, unless that is a child.

@@ -11,10 +11,10 @@ import re
 from ....driver import Listener
 from ....errors import InterfaceError
 from .delimited import DelimitedRecords, Separators
-from .dialect import Form
+from .dialect import FileForm
 from .escaped import EscapedRecords
 from .records import Readable
-from .text import Text
+from .text import DecodedText
 
 # What may be in a file. < is the beginning of a field, > its end, and ~ the separator.
 _QUOTE = rb'<"'
@@ -28,7 +28,7 @@ _ESCAPES_IN_QUOTES = rb'\\[\\0\r\n,;|~"]|<\\N>'
 _LETTER = rb"\\[bfnrtv]"
 
 
-def is_like_csv(head: bytes, form: Form) -> bool:
+def is_like_csv(head: bytes, form: FileForm) -> bool:
     """Whether a tsv file that begins with `head` has csv's quotes, or backslashes that are data.
 
     Raises InterfaceError if it can be read in two ways.
@@ -46,7 +46,7 @@ def is_like_csv(head: bytes, form: Form) -> bool:
 
 
 def open_delimited(
-    text: Text, separators: Separators, form: Form, name: str, listener: Listener
+    text: DecodedText, separators: Separators, form: FileForm, name: str, listener: Listener
 ) -> DelimitedRecords | EscapedRecords:
     """The records of a file that is not tsv. Raises InterfaceError if it can be read in two ways."""
     file: Readable = text
@@ -80,7 +80,7 @@ class _Signs:
         self._are_uncertain = are_escapes is None and not has_path
 
     def check(self, has_nulls: bool) -> None:
-        """Raise InterfaceError if the file can be read in two ways. `has_nulls` is the attribute of Form."""
+        """Raise InterfaceError if the file can be read in two ways. `has_nulls` is the attribute of FileForm."""
         if self._has_null and has_nulls and not self._are_escapes:
             raise InterfaceError(
                 r"\N seems to be NULL, but other backslashes are data",

@@ -28,7 +28,7 @@ from ..marks import EXACT, HEADERLESS, has_mark
 from .delimited import OpenFields
 from .first_record import field_texts
 from .json_records import parse
-from .loading import Loading
+from .loading import FileLoader
 from .plan import DETECTED, ImportPlan
 from .reading import open_records
 from .records import Record, Records
@@ -67,7 +67,7 @@ class ColumnChoice:
     In its methods, `known` has the columns of the table, or is None if the table is missing.
     """
 
-    def __init__(self, plan: ImportPlan, table: TargetTable, loading: Loading, console: Console) -> None:
+    def __init__(self, plan: ImportPlan, table: TargetTable, loading: FileLoader, console: Console) -> None:
         self.has_created_table = False  # the table was missing, and exists now
         self.has_found_header = False  # the first record names the columns, although the user has not said so
         self._plan = plan

@@ -22,7 +22,7 @@ from ....sqltext.quoting import fold, quoted, text_literal
 from ....sqltext.schema import SchemaReader
 from ....sqltext.tokens import tokens
 from .json_records import parse
-from .keys import Key, TableKeys
+from .keys import TableKeys, UniqueKey
 from .lookalikes import are_same, is_garbled_to, is_number_text
 from .plan import ImportPlan
 from .records import Record, Records
@@ -40,7 +40,7 @@ _KEYLESS = "keyless"
 BLOB, EMPTY, NUMBER = "blob", "empty", "number"
 
 
-def _same_id(column: str, value: str, key: Key) -> str:
+def _same_id(column: str, value: str, key: UniqueKey) -> str:
     """The SQL for a column of the primary key, in a row that this key has found. An empty value keeps the old one.
 
     With another id, the record is another thing that merely shares a value such as 'n/a', and would replace the row.
@@ -55,7 +55,7 @@ def _words(conditions: dict[str, str]) -> str:
     return joined(" || ", [f"CASE WHEN {when} THEN '{word} ' ELSE '' END" for word, when in conditions.items()])
 
 
-def _lacks_each(keys: Sequence[Key], is_missing: Callable[[str], str]) -> str:
+def _lacks_each(keys: Sequence[UniqueKey], is_missing: Callable[[str], str]) -> str:
     """The condition that each of the keys has a term for which `is_missing` holds."""
     return " AND ".join(f"({' OR '.join(is_missing(term) for term, _ in key.terms)})" for key in keys)
 
@@ -119,7 +119,7 @@ class Conflicts:
             return True
         return not isinstance(value, dict) or bool(self._covered_by(list(value)))
 
-    def _covered_by(self, columns: Sequence[str]) -> list[Key]:
+    def _covered_by(self, columns: Sequence[str]) -> list[UniqueKey]:
         given = set(map(fold, columns))
         return [key for key in self._keys.keys if given.issuperset(map(fold, key.columns))]
 
@@ -154,13 +154,13 @@ class Conflicts:
         may_try_insert = not (self._has_triggers or self._plan.form.is_json or number_places or self._has_keyless_rows)
         return Merge(self._target.sql, list(map(quoted, columns)), updated, self._steps, self._notes, may_try_insert)
 
-    def _may_be_null(self, key: Key) -> bool:
+    def _may_be_null(self, key: UniqueKey) -> bool:
         never_null = set(self._target.required)
         if self._table.is_keyed_by_rowid:
             never_null.update(self._table.primary_key)
         return not set(map(quoted, never_null)).issuperset(term for term, _ in key.terms)
 
-    def _finds_keyless_row(self, keys: Sequence[Key]) -> bool:
+    def _finds_keyless_row(self, keys: Sequence[UniqueKey]) -> bool:
         """Whether the table has a row that these keys cannot find, so that its record would add it again."""
         if self._plan.form.is_json:  # its records may leave out the others
             keys = list(filter(self._may_be_null, keys))
@@ -205,7 +205,7 @@ class Conflicts:
             steps.append(f"{_NEXT_RECORD} WHERE NOT changes()")
         return [*steps, note(_words(notes))] if notes else steps
 
-    def _may_mistake_for_empty(self, key: Key) -> bool:
+    def _may_mistake_for_empty(self, key: UniqueKey) -> bool:
         """Whether a record that lacks this key arrives with empty texts for it, and not with NULL."""
         form = self._plan.form
         if not form.has_only_texts or (self._table.is_keyed_by_rowid and key is self._keys.keys[0]):
@@ -213,11 +213,11 @@ class Conflicts:
         return not form.marks_empty_texts or set(key.columns).issubset(self._target.required)
 
     def _refusal_of_empty_key(
-        self, key: Key, keys: Sequence[Key], record: dict[str, str], changes: dict[str, str]
+        self, key: UniqueKey, keys: Sequence[UniqueKey], record: dict[str, str], changes: dict[str, str]
     ) -> str:
         """A step that fails if only the empty texts in this key lead a record to a row that it would change."""
 
-        def is_empty(one: Key) -> str:
+        def is_empty(one: UniqueKey) -> str:
             return " AND ".join(f"{record[name]} = ''" for name in one.columns)
 
         by_others = [f"{self._keys.match(one, record)} AND NOT ({is_empty(one)})" for one in keys if one is not key]
@@ -246,7 +246,7 @@ class Conflicts:
             yield note(_words(notes), f"FROM {self._target.sql} WHERE {match}")
 
     def _matches(
-        self, key: Key, given: dict[str, str], lookalikes: dict[str, str], may_be_missing: Collection[str]
+        self, key: UniqueKey, given: dict[str, str], lookalikes: dict[str, str], may_be_missing: Collection[str]
     ) -> Iterator[str]:
         """The conditions by which a key finds a row: first by the record's values, and then by their lookalikes."""
         new_row = self._new_row(given)
@@ -267,7 +267,7 @@ class Conflicts:
         row = {column.name: "NULL" for column in self._table.writable_columns} | self._table.defaults
         return row | {name: self._unless_absent(value, row[name]) for name, value in given.items()}
 
-    def _changes(self, key: Key, given: dict[str, str], lookalikes: dict[str, str]) -> dict[str, str]:
+    def _changes(self, key: UniqueKey, given: dict[str, str], lookalikes: dict[str, str]) -> dict[str, str]:
         """The values for a row that this key has found. Setting the key itself would cost a search for children."""
         changes = {}
         for name, value in given.items():

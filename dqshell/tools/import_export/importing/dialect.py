@@ -28,7 +28,7 @@ _NUMBER = re.compile(r"\s*[-+]?[0-9][0-9.,' ]*%?\s*")
 
 
 @dataclass
-class Form:
+class FileForm:
     """How a file is to be read. It begins as what the user has said, and opening the file adds what is detected."""
 
     format: str  # csv, tsv, jsonl, json or xlsx
@@ -79,7 +79,7 @@ def _option_character(option: str, text: str | None) -> str | None:
 
 
 def find(
-    text: bytes, form: Form, delimiter: str | None, width: int, names_columns: bool, listener: Listener
+    text: bytes, form: FileForm, delimiter: str | None, width: int, names_columns: bool, listener: Listener
 ) -> Separators:
     """Return the separators of a file that begins with `text`. Raises InterfaceError if they are not certain.
 
@@ -112,7 +112,7 @@ def find(
     return separators
 
 
-def _without_margins(records: list[Numbered], form: Form, listener: Listener) -> list[Numbered]:
+def _without_margins(records: list[Numbered], form: FileForm, listener: Listener) -> list[Numbered]:
     """Note in `form` the blank cells above and left of a table, which spreadsheets save as empty fields."""
     if len(records) < 2:
         return records
@@ -204,7 +204,7 @@ def _have_quotes(records: Sequence[Numbered], quote: str) -> bool:
     return quote != "" and any(field[:1] == " " and field.lstrip(" ").startswith(quote) for field in fields)
 
 
-def check_header(records: Sequence[Numbered], form: Form, listener: Listener) -> None:
+def check_header(records: Sequence[Numbered], form: FileForm, listener: Listener) -> None:
     """Refuse a title above the table, and note in `form` if the header looks like a row. Raises InterfaceError."""
     _check_title(records, listener)
     form.doubt = doubt_about_names(records)

@@ -22,7 +22,7 @@ from ....sqltext.quoting import fold
 from ....system.shell_command import shell_command
 from ....wording import counted
 from .records import MAX_RECORD_BYTES, Record, Records, RecordsInLines, text_of
-from .text import Text
+from .text import DecodedText
 
 _READ_BYTES = 1 << 18
 _BLANKS = " \t\r\n"
@@ -48,7 +48,7 @@ class JsonValues(Records):
     a key of a single object, `listener` is told; `key` chooses among several such keys. Raises InterfaceError.
     """
 
-    def __init__(self, text: Text, columns: set[str], listener: Listener, key: str = "") -> None:
+    def __init__(self, text: DecodedText, columns: set[str], listener: Listener, key: str = "") -> None:
         self._text = text
         self._decode = getincrementaldecoder("utf-8")("surrogateescape").decode
         self._parse = _decoder().raw_decode
@@ -232,7 +232,7 @@ class UnknownKeys(DataError):
         self.keys = keys
 
 
-class Objects:
+class ObjectConverter:
     """Converts lines of JSON to rows for these `columns`. Their names are compared without regard to case.
 
     A missing key becomes DEFAULT at the positions `defaults`, and otherwise NULL.

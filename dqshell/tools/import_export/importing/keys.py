@@ -8,10 +8,10 @@ from typing import NamedTuple
 from ....sqltext.definition import after_keyword, in_parentheses
 from ....sqltext.quoting import fold, quoted
 from ....sqltext.schema import Index, SchemaObject, Table
-from ....sqltext.tree import GROUP, Node, items, read_tree, word_at, written
+from ....sqltext.tree import GROUP, TreeNode, items, read_tree, word_at, written
 
 
-class Key(NamedTuple):
+class UniqueKey(NamedTuple):
     """A primary key, a UNIQUE constraint or a unique index.
 
     terms      the SQL of each of its columns or expressions, with the collation
@@ -36,9 +36,9 @@ class TableKeys:
         self._columns = {fold(column.name): column.name for column in table.columns}
         self._definition = next(entry.definition for entry in objects if entry.kind == "table")
         self._generated = {column.name: self._formula(column.name) for column in table.columns if column.is_generated}
-        self.keys: list[Key] = []
+        self.keys: list[UniqueKey] = []
         if table.is_keyed_by_rowid:
-            self.keys.append(Key([(quoted(table.primary_key[0]), "BINARY")], table.primary_key))
+            self.keys.append(UniqueKey([(quoted(table.primary_key[0]), "BINARY")], table.primary_key))
         statements = {entry.name: entry.sql for entry in objects if entry.kind == "index"}
         for index in sorted(indexes, key=lambda index: index.origin != "pk"):
             if index.is_unique:
@@ -48,13 +48,13 @@ class TableKeys:
         words = in_parentheses(after_keyword("AS", self._definition.column(fold(generated_column))))
         return self._definition.sql[words[0].begin : words[-1].end]
 
-    def _key_of(self, index: Index, sql: str) -> Key:
+    def _key_of(self, index: Index, sql: str) -> UniqueKey:
         expressions, condition = _parts_of_index(sql)
         terms = [
             (expressions[place] if name is None else quoted(name), collation.upper())
             for place, (name, collation) in enumerate(index.columns)
         ]
-        return Key(terms, self._inputs(",".join(term for term, _ in terms)), condition)
+        return UniqueKey(terms, self._inputs(",".join(term for term, _ in terms)), condition)
 
     def _inputs(self, expression: str) -> list[str]:
         """The columns that an expression depends on, with those of its formula in place of a generated one."""
@@ -63,7 +63,7 @@ class TableKeys:
             inputs += self._inputs(self._generated[name]) if name in self._generated else [name]
         return list(dict.fromkeys(inputs))
 
-    def _columns_in(self, nodes: Sequence[Node]) -> list[str]:
+    def _columns_in(self, nodes: Sequence[TreeNode]) -> list[str]:
         names = []
         for place, node in enumerate(nodes):
             is_function_or_table = word_at(nodes, place + 1) in (GROUP, ".")
@@ -75,7 +75,7 @@ class TableKeys:
                 names.append(self._columns[node.name])
         return list(dict.fromkeys(names))
 
-    def match(self, key: Key, *records: Mapping[str, str]) -> str:
+    def match(self, key: UniqueKey, *records: Mapping[str, str]) -> str:
         """The condition for the row that has the same key as a record, which has SQL for each writable column.
 
         With several records, each part of the key may be that of any of them.

@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from ....driver import Session, Value
-from ....driver.bulk.batch import Rejected
+from ....driver.bulk.batch import RejectedRow
 from ....driver.bulk.pack import JoinedPack, Pack
 from ....driver.quirks.typed_values import needs_fitting
 from ....errors import Cancelled, Error, InterfaceError, Interrupted, Partial, interrupted_behind
@@ -22,7 +22,7 @@ from ....sqltext.quoting import quoted
 from ....system.compression import ending_of, is_compressed
 from ....wording import counted
 from .delimited import ASCII, CSV, DelimitedRecords, Field, OpenFields, Separators
-from .loading import AnyError, Loading
+from .loading import AnyError, FileLoader
 from .reading import JSON_RECORDS
 from .records import Readable, Record, Records
 from .rows import RowMaker
@@ -66,7 +66,7 @@ class DotImport:
         else:
             self._separators = _separators_of_mode(console.settings)
         self._failed = 0
-        self._loading = Loading(self._table, self._skip, self._reject)
+        self._loading = FileLoader(self._table, self._skip, self._reject)
         self._file = ""  # its name in messages
         self._is_in_transaction = session.transaction.in_progress
 
@@ -177,7 +177,7 @@ class DotImport:
             return error
         return loading.with_progress(error)
 
-    def _reject(self, rejected: Rejected) -> None:
+    def _reject(self, rejected: RejectedRow) -> None:
         self._failed += 1
         self._warn(rejected.line, f"INSERT failed: {rejected.error}")
 

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from typing import Any, NoReturn, TypeVar
 
-from ....driver.bulk.batch import Rejected, most_rows
+from ....driver.bulk.batch import RejectedRow, most_rows
 from ....driver.bulk.insert import MAX_BATCH_BYTES, MAX_BATCH_ROWS, Bulk
 from ....driver.bulk.pack import Pack
 from ....driver.bulk.self_references import SelfReference
@@ -43,7 +43,7 @@ Widen = Callable[[Sequence[str]], None]  # adds columns with these names
 ORDER_ADVICE = "If the order of the rows is the cause, put the parents first, or see `man dqshell-data`."
 
 
-class Loading:
+class FileLoader:
     """The loading of one file.
 
     --skip counts records, but Bulk counts rows, and never sees a record that could not be converted to one. `done`
@@ -53,7 +53,7 @@ class Loading:
     `reject` is called for each bad record, in order. Without it, the first one is an error.
     """
 
-    def __init__(self, table: TargetTable, skipped: int, reject: Callable[[Rejected], object] | None) -> None:
+    def __init__(self, table: TargetTable, skipped: int, reject: Callable[[RejectedRow], object] | None) -> None:
         self._table = table
         self.skipped = skipped  # records before the first row: left out, or used as names of columns
         self.read = 0  # records so far
@@ -67,7 +67,7 @@ class Loading:
         self._reject = reject
         self._bad: list[int] = []  # numbers of records that were not rows
         # Rejected records, each with the number of rows that must be settled before it is reported.
-        self._waiting: deque[tuple[int, Rejected]] = deque()
+        self._waiting: deque[tuple[int, RejectedRow]] = deque()
         self._has_read_all = False
         self._references: Sequence[SelfReference] = ()
 
@@ -184,10 +184,10 @@ class Loading:
             self.last_line = record[0]
             if isinstance(row, DataError):
                 if self._reject is None:
-                    self._stop_at(Rejected(record, (), row), bulk)
+                    self._stop_at(RejectedRow(record, (), row), bulk)
                 rows_before = self.read - 1 - self.skipped - len(self._bad)
                 # Before the next step, because reporting it twice is better than never.
-                self._waiting.append((rows_before, Rejected(record, (), row)))
+                self._waiting.append((rows_before, RejectedRow(record, (), row)))
                 self._bad.append(self.read)
                 if len(self._waiting) >= MAX_BATCH_ROWS:
                     bulk.flush()
@@ -197,7 +197,7 @@ class Loading:
             else:
                 bulk.add(row.values, record)
 
-    def _stop_at(self, bad: Rejected, bulk: Bulk) -> NoReturn:
+    def _stop_at(self, bad: RejectedRow, bulk: Bulk) -> NoReturn:
         """Commit the rows before a record that is no row, and raise its error."""
         try:
             bulk.flush()

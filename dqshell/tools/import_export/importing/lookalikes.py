@@ -19,7 +19,7 @@ from ....render.values import MIN_ROUNDED_INTEGER, real_text
 from ....sqltext.chains import joined
 from ....sqltext.quoting import quoted
 from ..column_kinds import converts_nothing, is_for_numbers
-from .dialect import Form
+from .dialect import FileForm
 from .table import is_quantity
 
 _HEX_DIGITS = re.compile(r"\\x[0-9a-fA-F]*").fullmatch
@@ -39,7 +39,7 @@ class Lookalikes:
     `null` is the text that means NULL, and `keys` has the places of the columns by which a record finds its row.
     """
 
-    def __init__(self, kinds: Sequence[str], form: Form, null: str | None, keys: Collection[int]) -> None:
+    def __init__(self, kinds: Sequence[str], form: FileForm, null: str | None, keys: Collection[int]) -> None:
         self._width = len(kinds)
         self._keys = keys
         self._form = form
@@ -127,7 +127,7 @@ def is_number_text(value: str) -> str:
     return f"(typeof({value}) = 'text' AND {digits} = CAST({digits} AS NUMERIC))"
 
 
-def is_garbled_to(old: str, value: str, form: Form) -> str:
+def is_garbled_to(old: str, value: str, form: FileForm) -> str:
     """The SQL for whether `export` writes the text in a column as this other text. No field tells what it has lost."""
     if form.is_json:  # each byte that is not UTF-8 has become U+FFFD
         return f"""(instr({value}, char(65533)) AND typeof({old}) = 'text'

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 from ....driver.bulk.insert import MAX_BATCH_ROWS
 from ....errors import InterfaceError
-from .dialect import Form
+from .dialect import FileForm
 from .reading import form_of
 
 DETECTED = "detected"
@@ -36,7 +36,7 @@ class ImportPlan:
         file: str,
         table: str,
         *,
-        form: Form | None = None,
+        form: FileForm | None = None,
         columns: Sequence[str] = (),
         header: bool = False,
         skip: int = 0,

@@ -13,23 +13,23 @@ from ....system.shell_command import shell_command
 from ..exporting import format_of
 from . import dialect
 from .backslashes import is_like_csv, open_delimited
-from .dialect import Form
+from .dialect import FileForm
 from .escaped import EscapedRecords
 from .json_records import JsonRecords, JsonValues
 from .records import BehindMargin, Records
 from .sheet import SheetRecords, is_workbook
 from .source import ImportSource
-from .text import Text
+from .text import DecodedText
 
 FORMATS = ("csv", "tsv", "jsonl", "json", "xlsx")
 JSON_RECORDS = re.compile(rb'\s*(?:\[\s*\{|\{\s*")')  # how they begin
 _PACKED = (".gz", ".bz2", ".xz", ".zip")
 
 
-def form_of(file: str, format: str = "", **known: Any) -> Form:
-    """Return a Form with the `known` attributes. Without `format`, the file's name tells it. Raises InterfaceError."""
+def form_of(file: str, format: str = "", **known: Any) -> FileForm:
+    """A FileForm with the `known` attributes. Without `format`, the file's name tells it. Raises InterfaceError."""
     if format:
-        return Form(format, **known)
+        return FileForm(format, **known)
     name = file.lower()
     for ending in _PACKED:
         name = name.removesuffix(ending)
@@ -43,11 +43,16 @@ def form_of(file: str, format: str = "", **known: Any) -> Form:
             f"a .{ending} file cannot be imported",
             advice="Export it as csv, tsv, json or xlsx, or name its format with -f.",
         )
-    return Form(guessed, is_guessed=True, **known)
+    return FileForm(guessed, is_guessed=True, **known)
 
 
 def open_records(
-    source: ImportSource, form: Form, width: int, names_columns: bool, listener: Listener, columns: Collection[str] = ()
+    source: ImportSource,
+    form: FileForm,
+    width: int,
+    names_columns: bool,
+    listener: Listener,
+    columns: Collection[str] = (),
 ) -> Records:
     """Return the records of a file. Sets `form.format` to the detected format.
 
@@ -61,7 +66,7 @@ def open_records(
     if form.format == "xlsx" or (form.is_guessed and is_workbook(source.path)):
         form.format = "xlsx"
         return SheetRecords(source, form, width, names_columns, listener)
-    text = Text(source, form.encoding, listener)
+    text = DecodedText(source, form.encoding, listener)
     form.is_assumed_cp1252 = text.encoding == "cp1252" and not form.encoding
     _detect_json(text.head, source, form, listener)
     if form.format == "json":
@@ -92,7 +97,7 @@ def open_records(
     return records
 
 
-def _detect_json(head: bytes, source: ImportSource, form: Form, listener: Listener) -> None:
+def _detect_json(head: bytes, source: ImportSource, form: FileForm, listener: Listener) -> None:
     """Correct `form.format` if the file is JSON, or another kind of JSON than its name or the user has said."""
     if form.is_guessed and form.format == "csv" and JSON_RECORDS.match(head):
         # A single line may be the answer of a web service, with the records under a key.
@@ -104,7 +109,7 @@ def _detect_json(head: bytes, source: ImportSource, form: Form, listener: Listen
         form.format = "json"
 
 
-def _is_tsv(head: bytes, form: Form, width: int) -> bool:
+def _is_tsv(head: bytes, form: FileForm, width: int) -> bool:
     """Whether the file is to be taken for tsv, which has escapes instead of quotes."""
     if form.format != "tsv" or form.quote is not None:
         return False
@@ -114,7 +119,7 @@ def _is_tsv(head: bytes, form: Form, width: int) -> bool:
     return form.delimiter is None and (width == 1 or _has_tabs(head) or not dialect.is_table(head))
 
 
-def _open_tsv(text: Text, form: Form, names_columns: bool, column: str, listener: Listener) -> Records:
+def _open_tsv(text: DecodedText, form: FileForm, names_columns: bool, column: str, listener: Listener) -> Records:
     """Return the records of a tsv file, and tell what the user may have meant in another way."""
     if names_columns:
         first_lines = text.head.decode("utf-8", "replace").split("\n")[form.skip_lines :][:20]

@@ -7,7 +7,7 @@ from contextlib import suppress
 from json import dumps
 from typing import BinaryIO
 
-from ....driver.bulk.batch import Rejected
+from ....driver.bulk.batch import RejectedRow
 from ....errors import Error, InterfaceError, reason_of
 from .json_records import json_text
 
@@ -38,7 +38,7 @@ class RejectFile:
             with suppress(OSError):
                 self._file.close()
 
-    def add(self, rejected: Rejected) -> None:
+    def add(self, rejected: RejectedRow) -> None:
         """Write one record. Raises Error for the first one that cannot be written."""
         if self._file is None or self.first_missing:
             return

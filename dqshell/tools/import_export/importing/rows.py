@@ -19,7 +19,7 @@ from ....driver.bulk.pack import JoinedPack, Pack
 from ....driver.quirks.typed_values import Fitted, needs_fitting
 from ....errors import DataError
 from ..column_kinds import is_for_numbers, takes_blobs
-from .json_records import Objects
+from .json_records import ObjectConverter
 from .lookalikes import Lookalikes, is_hex_blob
 from .records import Record, Records
 
@@ -76,9 +76,9 @@ class RowMaker:
         self._null = null
         self._has_nulls = format == "csv"  # an empty field may be NULL; the other formats have a notation for it
         self._is_typed = format not in ("csv", "tsv")  # otherwise, all fields are texts
-        self._objects: Objects | None = None
+        self._objects: ObjectConverter | None = None
         if format in ("jsonl", "json"):
-            self._objects = Objects(self.names, defaults)
+            self._objects = ObjectConverter(self.names, defaults)
         if not self._is_typed and self.width == 1:  # an empty line is an empty field
             records.keeps_empty = True
         self._numbers: dict[int, str] = {}  # the names of the numeric columns, by position

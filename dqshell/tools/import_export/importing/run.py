@@ -7,7 +7,7 @@ from collections.abc import Callable
 from contextlib import suppress
 
 from ....driver import Session
-from ....driver.bulk.batch import Rejected
+from ....driver.bulk.batch import RejectedRow
 from ....driver.bulk.insert import Bulk
 from ....errors import Cancelled, DataError, Error, ExitCode, InterfaceError, Interrupted, LocalProtocolError, Outcome
 from ....output.console import Console
@@ -18,7 +18,7 @@ from ..marks import HEADERLESS, has_mark
 from .columns import ColumnChoice, Columns
 from .conflicts import BLOB, EMPTY, NUMBER, Conflicts
 from .json_records import UnknownKeys
-from .loading import ORDER_ADVICE, Loading
+from .loading import ORDER_ADVICE, FileLoader
 from .lookalikes import Lookalikes
 from .plan import DETECTED, ImportPlan
 from .reading import open_records
@@ -47,7 +47,7 @@ class Import:
         self._plan = plan
         self._table = TargetTable(session, plan.table)
         reject = None if plan.stops else self._reject
-        self._loading = Loading(self._table, plan.skip, reject)
+        self._loading = FileLoader(self._table, plan.skip, reject)
         self._loading.resuming = resuming
         self._choice = ColumnChoice(plan, self._table, self._loading, console)
         self._conflicts: Conflicts | None = None
@@ -156,7 +156,7 @@ class Import:
         skipped = header + rows.skip(max(self._plan.skip - header, 0))
         self._loading.skipped += skipped - self._plan.skip
 
-    def _reject(self, rejected: Rejected) -> None:
+    def _reject(self, rejected: RejectedRow) -> None:
         """Handle a row that could not be inserted."""
         self._rejected += 1
         self._may_be_out_of_order |= self._loading.may_be_out_of_order(rejected.error)

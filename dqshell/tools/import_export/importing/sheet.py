@@ -17,7 +17,7 @@ from ....output.output_file import OUR_SHEET
 from ....system.atomic_file import MachineError
 from ....system.interrupts import raise_if_interrupted
 from ....wording import counted
-from .dialect import Form, check_header
+from .dialect import FileForm, check_header
 from .records import Record, Records
 from .source import ImportSource
 from .strict_sheet import is_strict, translate
@@ -64,7 +64,9 @@ class SheetRecords(Records):
     it is between others. The arguments are those of `open_records`. Raises InterfaceError.
     """
 
-    def __init__(self, source: ImportSource, form: Form, width: int, names_columns: bool, listener: Listener) -> None:
+    def __init__(
+        self, source: ImportSource, form: FileForm, width: int, names_columns: bool, listener: Listener
+    ) -> None:
         records = _reporting_damage(_read(source, form.sheet, form.skip_lines, width, listener), source.name)
         first = list(islice(records, _SAMPLE_ROWS))
         if names_columns:

@@ -11,7 +11,7 @@ from typing import BinaryIO
 from ....errors import Error, InterfaceError, reason_of
 from ....output.progress import size_of
 from ....system.atomic_file import close, scratch_directory, scratch_space
-from ....system.environment import Reader
+from ....system.environment import InputFile
 from ....system.interrupts import raise_if_interrupted, wait_for_end
 
 _BEGINNING_BYTES = 1000
@@ -40,9 +40,9 @@ class ImportSource:
         if path.startswith("|"):
             process = Popen(path[1:], shell=True, stdout=PIPE)  # the user who names the command also runs this program
             assert process.stdout is not None
-            return cls("<pipe>", BufferedReader(Reader(process.stdout.fileno(), closefd=False)), process)
+            return cls("<pipe>", BufferedReader(InputFile(process.stdout.fileno(), closefd=False)), process)
         try:
-            file = BufferedReader(Reader(path))  # closed by `__exit__`
+            file = BufferedReader(InputFile(path))  # closed by `__exit__`
             if os.path.isfile(path):
                 return cls(path, file, path=path)
             return cls(path, file)  # opening a pipe a second time would lose data

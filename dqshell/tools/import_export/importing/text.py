@@ -49,7 +49,7 @@ _APOSTROPHE = 0x92
 _HIGH = re.compile(rb"[\x80-\xff]")
 
 
-class Peeked:
+class PeekedFile:
     """A file whose first bytes, `head`, were read in advance."""
 
     def __init__(self, file: Readable, least: int = 16) -> None:
@@ -82,20 +82,20 @@ class _Unpacked:
             raise InterfaceError(f"{self._name} cannot be unpacked: {reason}") from None
 
 
-def unpacked(source: ImportSource) -> Peeked:
+def unpacked(source: ImportSource) -> PeekedFile:
     """The content of a file, which may be packed with gzip, bzip2, xz, or zip with one member.
 
     Raises InterfaceError for files known to be something else.
     """
     name = source.name
-    peeked = Peeked(source)
+    peeked = PeekedFile(source)
     head = peeked.head
     check_kind(name, head)
     for beginning, module in compression.STREAMS:
         if head.startswith(beginning):
-            return Peeked(_Unpacked(name, import_module(module).open(peeked)))
+            return PeekedFile(_Unpacked(name, import_module(module).open(peeked)))
     if head.startswith(compression.ZIP):
-        return Peeked(_Unpacked(name, _only_member(source)))
+        return PeekedFile(_Unpacked(name, _only_member(source)))
     return peeked
 
 
@@ -147,7 +147,7 @@ def _only_member(source: ImportSource) -> BufferedIOBase:
         raise InterfaceError(f"{name} cannot be unpacked: {error}") from None
 
 
-class Text(Peeked):
+class DecodedText(PeekedFile):
     """A file that reads as UTF-8 with newlines, whatever its compression, its encoding and its line ends are.
 
     `encoding` is the one that the user has named, or "". `listener` is told what was detected. Raises InterfaceError

@@ -12,7 +12,7 @@ from .table import ask, drop_if_empty
 _CLEANUP_STEP_SECONDS = 0.5  # seconds for each cleanup step after an interrupt
 
 
-class Tokens:
+class UsingTokens:
     """A context manager that turns commit tokens on for the session.
 
     Afterwards it turns them off and removes their table, unless an outcome is still unknown.

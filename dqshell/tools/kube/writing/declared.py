@@ -12,7 +12,7 @@ from ..built_in import OF_MACHINES, is_kept_by_control_plane
 from ..kine import Kine, NewestRow, Row
 from ..protobuf import Object, Undecodable
 from ..resources import BUILT_IN, INTERNAL, SERVICES, SHORT_LIVED_RESOURCES, ObjectKey, split
-from ..values import Decoded, decode, dig, is_being_deleted, peek, records
+from ..values import DecodedObject, decode, dig, is_being_deleted, peek, records
 from .editing import FINALIZERS, STATUS, Path, with_field
 
 CLAIMS, VOLUMES = BUILT_IN["persistentvolumeclaims"], BUILT_IN["persistentvolumes"]
@@ -60,11 +60,11 @@ class ObjectState:
         return key
 
     @cached_property
-    def _decoded(self) -> Decoded:
+    def _decoded(self) -> DecodedObject:
         try:
             return decode(self.value)
         except Undecodable:
-            return Decoded({})
+            return DecodedObject({})
 
     @property
     def object(self) -> Object:

@@ -17,7 +17,7 @@ from ..values import Encrypted, decode, dig, encryption, stand_in
 from .declared import CLAIMS, PODS, VOLUMES, ObjectState
 from .editing import Path, without_deletion
 from .references import references_of
-from .steps import CREATING, Action, Step, retained
+from .steps import CREATING, WriteAction, WriteStep, retained
 
 Edit = Callable[[bytes], bytes]  # returns the new value, given the present one
 
@@ -30,14 +30,14 @@ class Draft:
     def __init__(self, kine: Kine) -> None:
         self.kine = kine
         self.catalog = ObjectCatalog(kine)
-        self.steps: dict[str, Step] = {}
+        self.steps: dict[str, WriteStep] = {}
         self.written: dict[str, ObjectState] = {}  # claims, volumes and Services, as the command asked for them
         self.to_retain: set[str] = set()  # volumes that are to get the policy Retain, whatever else happens
         self.warnings: list[str] = []  # what else will happen, or will not
         self.is_partial = False  # something that was asked for cannot be written
 
     def delete(self, present: ObjectState) -> None:
-        self._add(Action.DELETE, present, present, bytes)
+        self._add(WriteAction.DELETE, present, present, bytes)
 
     def create(
         self, wanted: ObjectState, present: ObjectState | None = None, load: Callable[[], bytes] | None = None
@@ -46,12 +46,12 @@ class Draft:
         if not self._is_sound(wanted):
             return
         read = load or (lambda: wanted.value)
-        self._add(Action.REPLACE if present else Action.CREATE, wanted, present, lambda _: read())
+        self._add(WriteAction.REPLACE if present else WriteAction.CREATE, wanted, present, lambda _: read())
 
     def change(self, present: ObjectState, wanted: ObjectState, edit: Edit, ignored: tuple[Path, ...] = ()) -> None:
         """Change an object, unless that makes no declared difference. `wanted` is what `edit` makes of it."""
         if present.fingerprint(ignored) != wanted.fingerprint(ignored) and self._is_sound(wanted):
-            self._add(Action.CHANGE, wanted, present, edit, ignored)
+            self._add(WriteAction.CHANGE, wanted, present, edit, ignored)
 
     def cancel(self, present: ObjectState, edit: Edit = bytes) -> None:
         """Cancel the deletion of an object, and then edit it."""
@@ -64,7 +64,7 @@ class Draft:
         def new_value(value: bytes) -> bytes:
             return edit(without_deletion(value or present.value))
 
-        self._add(Action.CANCEL, replace(present, value=new_value(present.value)), present, new_value)
+        self._add(WriteAction.CANCEL, replace(present, value=new_value(present.value)), present, new_value)
 
     def leave_out(self, warning: str) -> None:
         self.warnings.append(warning)
@@ -72,7 +72,7 @@ class Draft:
 
     def _add(
         self,
-        action: Action,
+        action: WriteAction,
         state: ObjectState,
         present: ObjectState | None,
         edit: Edit,
@@ -80,14 +80,14 @@ class Draft:
     ) -> None:
         if state.key.path == VOLUMES.path:
             edit = _with_retain(state.name, edit)
-        step = Step(action, state.name, state.key, references_of(state), len(state.value), state.lease, edit)
+        step = WriteStep(action, state.name, state.key, references_of(state), len(state.value), state.lease, edit)
         if present:
             size = step.size + len(present.value)
             step = replace(step, size=size, seen=present.fingerprint(ignored), seen_uid=present.uid, ignored=ignored)
-            if action in (Action.DELETE, Action.REPLACE):
+            if action in (WriteAction.DELETE, WriteAction.REPLACE):
                 self._check_tombstone(present)
         self.steps[state.name] = step
-        if action is not Action.DELETE and state.key.path in _REMEMBERED_PATHS:
+        if action is not WriteAction.DELETE and state.key.path in _REMEMBERED_PATHS:
             self.written[state.name] = state
 
     def _check_tombstone(self, present: ObjectState) -> None:
@@ -117,7 +117,7 @@ class Draft:
             return False
         return True
 
-    def action(self, name: str) -> Action | None:
+    def action(self, name: str) -> WriteAction | None:
         step = self.steps.get(name)
         return step.action if step else None
 
@@ -125,9 +125,9 @@ class Draft:
         """Return the uids of the objects that the steps create."""
         return {step.references.uid for step in self.steps.values() if step.action in CREATING}
 
-    def returning(self) -> list[Step]:
+    def returning(self) -> list[WriteStep]:
         """Return the steps that bring an object back."""
-        return [step for step in self.steps.values() if step.action in (*CREATING, Action.CANCEL)]
+        return [step for step in self.steps.values() if step.action in (*CREATING, WriteAction.CANCEL)]
 
     @cached_property
     def ending_claims(self) -> dict[str, EndingClaim]:
@@ -156,7 +156,7 @@ class Draft:
             return True  # the garbage collector leaves alone what it cannot look up
         uids = (owner.get("uid"), "")  # of an encrypted owner, the name must do
         if step := self.steps.get(name):
-            return step.action is not Action.DELETE and step.references.uid in uids
+            return step.action is not WriteAction.DELETE and step.references.uid in uids
         present = self.present(name)
         return present is not None and present.uid in uids
 

@@ -14,7 +14,7 @@ from .declared import CLAIMS, VOLUMES, ObjectState, states
 from .draft import Draft
 from .pods import pods_with_other_volume
 from .references import claim_of, volume_of
-from .steps import CREATING, RETAIN, Action, Step, policy_of
+from .steps import CREATING, RETAIN, WriteAction, WriteStep, policy_of
 from .volumes import named_volumes
 
 _MAX_NAMED_OBJECTS = 10  # ports or Jobs in a sentence
@@ -25,10 +25,10 @@ def obstacles(draft: Draft) -> Iterator[str]:
     if stall := stalled_watch(draft.kine):
         yield f"{stall.what} So this plan will not take its full effect either. {stall.advice}"
     for step in draft.steps.values():
-        if step.action not in (Action.DELETE, Action.CHANGE):
+        if step.action not in (WriteAction.DELETE, WriteAction.CHANGE):
             yield from _missing_parents(draft, step)
     for name, state in draft.written.items():
-        if state.key.path == CLAIMS.path and draft.action(name) is not Action.CHANGE:
+        if state.key.path == CLAIMS.path and draft.action(name) is not WriteAction.CHANGE:
             yield from _of_claim(draft, state)
     yield from _of_volumes(draft, [state for state in draft.written.values() if state.key.path == VOLUMES.path])
     yield from _of_jobs(draft)
@@ -37,7 +37,7 @@ def obstacles(draft: Draft) -> Iterator[str]:
         yield from _of_services(draft, services)
 
 
-def _missing_parents(draft: Draft, step: Step) -> Iterator[str]:
+def _missing_parents(draft: Draft, step: WriteStep) -> Iterator[str]:
     key, owners = step.key, step.references.owners
     if owners and not any(draft.has_owner_afterwards(key.namespace, owner) for owner in owners):
         owner = f"{owners[0].get('kind')} {owners[0].get('name')}"
@@ -60,9 +60,9 @@ def _of_claim(draft: Draft, claim: ObjectState) -> Iterator[str]:
         yield f"the volume {shown} of {claim.key} is deleted, and its data may have been erased"
     elif dig(volume.object, "spec", "claimRef", "uid", of=str) not in (claim.uid, ""):
         yield f"{claim.key} will be Lost, because its volume {shown} is bound to another claim"
-    elif draft.action(name) is not Action.CREATE and _is_being_erased(volume):
+    elif draft.action(name) is not WriteAction.CREATE and _is_being_erased(volume):
         yield f"the volume {shown} has already been released, so Kubernetes may have erased its data"
-    replaced = draft.present(claim.name) if draft.action(claim.name) is Action.REPLACE else None
+    replaced = draft.present(claim.name) if draft.action(claim.name) is WriteAction.REPLACE else None
     if replaced and volume_of(replaced) != name:
         yield from pods_with_other_volume(draft, claim)
 
@@ -88,10 +88,10 @@ def _will_run(job: Object) -> bool:
 
 
 def _of_volumes(draft: Draft, volumes: list[ObjectState]) -> Iterator[str]:
-    created = [volume for volume in volumes if draft.action(volume.name) is Action.CREATE]
+    created = [volume for volume in volumes if draft.action(volume.name) is WriteAction.CREATE]
     if names := [volume.key.name for volume in created if policy_of(volume) != RETAIN and claim_of(volume)]:
         yield f"if Kubernetes has erased the data in {named_volumes(names)}, they do not come back"
-    if names := [volume.key.name for volume in volumes if draft.action(volume.name) is Action.REPLACE]:
+    if names := [volume.key.name for volume in volumes if draft.action(volume.name) is WriteAction.REPLACE]:
         yield f"this replaces {named_volumes(names)}. The current data stay on the storage until you remove them"
 
 

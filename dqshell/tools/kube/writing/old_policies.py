@@ -18,7 +18,7 @@ from .draft import Draft
 from .pods import may_be_mounted
 from .references import claim_of
 from .steps import RETAIN, policy_of
-from .volumes import Fate, Reach, Retained, named_volumes
+from .volumes import AffectedClaims, ClaimFate, RetainedVolume, named_volumes
 
 
 class _Use(Enum):
@@ -28,19 +28,19 @@ class _Use(Enum):
     UNUSED = auto()
 
 
-def policy_advice(kine: Kine, volumes: Iterable[Retained]) -> list[str]:
+def policy_advice(kine: Kine, volumes: Iterable[RetainedVolume]) -> list[str]:
     """Return sentences and commands. Raises Error."""
     now = Draft(kine)
-    reach = Reach(now)
+    reach = AffectedClaims(now)
     groups: dict[tuple[str, _Use], list[str]] = defaultdict(list)
     for key, policy, planned in volumes:
         volume = now.present(key.resource.key("", key.name))
         if volume is None or policy_of(volume) != RETAIN:
             continue
         fate = reach.fate(volume)
-        if planned is Fate.KEEPS_CLAIM and fate is Fate.KEEPS_CLAIM:
+        if planned is ClaimFate.KEEPS_CLAIM and fate is ClaimFate.KEEPS_CLAIM:
             use = _Use.BOUND
-        elif planned is not Fate.LOSES_CLAIM or fate is Fate.CLAIM_ENDS:
+        elif planned is not ClaimFate.LOSES_CLAIM or fate is ClaimFate.CLAIM_ENDS:
             use = _Use.ENDING
         elif may_be_mounted(now, claim_of(volume)):
             use = _Use.MOUNTED

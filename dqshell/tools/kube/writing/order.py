@@ -10,29 +10,29 @@ from ....system.ordering import sort_topologically
 from ..resources import NAMESPACES
 from .declared import CLAIMS
 from .references import stem_of
-from .steps import Action, Step
+from .steps import WriteAction, WriteStep
 
 
-class Ordered(NamedTuple):
+class OrderedStep(NamedTuple):
     """A step in its place."""
 
-    step: Step
+    step: WriteStep
     needs: tuple[str, ...]  # if the step for one of these keys is not written, this one must not be
 
 
-Group = list[Ordered]  # steps that belong together, and go into one statement
+Group = list[OrderedStep]  # steps that belong together, and go into one statement
 
 
-def in_order(steps: Sequence[Step]) -> list[Group]:
+def in_order(steps: Sequence[WriteStep]) -> list[Group]:
     """Return the protection of volumes first, then what is created or changed, and the deletions last."""
-    protections = [[Ordered(step, ())] for step in steps if step.action is Action.RETAIN]
-    deletions = [step for step in steps if step.action is Action.DELETE]
-    others = [step for step in steps if step.action not in (Action.RETAIN, Action.DELETE)]
+    protections = [[OrderedStep(step, ())] for step in steps if step.action is WriteAction.RETAIN]
+    deletions = [step for step in steps if step.action is WriteAction.DELETE]
+    others = [step for step in steps if step.action not in (WriteAction.RETAIN, WriteAction.DELETE)]
     names_by_uid = {step.references.uid: step.name for step in (*deletions, *others) if step.references.uid}
     return protections + _groups(others, names_by_uid) + _groups(deletions, names_by_uid)
 
 
-def _groups(steps: list[Step], names_by_uid: Mapping[str, str]) -> list[Group]:
+def _groups(steps: list[WriteStep], names_by_uid: Mapping[str, str]) -> list[Group]:
     # Where no reference decides, passive objects come first, because an operator may look for them by a name that only
     # it knows. An encrypted object comes last, because anything may be its owner.
     steps = sorted(steps, key=lambda step: (not step.references.is_readable, not step.references.is_passive))
@@ -46,7 +46,7 @@ def _groups(steps: list[Step], names_by_uid: Mapping[str, str]) -> list[Group]:
     names, _ = sort_topologically(parents_here)
     for name in names:
         step = by_name[name]
-        members[family_of[name]].append(Ordered(step, _needs(step, parents[name])))
+        members[family_of[name]].append(OrderedStep(step, _needs(step, parents[name])))
 
     earlier_families: dict[str, list[str]] = {family_of[step.name]: [] for step in steps}
     for first, second in _pairs(by_name):
@@ -55,7 +55,7 @@ def _groups(steps: list[Step], names_by_uid: Mapping[str, str]) -> list[Group]:
     return [members[family] for family in families]
 
 
-def _parents(step: Step, names_by_uid: Mapping[str, str]) -> list[str]:
+def _parents(step: WriteStep, names_by_uid: Mapping[str, str]) -> list[str]:
     """Return the keys of the owners and the partner.
 
     They come first. Without them, the object would be given up at once; after its deletion, they would make it again.
@@ -67,14 +67,14 @@ def _parents(step: Step, names_by_uid: Mapping[str, str]) -> list[str]:
     return parents
 
 
-def _needs(step: Step, parents: list[str]) -> tuple[str, ...]:
-    if step.action in (Action.CHANGE, Action.DELETE):
+def _needs(step: WriteStep, parents: list[str]) -> tuple[str, ...]:
+    if step.action in (WriteAction.CHANGE, WriteAction.DELETE):
         return tuple(parents)
     # Without its claims, a StatefulSet would make empty ones.
     return (*parents, *step.references.claim_stems)
 
 
-def _pairs(steps: Mapping[str, Step]) -> Iterable[tuple[str, str]]:
+def _pairs(steps: Mapping[str, WriteStep]) -> Iterable[tuple[str, str]]:
     """Yield pairs of keys of which the first should be written before the second."""
     claims_by_stem = defaultdict(list)
     for name, step in steps.items():
@@ -89,7 +89,7 @@ def _pairs(steps: Mapping[str, Step]) -> Iterable[tuple[str, str]]:
         for used in (*references.uses, *claims):
             if used not in steps or not steps[used].references.is_readable:
                 continue
-            if step.action is Action.DELETE:
+            if step.action is WriteAction.DELETE:
                 yield name, used
             else:
                 yield used, name

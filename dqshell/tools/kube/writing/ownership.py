@@ -29,7 +29,7 @@ from .declared import REVISIONS
 from .draft import Draft
 from .editing import OWNERS, with_field_of
 from .order import Group, in_order
-from .steps import CREATING, Action, Step
+from .steps import CREATING, WriteAction, WriteStep
 
 _MAX_NAMED_OBJECTS = 10
 
@@ -40,7 +40,7 @@ def defer_owners(draft: Draft) -> None:
     without_history = set()
     for name, step in list(draft.steps.items()):
         owners = [fragile[uid] for uid in step.references.owner_uids if uid in fragile]
-        if not owners or step.action in (Action.DELETE, Action.CANCEL):
+        if not owners or step.action in (WriteAction.DELETE, WriteAction.CANCEL):
             continue
         if step.key.path in REVISIONS and owners[0].key.resource.group == "apps":
             del draft.steps[name]
@@ -54,14 +54,14 @@ def defer_owners(draft: Draft) -> None:
         )
 
 
-def _is_fragile(draft: Draft, step: Step) -> bool:
+def _is_fragile(draft: Draft, step: WriteStep) -> bool:
     """Whether the collector must not examine this object yet: it has an owner, or no API serves it so far."""
     if step.action not in CREATING:
         return False
     return bool(step.references.owners) or draft.action(DEFINITIONS.key("", step.key.resource.full_name)) in CREATING
 
 
-def adoption(kine: Kine, written: Iterable[Step]) -> list[Group]:
+def adoption(kine: Kine, written: Iterable[WriteStep]) -> list[Group]:
     """Return the steps that give these objects their owners back, if those still exist. Raises Error."""
     draft = Draft(kine)
     for step in written:

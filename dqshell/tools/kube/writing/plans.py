@@ -11,8 +11,8 @@ from .draft import Draft
 from .obstacles import obstacles
 from .order import Group, in_order
 from .ownership import defer_owners
-from .steps import Action, Step
-from .volumes import Retained, protection
+from .steps import WriteAction, WriteStep
+from .volumes import RetainedVolume, protection
 
 CONTAINERS = (NAMESPACES.path, DEFINITIONS.path)  # when one of them is deleted, a controller deletes its contents
 # The fields with the numbers of pods that a workload wants, and has.
@@ -30,17 +30,17 @@ class WritePlan:
     groups: list[Group]
     warnings: list[str]  # what else will happen, or will not
     erased: list[str]  # the volumes whose data Kubernetes may erase
-    retained: list[Retained]  # the volumes that get Retain in place of another policy
+    retained: list[RetainedVolume]  # the volumes that get Retain in place of another policy
     is_partial: bool  # something that was asked for cannot be written
 
     @property
-    def steps(self) -> list[Step]:
+    def steps(self) -> list[WriteStep]:
         return [step for group in self.groups for step, _ in group if step.is_shown]
 
     @property
     def races_a_deletion(self) -> bool:
         """Whether a controller goes on deleting objects until it has seen this plan, which cannot know them all."""
-        return any(step.action is Action.CANCEL and step.key.path in CONTAINERS for step in self.steps)
+        return any(step.action is WriteAction.CANCEL and step.key.path in CONTAINERS for step in self.steps)
 
 
 def plan(draft: Draft, may_erase: bool) -> WritePlan:
@@ -54,10 +54,12 @@ def plan(draft: Draft, may_erase: bool) -> WritePlan:
 
 def remainder(first: WritePlan, draft: Draft) -> WritePlan:
     """Plan what is left after a plan that has raced a deletion. It only brings back, so it needs no second consent."""
-    draft.steps = {name: step for name, step in draft.steps.items() if step.action in (Action.CREATE, Action.CANCEL)}
+    draft.steps = {
+        name: step for name, step in draft.steps.items() if step.action in (WriteAction.CREATE, WriteAction.CANCEL)
+    }
     draft.written = {name: state for name, state in draft.written.items() if name in draft.steps}
     for step in first.steps:
-        if step.action is Action.CANCEL and step.key.path == NAMESPACES.path:
+        if step.action is WriteAction.CANCEL and step.key.path == NAMESPACES.path:
             _wake_controllers(draft, step.key.name)
     return plan(draft, may_erase=False)
 

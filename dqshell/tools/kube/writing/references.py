@@ -31,7 +31,7 @@ _RESOURCE_OF = {field: BUILT_IN[path] for path, fields in _FIELDS.items() for fi
 
 
 @dataclass(frozen=True)
-class References:
+class ObjectReferences:
     """What a plan remembers of an object. All but `owners` and `claim_stems` are keys."""
 
     uid: str
@@ -48,7 +48,7 @@ class References:
         return [dig(owner, "uid", of=str) for owner in self.owners]
 
 
-def references_of(state: ObjectState) -> References:
+def references_of(state: ObjectState) -> ObjectReferences:
     key, spec = state.key, dig(state.object, "spec", of=dict)
     templates = [dig(template, "metadata", "name", of=str) for template in records(spec, "volumeClaimTemplates")]
     uses: list[str] = []
@@ -56,7 +56,7 @@ def references_of(state: ObjectState) -> References:
         uses += _used(spec, key.namespace)
     if key.path not in BUILT_IN:
         uses.append(DEFINITIONS.key("", key.resource.full_name))
-    return References(
+    return ObjectReferences(
         uid=state.uid,
         owners=tuple(state.owners),
         partner=_partner(state),

@@ -10,8 +10,8 @@ from ..kine import Kine
 from ..values import dig
 from .declared import CLAIMS, ObjectState
 from .references import volume_of
-from .statements import Done
-from .steps import RETAIN, Action, Step, policy_of
+from .statements import WrittenStep
+from .steps import RETAIN, WriteAction, WriteStep, policy_of
 
 _log = Logger(__name__)
 
@@ -23,18 +23,18 @@ REACTION_WAIT_SECONDS = 3.0
 class SecondLook:
     """What has become of the steps that were written."""
 
-    standing: list[Step] = field(default_factory=list)
+    standing: list[WriteStep] = field(default_factory=list)
     undone: list[str] = field(default_factory=list)  # a sentence for each of the other steps
     remarks: list[str] = field(default_factory=list)  # about steps that stand
 
 
-def second_look(kine: Kine, done: Sequence[Done]) -> SecondLook:
+def second_look(kine: Kine, done: Sequence[WrittenStep]) -> SecondLook:
     """Look at each key that has been written again since our step. Raises Error."""
     last_steps = {one.step.name: one for one in done}
     rows = kine.outline(after=min(one.revision for one in done))
     rewritten = {name for id, name, _ in rows if name in last_steps and id > last_steps[name].revision}
     look = SecondLook(
-        [one.step for one in done if one.step.action is Action.RETAIN and one != last_steps[one.step.name]]
+        [one.step for one in done if one.step.action is WriteAction.RETAIN and one != last_steps[one.step.name]]
     )
     for name, one in last_steps.items():
         if name not in rewritten:
@@ -51,33 +51,33 @@ def second_look(kine: Kine, done: Sequence[Done]) -> SecondLook:
     return look
 
 
-def _reversal(done: Done, present: ObjectState | None) -> str:
+def _reversal(done: WrittenStep, present: ObjectState | None) -> str:
     """Say how the step was undone; "" if it stands."""
     step = done.step
-    if step.action is Action.DELETE:
+    if step.action is WriteAction.DELETE:
         return ""
     if present is None:
         return "is deleted"
-    if step.action is Action.RETAIN:
+    if step.action is WriteAction.RETAIN:
         return "" if policy_of(present) == RETAIN else f"has the policy {policy_of(present)} again"
     if present.is_terminating:
         return "is being deleted"
     if present.uid != step.references.uid:
         return "is replaced by another object"
-    if step.action is Action.CHANGE and present.fingerprint(step.ignored) == step.seen:
+    if step.action is WriteAction.CHANGE and present.fingerprint(step.ignored) == step.seen:
         return "is changed back"
     return ""
 
 
-def _remark(kine: Kine, done: Done, present: ObjectState) -> str:
+def _remark(kine: Kine, done: WrittenStep, present: ObjectState) -> str:
     step = done.step
-    if step.action is Action.DELETE:
+    if step.action is WriteAction.DELETE:
         return "has been created again"
     if step.key.path == CLAIMS.path and dig(present.object, "status", "phase") == "Lost":
         # The controller may see a claim before its volume. Then it binds them when it looks again.
         volume = ObjectState.of(kine.latest(volume_of(present)))
         if volume is None or dig(volume.object, "spec", "claimRef", "uid") not in (present.uid, None):
             return "is Lost: it has no volume"
-    if step.action is not Action.RETAIN and present.fingerprint(step.ignored) != done.fingerprint:
+    if step.action is not WriteAction.RETAIN and present.fingerprint(step.ignored) != done.fingerprint:
         return "has been changed again since it was written"
     return ""

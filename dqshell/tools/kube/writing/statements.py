@@ -21,7 +21,7 @@ from .declared import ObjectState
 from .editing import OWNERS, with_field
 from .order import Group
 from .references import stem_of
-from .steps import Action, Conflict, NewRow, Step
+from .steps import Conflict, NewRow, WriteAction, WriteStep
 
 _log = Logger(__name__)
 
@@ -50,39 +50,39 @@ WHERE NOT EXISTS (
 ORDER BY place"""
 
 
-class Done(NamedTuple):
+class WrittenStep(NamedTuple):
     """A step that was written."""
 
-    step: Step
+    step: WriteStep
     revision: int  # no later row of its key is ours
     fingerprint: bytes  # of the value that was written
 
 
 @dataclass
-class Written:
+class WriteResult:
     """The result of writing one or more plans."""
 
-    done: list[Done] = field(default_factory=list)
-    skipped: dict[str, Step] = field(default_factory=dict)  # their keys had changed in the meantime
-    held_back: dict[str, Step] = field(default_factory=dict)  # they need a step that was skipped
+    done: list[WrittenStep] = field(default_factory=list)
+    skipped: dict[str, WriteStep] = field(default_factory=dict)  # their keys had changed in the meantime
+    held_back: dict[str, WriteStep] = field(default_factory=dict)  # they need a step that was skipped
     longest: float = 0.0  # the seconds of the slowest statement
 
     @property
-    def without_owners(self) -> list[Step]:
+    def without_owners(self) -> list[WriteStep]:
         return [one.step for one in self.done if one.step.defers_owners]
 
 
 class _Ready(NamedTuple):
     """A step with the rows that it needs now."""
 
-    step: Step
+    step: WriteStep
     seen: int  # the id that must still be the newest of its key; 0 for none
     rows: list[NewRow]
     fingerprint: bytes  # of the new value
     stand_in: bytes | None  # for the old value, if that is damaged
 
 
-def write(kine: Kine, groups: Sequence[Group], written: Written, progress: Callable[[str], None]) -> None:
+def write(kine: Kine, groups: Sequence[Group], written: WriteResult, progress: Callable[[str], None]) -> None:
     """Write the steps in their order, and note them in `written`. Raises an Error that says how many were written."""
     total = len(written.done) + sum(step.is_shown for group in groups for step, _ in group)
     _log.info("writing a plan of %d steps in %d groups", sum(map(len, groups)), len(groups))
@@ -119,7 +119,7 @@ def _size(group: Group) -> int:
 
 
 def _is_protection(group: Group) -> bool:
-    return group[0].step.action is Action.RETAIN
+    return group[0].step.action is WriteAction.RETAIN
 
 
 def _next_batch(waiting: deque[Group], limit: int) -> Group:
@@ -136,7 +136,7 @@ def _next_batch(waiting: deque[Group], limit: int) -> Group:
     return batch
 
 
-def _write_batch(kine: Kine, batch: Group, written: Written, missing: set[str]) -> float:
+def _write_batch(kine: Kine, batch: Group, written: WriteResult, missing: set[str]) -> float:
     """Write what can be written of a batch. Returns the seconds that its statement took."""
     for _ in range(_MAX_ATTEMPTS):
         ready = _prepare(kine, batch, written, missing)
@@ -148,10 +148,10 @@ def _write_batch(kine: Kine, batch: Group, written: Written, missing: set[str]) 
     return 0.0
 
 
-def _prepare(kine: Kine, batch: Group, written: Written, missing: set[str]) -> list[_Ready]:
+def _prepare(kine: Kine, batch: Group, written: WriteResult, missing: set[str]) -> list[_Ready]:
     """Read the keys, and return the steps that have rows to write. Notes the steps that must be left out."""
     rows = kine.latest_rows([step.name for step, _ in batch])
-    is_unprotected = any(step.action is Action.RETAIN for step in written.skipped.values())
+    is_unprotected = any(step.action is WriteAction.RETAIN for step in written.skipped.values())
     ready = []
     for step, needs in batch:
         if step.name in missing:
@@ -176,14 +176,14 @@ def _prepare(kine: Kine, batch: Group, written: Written, missing: set[str]) -> l
     return ready
 
 
-def _skip(step: Step, among: dict[str, Step], missing: set[str]) -> None:
+def _skip(step: WriteStep, among: dict[str, WriteStep], missing: set[str]) -> None:
     among[step.name] = step
     missing.add(step.name)
     if (stem := stem_of(step.name)).endswith("-"):  # it may be the claim of a StatefulSet
         missing.add(stem)
 
 
-def _insert(kine: Kine, ready: Sequence[_Ready], written: Written) -> bool:
+def _insert(kine: Kine, ready: Sequence[_Ready], written: WriteResult) -> bool:
     """Write the steps with one statement. Returns whether their keys were still as we had read them."""
     rows: list[str] = []
     params: list[Value] = []
@@ -198,13 +198,13 @@ def _insert(kine: Kine, ready: Sequence[_Ready], written: Written) -> bool:
         return False
     _log.debug("wrote %d steps with one statement", len(ready))
     for step, _, _, fingerprint, _ in ready:
-        written.done.append(Done(step, result.last_insert_id or 0, fingerprint))
+        written.done.append(WrittenStep(step, result.last_insert_id or 0, fingerprint))
         written.skipped.pop(step.name, None)  # by an earlier plan
         written.held_back.pop(step.name, None)
     return True
 
 
-def _error_for_plan(error: Error, written: Written, total: int) -> Error:
+def _error_for_plan(error: Error, written: WriteResult, total: int) -> Error:
     """Say what became of the whole plan, in place of one statement."""
     done = f"{len(written.done):,} of {total:,} changes"
     error = error.amended(statement="INSERT INTO kine ...")

@@ -12,12 +12,12 @@ from ..resources import ObjectKey
 from ..values import dig
 from .declared import CLAIMS, POLICY, ObjectState, is_derived
 from .editing import Path, with_field
-from .references import ACCOUNTS, References
+from .references import ACCOUNTS, ObjectReferences
 
 RETAIN = "Retain"  # the only policy under which Kubernetes keeps the data of a volume that has lost its claim
 
 
-class Action(Enum):
+class WriteAction(Enum):
     RETAIN = "retain"  # set a volume's policy to Retain
     DELETE = "delete"
     CHANGE = "change"
@@ -26,7 +26,7 @@ class Action(Enum):
     CANCEL = "cancel"  # cancel a deletion that has begun
 
 
-CREATING = (Action.CREATE, Action.REPLACE)
+CREATING = (WriteAction.CREATE, WriteAction.REPLACE)
 
 
 class Conflict(Exception):
@@ -41,13 +41,13 @@ class NewRow(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Step:
+class WriteStep:
     """What a plan does to one key."""
 
-    action: Action
+    action: WriteAction
     name: str
     key: ObjectKey
-    references: References  # of the object that is written, or deleted
+    references: ObjectReferences  # of the object that is written, or deleted
     size: int  # bytes of the old and the new value
     lease: int
     # Returns the new value, given the present one. A function, so that a large plan holds no values.
@@ -60,24 +60,24 @@ class Step:
 
     def rows(self, present: ObjectState | None, kine: Kine) -> list[NewRow]:
         """Return the rows that carry out the step; none if the key is already as it should be. Raises Conflict."""
-        if self.action is Action.RETAIN:
+        if self.action is WriteAction.RETAIN:
             return _retaining(present)
         if present is None:
             return self._rows_for_missing_key()
-        if self.action is Action.CREATE:
+        if self.action is WriteAction.CREATE:
             return self._rows_for_taken_key(present, kine)
         if not self._is_as_planned(present, kine):
             raise Conflict
-        if self.action is Action.DELETE:
+        if self.action is WriteAction.DELETE:
             return [NewRow("delete")]
-        if self.action is Action.REPLACE:
+        if self.action is WriteAction.REPLACE:
             return [NewRow("delete"), NewRow("recreate", self.new_value(b""))]
         return [NewRow("change", self.new_value(present.value))]
 
     def _rows_for_missing_key(self) -> list[NewRow]:
-        if self.action is Action.DELETE:
+        if self.action is WriteAction.DELETE:
             return []
-        if self.action is Action.CHANGE:
+        if self.action is WriteAction.CHANGE:
             raise Conflict
         return [NewRow("create", self.new_value(b""))]  # also if a deletion has ended before we could cancel it
 
@@ -94,11 +94,11 @@ class Step:
         raise Conflict
 
     def _is_as_planned(self, present: ObjectState, kine: Kine) -> bool:
-        if self.action is Action.CANCEL:  # controllers remove their finalizers in the meantime
+        if self.action is WriteAction.CANCEL:  # controllers remove their finalizers in the meantime
             return present.uid == self.seen_uid
-        if self.action is Action.CHANGE and present.is_terminating:
+        if self.action is WriteAction.CHANGE and present.is_terminating:
             return False
-        if self.action is Action.DELETE and is_derived(present, kine):
+        if self.action is WriteAction.DELETE and is_derived(present, kine):
             return True
         return present.fingerprint(self.ignored) == self.seen
 

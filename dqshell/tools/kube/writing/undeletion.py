@@ -19,7 +19,7 @@ from .editing import FINALIZERS, with_field_of, without_deletion
 from .omissions import omissions, recently_deleted
 from .plans import CONTAINERS
 from .references import stem_of, volume_of
-from .steps import Action
+from .steps import WriteAction
 
 _FURTHER_BACK = "A node's log, an archive or a backup reaches further back: name it with --directory."
 _EARLIER = "Try an earlier time with --at, or an older backup."
@@ -28,11 +28,11 @@ _MAX_NAMED_OBJECTS = 20
 _PROTECTION_FINALIZERS = ("kubernetes.io/pvc-protection", "kubernetes.io/pv-protection")
 
 
-class NotThere(Error):
+class NotInSource(Error):
     """The source does not have the object."""
 
 
-class PartlyThere(Refused):
+class PartlyInSource(Refused):
     """The source has only a part of what was in a namespace or a definition."""
 
 
@@ -64,7 +64,7 @@ def undeletion(
     advice = _FURTHER_BACK if source is kine else _EARLIER
     former = _former(kine, source, name, present)
     if former is None:
-        raise NotThere(f"no deletion of {key} was found", advice=advice)
+        raise NotInSource(f"no deletion of {key} was found", advice=advice)
     if key.namespace:
         _check_namespace(draft, source, key.namespace)
     vanished = _vanished(source, removals) if removals else {}
@@ -74,7 +74,7 @@ def undeletion(
         if former.since <= complete_after() or former.state.is_terminating:
             what = f"compaction has removed a part of what was in {key}"
             if not (is_last and _is_useful_in_part(key, present)):
-                raise PartlyThere(what, advice=advice)
+                raise PartlyInSource(what, advice=advice)
             draft.leave_out(f"{what}. {advice}")
     _bring_back(draft, former.state)
     earlier = _bring_back_companions(draft, source, former, compacted)
@@ -291,7 +291,7 @@ def _cancel(draft: Draft, present: ObjectState, former: ObjectState) -> None:
     else:  # it gets back the finalizers that have run already
         draft.cancel(present, partial(with_field_of, path=FINALIZERS, other=former.value))
     finalizers = [str(name) for name in dig(former.object, *FINALIZERS, of=list) if name not in _PROTECTION_FINALIZERS]
-    if finalizers and draft.action(present.name) is Action.CANCEL:
+    if finalizers and draft.action(present.name) is WriteAction.CANCEL:
         draft.warnings.append(f"the finalizers of {present.key} may have begun their work: {', '.join(finalizers)}")
 
 

@@ -19,13 +19,13 @@ from ..values import dig, encryption
 from .declared import CLAIMS, VOLUMES, ObjectState, states
 from .draft import Draft
 from .references import claim_of, references_of, stem_of, volume_of
-from .steps import RETAIN, Action, Step, policy_of
+from .steps import RETAIN, WriteAction, WriteStep, policy_of
 
 _MAX_NAMED_VOLUMES = 10
-_REMOVING = (Action.DELETE, Action.REPLACE)
+_REMOVING = (WriteAction.DELETE, WriteAction.REPLACE)
 
 
-class Fate(Enum):
+class ClaimFate(Enum):
     """What becomes of a volume's claim."""
 
     KEEPS_CLAIM = auto()
@@ -33,44 +33,44 @@ class Fate(Enum):
     LOSES_CLAIM = auto()
 
 
-class Retained(NamedTuple):
+class RetainedVolume(NamedTuple):
     """A volume that gets the policy Retain."""
 
     key: ObjectKey
     old_policy: str
-    fate: Fate
+    fate: ClaimFate
 
 
 @dataclass
-class Protection:
+class VolumeProtection:
     """What a plan does for volumes."""
 
-    steps: list[Step] = field(default_factory=list)
+    steps: list[WriteStep] = field(default_factory=list)
     erased: list[str] = field(default_factory=list)  # the volumes that the user has given up
-    retained: list[Retained] = field(default_factory=list)
+    retained: list[RetainedVolume] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)  # about the claims whose deletion goes on
 
 
-def protection(draft: Draft, may_erase: bool) -> Protection:
+def protection(draft: Draft, may_erase: bool) -> VolumeProtection:
     """Protect the volumes that the draft concerns. With `may_erase`, only those that keep their claim. Raises Error."""
-    result = Protection()
+    result = VolumeProtection()
     present = {volume.name: volume for volume in states(draft.kine, draft.kine.heads(VOLUMES.prefix))}
     written = {name: volume for name, volume in draft.written.items() if volume.key.path == VOLUMES.path}
     if not may_erase:
         _refuse_encrypted(draft, present, written)
-    reach = Reach(draft)
+    reach = AffectedClaims(draft)
     for name, volume in (present | written).items():
         if not volume.object or not (name in draft.to_retain or reach.concerns(volume)):
             continue
         fate = reach.fate(volume)
         policy = policy_of(volume)
-        if may_erase and fate is not Fate.KEEPS_CLAIM and policy != RETAIN and name not in draft.steps:
+        if may_erase and fate is not ClaimFate.KEEPS_CLAIM and policy != RETAIN and name not in draft.steps:
             result.erased.append(volume.key.name)
             continue
         if name in present and present[name].object:
             result.steps.append(_retaining(present[name]))
-        if policy != RETAIN and name not in draft.to_retain and draft.action(name) is not Action.DELETE:
-            result.retained.append(Retained(volume.key, policy, fate))
+        if policy != RETAIN and name not in draft.to_retain and draft.action(name) is not WriteAction.DELETE:
+            result.retained.append(RetainedVolume(volume.key, policy, fate))
     protected = {step.key.name for step in result.steps}
     result.warnings = [str(rescue) for rescue in rescues(_still_ending(draft, protected))]
     return result
@@ -84,28 +84,30 @@ def _still_ending(draft: Draft, protected: set[str]) -> Iterator[EndingClaim]:
             yield replace(claim, namespace_is_terminating=namespace_ends, gets_retain=claim.volume in protected)
 
 
-def _retaining(volume: ObjectState) -> Step:
+def _retaining(volume: ObjectState) -> WriteStep:
     size, is_shown = 2 * len(volume.value), policy_of(volume) != RETAIN
-    return Step(Action.RETAIN, volume.name, volume.key, references_of(volume), size, volume.lease, is_shown=is_shown)
+    return WriteStep(
+        WriteAction.RETAIN, volume.name, volume.key, references_of(volume), size, volume.lease, is_shown=is_shown
+    )
 
 
-class Reach:
+class AffectedClaims:
     """Tells which claims the steps of a draft reach, directly or through what controllers do because of them."""
 
     def __init__(self, draft: Draft) -> None:
         self._draft = draft
         self._claims = {claim.name: claim for claim in states(draft.kine, draft.kine.heads(CLAIMS.prefix))}
         steps = draft.steps.values()
-        self._namespaces = {step.key.namespace for step in steps if step.action is not Action.CREATE}
+        self._namespaces = {step.key.namespace for step in steps if step.action is not WriteAction.CREATE}
         self._stems = {stem for step in steps if step.references.deletes_claims for stem in step.references.claim_stems}
         returning = [step.references for step in draft.returning()]
         self._used = {name for references in returning for name in (*references.uses, *references.claim_stems)}
 
     def concerns(self, volume: ObjectState) -> bool:
         draft, name = self._draft, claim_of(volume)
-        if volume.name in draft.steps or draft.action(name) not in (None, Action.CHANGE):
+        if volume.name in draft.steps or draft.action(name) not in (None, WriteAction.CHANGE):
             return True
-        if self._action_on_namespace(name) not in (None, Action.CHANGE) or stem_of(name) in self._stems:
+        if self._action_on_namespace(name) not in (None, WriteAction.CHANGE) or stem_of(name) in self._stems:
             return True
         claim = self._claims.get(name)
         if claim is None:
@@ -115,20 +117,20 @@ class Reach:
             return True
         return any(owner in draft.steps for owner in self._owners(claim))
 
-    def fate(self, volume: ObjectState) -> Fate:
+    def fate(self, volume: ObjectState) -> ClaimFate:
         draft, name = self._draft, claim_of(volume)
         claim = draft.written.get(name) if name in draft.steps else self._claims.get(name)
         if claim is None:
-            return Fate.CLAIM_ENDS if self._is_wanted(name) and name not in draft.steps else Fate.LOSES_CLAIM
+            return ClaimFate.CLAIM_ENDS if self._is_wanted(name) and name not in draft.steps else ClaimFate.LOSES_CLAIM
         if claim.uid and dig(volume.object, "spec", "claimRef", "uid", of=str) not in (claim.uid, ""):
-            return Fate.LOSES_CLAIM
+            return ClaimFate.LOSES_CLAIM
         if self._is_ending(claim):
-            return Fate.CLAIM_ENDS
-        if Action.DELETE in (self._action_on_namespace(name), *map(draft.action, self._owners(claim))):
-            return Fate.LOSES_CLAIM
+            return ClaimFate.CLAIM_ENDS
+        if WriteAction.DELETE in (self._action_on_namespace(name), *map(draft.action, self._owners(claim))):
+            return ClaimFate.LOSES_CLAIM
         if claim.owners and not any(draft.has_owner_afterwards(claim.key.namespace, owner) for owner in claim.owners):
-            return Fate.CLAIM_ENDS if name in draft.steps else Fate.LOSES_CLAIM
-        return Fate.KEEPS_CLAIM
+            return ClaimFate.CLAIM_ENDS if name in draft.steps else ClaimFate.LOSES_CLAIM
+        return ClaimFate.KEEPS_CLAIM
 
     def _is_wanted(self, claim: str) -> bool:
         """Whether a workload that comes back uses the claim."""
@@ -140,7 +142,7 @@ class Reach:
         untouched = (self._draft.present(name) for name in above if name not in self._draft.steps)
         return claim.is_terminating or any(state and state.is_terminating for state in untouched)
 
-    def _action_on_namespace(self, claim: str) -> Action | None:
+    def _action_on_namespace(self, claim: str) -> WriteAction | None:
         key = split(claim)
         return self._draft.action(NAMESPACES.key("", key.namespace)) if key else None
 

@@ -14,12 +14,12 @@ from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Listener, Session
 from dqshell.errors import Cancelled, Error, ExitCode
 from dqshell.system import interrupts
-from dqshell.tools.import_export.importing.dialect import Form
+from dqshell.tools.import_export.importing.dialect import FileForm
 from dqshell.tools.import_export.importing.plan import ImportPlan
 from dqshell.tools.import_export.importing.reading import open_records
 from dqshell.tools.import_export.importing.run import Import
 from dqshell.tools.import_export.importing.source import ImportSource
-from dqshell.tools.import_export.importing.tokens import Tokens
+from dqshell.tools.import_export.importing.tokens import UsingTokens
 from tests.interrupt import Interrupt
 from tests.memory import Shell, console, said
 
@@ -46,7 +46,7 @@ def test_an_import_that_was_interrupted_goes_on_where_it_ended(
         """Import it; how many records to skip the next time: two numbers if it is unknown what became of some."""
         screen = console()
         plan = ImportPlan(str(file), "t", skip=skip, batch=2, stops=False, reject=str(rejects))
-        with Session(cluster.addresses, "db") as session, Tokens(session), ImportSource.open(str(file)) as source:
+        with Session(cluster.addresses, "db") as session, UsingTokens(session), ImportSource.open(str(file)) as source:
             session.connect()
             try:
                 with interrupt:
@@ -154,4 +154,4 @@ def test_an_interrupt_ends_the_loading_of_a_spreadsheet(tmp_path: Path) -> None:
     book.save(tmp_path / "b.xlsx")
     interrupts.note()
     with ImportSource.open(str(tmp_path / "b.xlsx")) as source, pytest.raises(Cancelled):
-        open_records(source, Form("xlsx"), 1, False, Listener())
+        open_records(source, FileForm("xlsx"), 1, False, Listener())

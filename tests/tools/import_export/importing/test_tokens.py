@@ -10,7 +10,7 @@ from dqshell.driver import Connection, Session
 from dqshell.driver.sessions.exactly_once.token import TABLE, TABLE_EXISTS
 from dqshell.driver.sessions.exactly_once.writes import ExactlyOnce
 from dqshell.errors import Busy
-from dqshell.tools.import_export.importing.tokens import Tokens
+from dqshell.tools.import_export.importing.tokens import UsingTokens
 
 INSERT = "INSERT INTO t VALUES (1)"
 
@@ -27,7 +27,7 @@ def load(cluster, database, other):
     """A load that has written, and ends with `close`."""
     with ExitStack() as stack:
         session = stack.enter_context(Session(cluster.addresses, database))
-        stack.enter_context(Tokens(session))
+        stack.enter_context(UsingTokens(session))
         session.run(INSERT)
         yield stack
 
@@ -66,7 +66,7 @@ def test_a_session_that_ends_beside_a_writer_does_not_keep_the_table(cluster, da
 
 
 def test_the_last_of_two_loads_drops_the_table(load, other):
-    with Tokens(other):
+    with UsingTokens(other):
         other.run(INSERT)
         load.close()
         other.run(INSERT)
@@ -78,7 +78,7 @@ def test_a_table_that_the_user_has_agreed_to_stays(other):
     other.exactly_once = True
     other.run(INSERT)
     other.exactly_once = False
-    with Tokens(other):
+    with UsingTokens(other):
         other.run(INSERT)
     assert other.run(f"SELECT * FROM {TABLE}").fetchall() == []
 

@@ -11,7 +11,7 @@ from ...system.deadline import Deadline
 from .countdown import Countdown
 from .kept_connections import forget_connections
 from .node import Node, View
-from .probe import WaitRule, ask_nodes, leader_of, look, once_led
+from .probe import WaitRule, ask_nodes, leader_of, once_led, probe_nodes
 from .target import Target
 
 _STEP_TIMEOUT_SECONDS = 2.0  # for a step with one node, while we wait for something
@@ -20,7 +20,7 @@ _NON_VOTER_GRACE_SECONDS = 0.5  # for a stand-by or a spare after all voters hav
 _LEARN_LEADER_SECONDS = 2.0  # for a voter to hear of its leader after an election, a promotion or a restart
 
 
-class Observer:
+class ClusterPoller:
     """Looks at the cluster `target`. All its waiting shares one `countdown` of `wait` seconds, which by default
     are those that a change may take.
 
@@ -42,9 +42,9 @@ class Observer:
         self._listener = listener
         self._awaited = awaited
         self._with_releases = with_releases
-        self._members: list[str] = []  # the addresses that `glance` has last seen in a leader's list
+        self._members: list[str] = []  # the addresses that `probe_quickly` has last seen in a leader's list
 
-    def look(self) -> View:
+    def probe(self) -> View:
         """The cluster as plans need it: with what the application's tables say about each node. Never fails."""
         target = self._target
         view = self._ask(target.network.brief(_STEP_TIMEOUT_SECONDS), _once_voters_answered)
@@ -60,7 +60,7 @@ class Observer:
 
     def _ask(self, timeout: float | None = None, wait_rule: WaitRule | None = None) -> View:
         target = self._target
-        return look(
+        return probe_nodes(
             target.addresses,
             target.network,
             timeout,
@@ -71,7 +71,7 @@ class Observer:
             cluster=target.cluster,
         )
 
-    def glance(self, seconds: float, wait_rule: WaitRule | None = None) -> View:
+    def probe_quickly(self, seconds: float, wait_rule: WaitRule | None = None) -> View:
         """Only what the nodes say now, also those that were silent before, or have joined. Never fails.
 
         Each has `seconds` for a step, but no more than in a look. Until the members are known, the remembered ones are
@@ -83,7 +83,7 @@ class Observer:
         if cluster.members:
             view = ask_nodes(addresses, network, timeout, {}, wait_rule, cluster, self._with_releases)
         else:
-            view = look(
+            view = probe_nodes(
                 addresses, network, timeout, wait_rule=wait_rule, with_releases=self._with_releases, cluster=cluster
             )
         if view.leader is not None:
@@ -107,14 +107,14 @@ class Observer:
                 break
             if not self.countdown.keep_waiting(f"waiting for {' and '.join(now)} to follow"):
                 break
-            view = self.look()
+            view = self.probe()
             self._listener.waiting("")
         return view
 
-    def look_with_leader(self) -> View:
+    def probe_with_leader(self) -> View:
         """The cluster, as soon as a majority of the voters names a leader. Raises NoLeader."""
         while True:
-            view = self.settled(self.look())
+            view = self.settled(self.probe())
             if view.leader_is_confirmed:
                 self._listener.waiting("")
                 return view

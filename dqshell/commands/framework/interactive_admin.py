@@ -15,8 +15,8 @@ from ...cluster.leadership import quorum_check
 from ...cluster.leadership.old_leader import without_database
 from ...cluster.leadership.transfer import consequence, consequences, risk_to_quorum
 from ...cluster.leadership.transfer_guards import must_not_lead_again, report_choice_of_database
-from ...cluster.membership.administrator import Administrator, still_present
-from ...cluster.planning.approval import Approval, Scope
+from ...cluster.membership.cluster_admin import ClusterAdmin, still_present
+from ...cluster.planning.approval import Approval, Assumptions
 from ...cluster.planning.differences import MEMBERSHIP_CHANGES, differences
 from ...cluster.planning.known_databases import known_databases
 from ...cluster.planning.plan import Members, Plan
@@ -26,7 +26,7 @@ from ...cluster.planning.summary import about_steps, about_tolerance
 from ...cluster.readiness.write_probe import check_writes_without
 from ...cluster.status.absences import how_a_vote_returns, how_to_wait_for_a_vote, if_gone_for_good
 from ...cluster.status.node import Node, View
-from ...cluster.status.quorum import Member, Standing
+from ...cluster.status.quorum import Member, QuorumState
 from ...cluster.status.quorum_check_result import UNLESS_RESTARTED
 from ...cluster.status.target import Target
 from ...config.settings import ChosenSettings
@@ -36,7 +36,7 @@ from ...errors import NoLeader, Refused, Unavailable
 from ...output.console import Console
 from ...output.question import confirm_plan
 from ...wording import joined, listed
-from .result import Result, Row
+from .result import CommandResult, Row
 
 if TYPE_CHECKING:
     from ...applications import Application
@@ -50,7 +50,7 @@ no_proof_option = click.option(
 )
 
 
-class Operator(Administrator):
+class InteractiveAdmin(ClusterAdmin):
     """An administrator who shows plans on the `console`, and asks there.
 
     dry_run     only show the plan
@@ -244,7 +244,9 @@ class Operator(Administrator):
                 text = f"{text[: found.start()]}{name} ({address}){text[found.end() :]}"
         return text
 
-    def approve(self, plan: Plan, question: str | None, summary: Sequence[str], scope: Scope | None = None) -> Approval:
+    def approve(
+        self, plan: Plan, question: str | None, summary: Sequence[str], scope: Assumptions | None = None
+    ) -> Approval:
         """Show the summary, ask the question if there is one, and look again. Raises Refused, NoLeader."""
         # A node is often silent for a moment while it gets its data.
         self.policy.awaited.update(voter.address for voter in plan.new_voters if voter.online)
@@ -303,13 +305,13 @@ class Operator(Administrator):
             self.perform(plan)
         return not self.dry_run
 
-    def planned(self, plan: Plan, *text: str, **fields: object) -> Result:
+    def planned(self, plan: Plan, *text: str, **fields: object) -> CommandResult:
         """The result of a plan that is not carried out: it has no steps, or this is a dry run."""
         return self.result(*text, steps=plan.steps, before=plan.before, after=plan.after, **fields)
 
     def conclude(
         self, what: str, before: Members, *last_steps: str, planned: Members | None = None, **fields: object
-    ) -> Result:
+    ) -> CommandResult:
         """The result of what was carried out, even if there is no leader any more. In place of the present quorum, a
         terminal shows which voters are offline.
 
@@ -328,19 +330,19 @@ class Operator(Administrator):
                 what = f"{what}; but since then: {joined(*map(str, undone))}"
                 if self.has_format:
                     self.console.warning(what)
-            standing = Standing(after)
-            text = f"{what}; {standing}"
+            quorum_state = QuorumState(after)
+            text = f"{what}; {quorum_state}"
             if self.console.on_terminal:
-                self.console.detail(f"right now: {standing}")
+                self.console.detail(f"right now: {quorum_state}")
                 absences = [one.absence for one in after if one.role == VOTER and not one.online]
                 text = f"{what}. But {listed(absences)}." if absences else f"{what}."
         return self.result(text, steps=[*self.taken, *last_steps], before=before, after=after, **fields).wrapped()
 
     def result(
         self, *text: str, steps: Iterable[object], before: Members, after: Members | None, **fields: object
-    ) -> Result:
+    ) -> CommandResult:
         """The result of a change. `after` is None if the cluster could not be seen afterwards."""
-        result = Result.change(
+        result = CommandResult.change(
             *text,
             steps=[str(step) for step in steps],
             dry_run=self.dry_run,
@@ -442,7 +444,7 @@ class Operator(Administrator):
         from ...cluster.status import application_members  # all applications take long to import, and Tab needs none
 
         if not self.view.nodes:
-            self.survey()
+            self.probe_with_leader()
         return application_members.ask(self.view, self.target.network)
 
 
@@ -450,7 +452,7 @@ def _state(members: Members) -> Row:
     """It does not say which members are online, because a change hardly waits for those that do not vote."""
     return {
         "leader": next((one.address for one in members if one.leads), None),
-        **Standing(members).numbers,
+        **QuorumState(members).numbers,
         "members": [
             {"id": str(one.id), "address": one.address, "role": role_name(one.role), "drained": one.drained}
             for one in members

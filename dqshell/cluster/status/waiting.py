@@ -12,29 +12,31 @@ from ...system.shell_command import shell_command
 from .agreement import leaders, several_clusters
 from .health import answering
 from .node import Node, View
-from .observer import Observer
-from .probe import look
+from .poller import ClusterPoller
+from .probe import probe_nodes
 from .target import Target
 
 _REFILL_WAIT_SECONDS = 5.0  # seconds in which a leader may fill an empty node that has kept its id
 
 
-def survey(target: Target, listener: Listener, patient: bool = False, awaited: Collection[str] = ()) -> View:
+def wait_for_confirmed_leader(
+    target: Target, listener: Listener, patient: bool = False, awaited: Collection[str] = ()
+) -> View:
     """The cluster, with a leader that a majority of the voters names. Waits for an election that may be in progress.
 
     Raises NoLeader. If no majority answers, that happens immediately, unless `patient`, because it may come back.
     Raises Refused if the addresses belong to several clusters.
     """
-    observer = Observer(target, listener, awaited, wait=target.wait)
+    poller = ClusterPoller(target, listener, awaited, wait=target.wait)
     # After our own transfer, the last voter needs a moment to hear of it, even if no election is awaited.
-    view = Observer(target, listener, awaited).settled(observer.look())
+    view = ClusterPoller(target, listener, awaited).settled(poller.probe())
     if _lacks_majority(view):
         # Now give slow nodes their full time.
-        view = look(target.addresses, target.network, listener=listener, cluster=target.cluster)
+        view = probe_nodes(target.addresses, target.network, listener=listener, cluster=target.cluster)
     while error := view.out_of_reach():  # only time tells that from a leader that has just failed
-        if not observer.countdown.keep_waiting(f"waiting for a leader with a majority: {error.message}"):
+        if not poller.countdown.keep_waiting(f"waiting for a leader with a majority: {error.message}"):
             raise error
-        view = observer.settled(observer.look())
+        view = poller.settled(poller.probe())
     listener.waiting("")
     if _lacks_majority(view) and not patient:
         if not view.voters:
@@ -42,7 +44,7 @@ def survey(target: Target, listener: Listener, patient: bool = False, awaited: C
         advice = advice_without_leader(view.outage(), "Nothing can be changed without a majority of the voters")
         raise NoLeader(str(answering(view)), view.report(), advice=advice)
     if not view.leader_is_confirmed:
-        view = observer.look_with_leader()
+        view = poller.probe_with_leader()
     _check_that_one_is_meant(view, target)
     return view
 
@@ -70,10 +72,10 @@ def wait_until_followed(address: str, target: Target, listener: Listener, had_da
 
     Raises TimedOut, NoLeader, Refused (it is no longer a member; or it `had_data`, and has come back without).
     """
-    observer = Observer(target, listener, [address])
+    poller = ClusterPoller(target, listener, [address])
     refill = Deadline(_REFILL_WAIT_SECONDS)  # from when it last did not look wiped
     while True:
-        view = observer.look_with_leader()
+        view = poller.probe_with_leader()
         node = next((found for found in view.nodes if found.address == address), None)
         if node is None or node.role is None:
             raise Refused(f"{address} is no longer a member of this cluster")
@@ -83,12 +85,12 @@ def wait_until_followed(address: str, target: Target, listener: Listener, had_da
             refill = Deadline(_REFILL_WAIT_SECONDS)
             if not problem:
                 return
-        elif refill.has_passed or observer.countdown.has_passed:
+        elif refill.has_passed or poller.countdown.has_passed:
             raise _must_be_replaced(node, view)
         problem = problem or "has no data"
-        waited = observer.countdown.elapsed
+        waited = poller.countdown.elapsed
         limit = target.patience if node.is_online else target.wait
-        if not observer.countdown.keep_waiting(f"waiting until {address} is back: {problem}") or waited >= limit:
+        if not poller.countdown.keep_waiting(f"waiting until {address} is back: {problem}") or waited >= limit:
             raise TimedOut(
                 f"after {limit:g} s {address} is not back: {problem}",
                 advice="--wait allows more time, and --timeout more for each answer.",

@@ -29,7 +29,7 @@ class EntryRange:
 
 
 @dataclass(frozen=True)
-class Survey:
+class ArchiveSummary:
     """A description of a whole archive."""
 
     parts: Sequence[EntryRange]  # the oldest first, with a gap between each two
@@ -51,7 +51,7 @@ class Survey:
         return self.parts[-1].until - self.parts[-1].since
 
 
-def survey(files: PackedFolder) -> Survey:
+def summarize_archive(files: PackedFolder) -> ArchiveSummary:
     """Describe an archive without unpacking it. Raises OSError."""
     size = 0
     with os.scandir(files.path) as entries:
@@ -59,7 +59,7 @@ def survey(files: PackedFolder) -> Survey:
             if entry.name.endswith(SUFFIX):
                 with suppress(FileNotFoundError):  # a run has just removed it
                     size += entry.stat().st_size
-    result = Survey([part_of(files, run) for run in files.runs()], size, os.stat(files.path).st_mtime)
+    result = ArchiveSummary([part_of(files, run) for run in files.runs()], size, os.stat(files.path).st_mtime)
     if result.parts[-1].base is None:  # the present cannot be rebuilt, which nobody has accepted
         return result
     return replace(result, accepted=accepted_among(files.path, result.gaps))

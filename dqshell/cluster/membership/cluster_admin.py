@@ -18,16 +18,16 @@ from ..status.countdown import Countdown
 from ..status.drain_marker import DrainMarker, read_marker, this_user
 from ..status.kept_connections import borrow
 from ..status.node import View
-from ..status.observer import Observer
+from ..status.poller import ClusterPoller
 from ..status.quorum import DRAINED_WEIGHT, Member
-from ..status.survey import survey
 from ..status.target import Target
+from ..status.waiting import wait_for_confirmed_leader
 from .change import carry_out, with_progress
 
 _log = Logger(__name__)
 
 
-class Administrator:
+class ClusterAdmin:
     """Looks at the cluster `target`, and changes it.
 
     force      ignore safety checks
@@ -49,16 +49,16 @@ class Administrator:
         self.approval: Approval | None = None
         self.is_proven = True
 
-    def survey(self, patient: bool = False) -> View:
+    def probe_with_leader(self, patient: bool = False) -> View:
         """The cluster, with a leader that a majority names. `patient`: wait for a majority.
 
         Raises NoLeader, Refused (there are several clusters, or a member has an unknown role).
         """
         is_first = not self.view.nodes
         if is_first:
-            self.view = self._first_survey(patient)
+            self.view = self._first_probe(patient)
         else:
-            self.view = survey(self.target, self.listener, patient, self.policy.awaited)
+            self.view = wait_for_confirmed_leader(self.target, self.listener, patient, self.policy.awaited)
         for node in self.view.nodes:
             if node.has_unknown_role:
                 raise Refused(
@@ -71,34 +71,36 @@ class Administrator:
                 self.listener.notice(warning)
         return self.view
 
-    def _first_survey(self, patient: bool) -> View:
+    def _first_probe(self, patient: bool) -> View:
         """Right after a recovery, members with their old list look like another cluster. Wait until the lists agree."""
-        observer = Observer(self.target, self.listener, self.policy.awaited)
+        poller = ClusterPoller(self.target, self.listener, self.policy.awaited)
         try:
-            view = survey(self.target, self.listener, patient, self.policy.awaited)
+            view = wait_for_confirmed_leader(self.target, self.listener, patient, self.policy.awaited)
             if not _with_old_lists(view):
                 return view
         except NoLeader:
-            if observer.countdown.has_passed:
+            if poller.countdown.has_passed:
                 raise
-            view = observer.look()
+            view = poller.probe()
             if not (_with_old_lists(view) or view.leader_is_confirmed):
                 raise
         while late := _with_old_lists(view):
-            if not observer.countdown.keep_waiting(f"waiting for {listed(late)} to get the leader's list of members"):
+            if not poller.countdown.keep_waiting(f"waiting for {listed(late)} to get the leader's list of members"):
                 break
-            view = observer.look()
-        return survey(self.target, self.listener, patient, self.policy.awaited)
+            view = poller.probe()
+        return wait_for_confirmed_leader(self.target, self.listener, patient, self.policy.awaited)
 
     def members(self, patient: bool = False) -> tuple[View, list[Member]]:
         """The same, and its members with all that is known about them."""
-        view = self.survey(patient)
+        view = self.probe_with_leader(patient)
         return view, self.known_members()
 
     def wait_for_answer(self, node: Member) -> tuple[Member, list[Member]]:
         """Give a node the whole --timeout, if it was silent in the latest look. Returns it, and all members."""
         if node.silent:
-            self.view = survey(self.target, self.listener, awaited={*self.policy.awaited, node.address})
+            self.view = wait_for_confirmed_leader(
+                self.target, self.listener, awaited={*self.policy.awaited, node.address}
+            )
         members = self.known_members()
         return still_present(members, node.id, node.address), members
 
@@ -117,7 +119,7 @@ class Administrator:
         self.listener.notice(f"waiting up to {seconds:g} s for {names}, which may be catching up, to follow the leader")
         countdown = Countdown(seconds, self.listener)
         while are_cut_off() and countdown.keep_waiting(f"waiting for {names}"):
-            self.survey()
+            self.probe_with_leader()
 
     def known_members(self) -> list[Member]:
         """The members of the latest view."""
