@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import sqlite3
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from dqshell import errors
+from dqshell.commands.framework.writer import ShellWriter
 from dqshell.errors import Effect, Error, Outcome, Partial
-from dqshell.errors.base import LateAdvice
+from dqshell.system.shell_command import UserChoices, using
+from tests.memory import console
 
 
 def raised(error):
@@ -108,8 +111,13 @@ def test_the_log_gets_the_class_and_the_code_but_never_the_message():
     assert [errors.Busy("secret", code=code).for_log for code in (None, 5)] == ["Busy", "Busy (code 5)"]
 
 
-def test_advice_has_a_plain_command_until_it_is_read_from_an_error():
-    assert LateAdvice(lambda command: command("dqshell", "health", "--", "db")) == "dqshell health db"
+def test_the_advice_of_a_class_gets_the_options_of_the_run_in_every_thread_and_only_while_it_lasts():
+    environment = console().environment
+    environment.choices = UserChoices("sql", {"cluster": "prod"})
+    with using(ShellWriter(environment)), ThreadPoolExecutor() as pool:
+        advice = pool.submit(lambda: errors.Busy("locked").advice).result()
+    assert (type(advice), "`dqshell transfer -C prod`" in advice) == (str, True)
+    assert "`dqshell transfer`" in errors.Busy("locked").advice
 
 
 def test_a_caution_stays_in_front_of_all_later_advice():

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, ClassVar, TypedDict, TypeVar
+from collections.abc import Callable
+from typing import TYPE_CHECKING, TypedDict, TypeVar
 
 from .facts import NOTHING_OF_TRANSACTION_APPLIED, Effect, ExitCode, Outcome, Partial, describe
 
@@ -42,27 +42,21 @@ _DETAIL_NAMES = {
 }
 
 
-def _plain_command(*words: str) -> str:
-    return " ".join(word for word in words if word != "--")
-
-
 class LateAdvice(str):
-    """The advice of a class, if it names a command. It is written anew each time that the attribute is read.
+    """The advice of a class, if it names a command. `write` is called anew each time that the attribute is read.
 
-    So the command has the user's options, which are not known yet when the class is made. `write` gets `shell_command`.
+    So the command has the user's options, which are not known yet when the class is made.
     """
 
-    shell_command: ClassVar[Callable[..., str]] = _plain_command
-    given: ClassVar[Callable[[], Mapping[str, object]]] = dict  # the running command, and all the options that it has
-    _write: Callable[[Callable[..., str]], str]
+    _write: Callable[[], str]
 
-    def __new__(cls, write: Callable[[Callable[..., str]], str]) -> LateAdvice:
-        advice = super().__new__(cls, write(_plain_command))
+    def __new__(cls, write: Callable[[], str]) -> LateAdvice:
+        advice = super().__new__(cls, write())
         advice._write = write
         return advice
 
     def __get__(self, error: Error | None, kind: type[Error]) -> str:
-        return self._write(LateAdvice.shell_command)
+        return self._write()
 
 
 def _beginning_with(caution: str, text: str) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from ..system.shell_command import shell_command, writer
 from .base import Error, LateAdvice
 from .facts import NOTHING_CHANGED, Effect, ExitCode, Outcome, Partial
 
@@ -40,7 +41,7 @@ class Refused(InterfaceError):
 class EndangersServer(Refused):
     """This is known to crash or block the server that runs it."""
 
-    advice: str = LateAdvice(lambda command: f"To send it anyway, use `{command('dqshell', 'sql', '--unsafe')}`.")
+    advice: str = LateAdvice(lambda: f"To send it anyway, use `{shell_command('dqshell', 'sql', '--unsafe')}`.")
 
 
 class SandboxError(InterfaceError):
@@ -93,12 +94,12 @@ class OperationalError(DatabaseError):
     """Something failed that is not the statement's fault."""
 
 
-def how_to_wait(command: Callable[..., str]) -> str:
-    """The first part of the advice for Busy. `command` is `shell_command`."""
-    given = LateAdvice.given()
-    if "wait" not in given or given.get("command") == "sql":  # also the library, the sandbox, and `errors`
-        way = f"use `{command('dqshell', 'sql', '--busy-timeout', 'SECONDS')}`"
-    elif "busy_timeout" in given:
+def how_to_wait() -> str:
+    """The first part of the advice for Busy."""
+    choices = writer().choices
+    if "wait" not in choices.options or choices.command == "sql":  # also the library, the sandbox, and `errors`
+        way = f"use `{shell_command('dqshell', 'sql', '--busy-timeout', 'SECONDS')}`"
+    elif "busy_timeout" in choices.options:
         way = "add --busy-timeout SECONDS"
     else:
         way = "raise the setting busy_timeout, in the configuration file or in a DSN"
@@ -109,8 +110,8 @@ class Busy(OperationalError):
     """Another writer holds the database. Servers wait only if their program has configured that."""
 
     advice: str = LateAdvice(
-        lambda command: (
-            f"{how_to_wait(command)} If its client is gone, `{command('dqshell', 'transfer')}` ends it. "
+        lambda: (
+            f"{how_to_wait()} If its client is gone, `{shell_command('dqshell', 'transfer')}` ends it. "
             "From dqlite 1.18.3 on, restart the former leader afterwards. "
             "With one voter, or on 1.18.2, restart the leader instead."
         )
@@ -307,14 +308,14 @@ def how_to_find_out(
     return "\n  ".join([lead, *steps]) + "\nOnce that test write has succeeded, look for your change with a SELECT."
 
 
-MAY_STILL_ARRIVE: str = LateAdvice(lambda command: how_to_find_out(command, may_arrive=True))
+MAY_STILL_ARRIVE: str = LateAdvice(lambda: how_to_find_out(shell_command, may_arrive=True))
 
 
 class _HowToFindOut(LateAdvice):
     """The advice after an unknown outcome, which has one more step if the request `may_still_arrive`."""
 
     def __get__(self, error: Error | None, kind: type[Error]) -> str:
-        return how_to_find_out(LateAdvice.shell_command, (error or kind).may_still_arrive)
+        return how_to_find_out(shell_command, (error or kind).may_still_arrive)
 
 
 class OutcomeUnknown(OperationalError):
@@ -323,7 +324,7 @@ class OutcomeUnknown(OperationalError):
     outcome = Outcome.UNKNOWN
     exit_code = ExitCode.UNKNOWN
     survives = False
-    advice: str = _HowToFindOut(lambda command: how_to_find_out(command, may_arrive=False))
+    advice: str = _HowToFindOut(lambda: how_to_find_out(shell_command, may_arrive=False))
 
 
 class LeadershipLost(OutcomeUnknown):

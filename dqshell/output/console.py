@@ -22,7 +22,7 @@ from ..system import clock
 from ..system.environment import Environment, OutputFailed
 from ..system.interrupts import note, raise_if_interrupted
 from ..system.keyboard import END_OF_INPUT
-from ..system.shell_command import GIVEN
+from ..system.shell_command import UserChoices
 from .fitting import fitted, table_width
 from .report import InputPlace, explain, explain_as_json, json_line, shortened, without_keys
 from .wrapping import between_words
@@ -106,7 +106,7 @@ class Console(Listener):
         self.environment.in_flight = session.in_flight
         self.environment.is_pressed = session.holds_snapshot
         self._known_databases = lambda: session.known_databases
-        GIVEN.values["known_cluster"] = session.cluster
+        self.environment.choices.known_cluster = session.cluster
 
     # Results.
 
@@ -482,7 +482,7 @@ class Console(Listener):
 
     def confirm_change(self, question: str, session: Session) -> None:
         """`confirm` before data are replaced or deleted. It names the cluster, which a variable may have chosen."""
-        self.confirm(f"{_cluster_in_words(session)}: {question}")
+        self.confirm(f"{_cluster_in_words(session, self.environment.choices)}: {question}")
 
     def confirm(self, question: str, plan: Sequence[str] = ()) -> None:
         """Ask on a terminal. Raises Refused unless the answer is yes.
@@ -589,11 +589,11 @@ def safe(text: str) -> str:
     return sanitize(text, keep="\n\t")
 
 
-def _cluster_in_words(session: Session) -> str:
+def _cluster_in_words(session: Session, choices: UserChoices) -> str:
     address = (session.cluster.servers or session.addresses)[0]
-    chosen = GIVEN.values.get("settings")
+    chosen = choices.settings
     # -s and .connect keep the other settings of a named cluster, but may lead to another one.
-    has_other_servers = GIVEN.values.get("servers") or GIVEN.values.get("connected")
+    has_other_servers = choices.options.get("servers") or choices.connected
     if chosen and chosen.name and not has_other_servers:
         return f"Cluster {chosen.name} at {address}"
     return f"Cluster at {address}"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from typing import TYPE_CHECKING
 
 from prompt_toolkit.formatted_text import StyleAndTextTuples
@@ -18,7 +18,7 @@ from ..errors import Cancelled, ExitCode, InterfaceError
 from ..system.deadline import Deadline
 from ..system.interrupts import note
 from ..system.keyboard import MAX_LINE_BYTES
-from ..system.shell_command import GIVEN
+from ..system.shell_command import using
 from ..wording import counted, plural
 from .appearance import prompt
 from .catalog import matching
@@ -35,6 +35,7 @@ from .input import (
 from .paste import drop_rest
 from .runner import Runner
 from .startup import HOW_TO_GO_ON, WITHOUT_CLUSTER, run_startup, state_of_cluster
+from .writer import PromptWriter
 
 if TYPE_CHECKING:
     from .background import Background
@@ -69,6 +70,7 @@ class Prompt:
         self._is_private = False  # whether that input stays out of the history, as after a leading space
         self._private_sql: str | None = None  # the last statement that such input has run
         console.on_edited = self._add_edited_to_history
+        self._writer = PromptWriter(self._interpreter)
         self._is_plain = input is None and console.environment.is_dumb
         self._editor: Editor | PlainEditor
         if self._is_plain:
@@ -79,20 +81,13 @@ class Prompt:
     def run(self) -> None:
         """Read and run input until the user leaves."""
         self._console.works_on = True
-        GIVEN.at_prompt = self._can_transfer
+        ends = nullcontext() if self._is_plain else orderly_ends(self._stop_work)
         try:
-            if self._is_plain:
+            with using(self._writer), ends:
                 self._run_until_left()
-            else:
-                with orderly_ends(self._stop_work):
-                    self._run_until_left()
         finally:
             self._console.works_on = False
-            GIVEN.at_prompt = bool
             self._background.stop()
-
-    def _can_transfer(self) -> bool:
-        return not (self._interpreter.session.readonly or self._console.environment.is_ending)
 
     def _stop_work(self) -> bool:
         """Interrupt the input that is being run, and end the prompt afterwards. Returns False if there is none."""
@@ -182,7 +177,7 @@ class Prompt:
         """
         console = self._console
         way_out = harmless_end()
-        if not way_out or self._has_come_back or not self._can_transfer():
+        if not way_out or self._has_come_back or not self._writer.at_prompt:
             return True
         deadline = Deadline(self._interpreter.session.limits.discard)
         try:

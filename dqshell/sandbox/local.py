@@ -28,7 +28,7 @@ from ..driver.transport import Tls, dialer
 from ..errors import SandboxError, reason_of
 from ..system import clock
 from ..system.directories import how_to_mend
-from ..system.shell_command import GIVEN
+from ..system.shell_command import writer
 from . import processes
 from .forming import HOST, PortTaken, check_ports, form, make_certificate
 from .starting import log_of, start_nodes, wait_for_port, wait_until
@@ -300,7 +300,7 @@ class Sandbox(SandboxRecord):
 
     def _command(self, name: str, number: int) -> str:
         """What the user must type to do this to a node."""
-        return f".{name} {number}" if GIVEN.at_prompt() else sandbox_command(name, self.directory, str(number))
+        return f".{name} {number}" if writer().at_prompt else sandbox_command(name, self.directory, str(number))
 
     def _node(self, number: int) -> SandboxNode:
         if not 1 <= number <= len(self.nodes):

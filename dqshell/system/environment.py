@@ -15,6 +15,7 @@ from . import clock
 from .backlog import Backlog
 from .interrupts import wait
 from .keyboard import Keyboard
+from .shell_command import UserChoices
 
 _PIPE_BUF_BYTES = 4096  # bytes that a pipe accepts without blocking, if it accepts any (PIPE_BUF)
 _BUFFER_BYTES = 1 << 16  # the usual size of a pipe
@@ -52,6 +53,7 @@ class Environment:
         self.has_lost_output = False  # an OutputFailed was reported, and need not be reported again
         # Returns the outcome of the running statement if the program ends now.
         self.in_flight: Callable[[], Error] = lambda: Interrupted("interrupted")
+        self.choices = UserChoices()
         self.variables = os.environ if variables is None else variables
         self.stdin_is_terminal = self.stdin.isatty()
         self.stdout_is_terminal = self.stdout.isatty()

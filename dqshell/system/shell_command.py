@@ -1,13 +1,21 @@
-"""Write the commands that we suggest, so that a user can copy them into a shell whatever the names in them contain."""
+"""Write the commands that we suggest, so that a user can copy them into a shell whatever the names in them contain.
+
+A suggested command must reach the cluster that the user has chosen. After `sudo dqshell -C prod drain n1`:
+
+    shell_command("dqshell", "undrain", "n1")  ->  sudo dqshell undrain n1 -C prod
+
+Messages are made in every layer and in every thread, so `shell_command` asks the CommandWriter that is in use. In a
+program that uses the library, that is the plain one below, which adds nothing. The command line and the prompt each
+put a subclass in its place while they run, with `using`: see commands/framework/writer.py and repl/writer.py.
+"""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Iterator
+from contextlib import contextmanager
 from shlex import quote
 from typing import Any, NamedTuple
-
-from ..errors.base import LateAdvice
 
 # The other programs that we suggest, by who must run them if dqshell has needed sudo. See also `tool_command`.
 _NEED_ROOT = ("apt-get", "chown", "journalctl", "sh", "snap", "ss", "systemctl")
@@ -24,41 +32,64 @@ class Sudo(NamedTuple):
     dqshell: tuple[str, ...]  # with all variables that sudo would drop, and with the program itself
 
 
-class GivenOptions:
-    """How the user has chosen the cluster or the files. The commands that we suggest repeat that.
+class UserChoices:
+    """How the user has chosen the cluster or the files. Commands note it in `Environment.choices`.
 
-    `values` are those of the command line's options, by name. `missing` tells which of them a command needs. It comes
-    from above, where the commands are known. Both are unset in a program that uses the library.
-
-    `at_prompt` tells whether the user can type dot-commands, which need none of them. `dot_command` writes a command as
-    one, or returns "" if there is none. `sudo` tells how the user has started us, and returns None if that was without
-    sudo.
+    command        the name of the command that runs; "" until it has read its words
+    options        the values of all its options, by name
+    settings       the ChosenSettings of the cluster, once they are known
+    opened         the database that it works on, if that was an argument
+    connected      the servers that .connect has gone to
+    known_cluster  the KnownCluster of the session whose results are shown
     """
 
-    def __init__(self) -> None:
-        self.values: dict[str, Any] = {}
-        self.missing: Callable[[Mapping[str, Any], Sequence[str]], list[str]] | None = None
-        self.at_prompt: Callable[[], bool] = bool
-        self.dot_command: Callable[[Sequence[str]], str] = lambda _words: ""
-        self.sudo: Callable[[], Sudo | None] = lambda: None
-        self._depth = 0
-
-    def __enter__(self) -> None:
-        self._depth += 1
-
-    def __exit__(self, *_: object) -> None:
-        """The options are forgotten when the outermost `with` ends."""
-        self._depth -= 1
-        if not self._depth:
-            self.forget()
-
-    def forget(self) -> None:
-        """From now on, suggested commands tell nothing about the user's cluster, files or account."""
-        self.values, self.missing = {}, None
-        self.sudo = lambda: None
+    def __init__(self, command: str = "", options: dict[str, Any] | None = None) -> None:
+        self.command = command
+        self.options = options or {}
+        self.settings: Any = None
+        self.opened: str | None = None
+        self.connected: str | None = None
+        self.known_cluster: Any = None
 
 
-GIVEN = GivenOptions()  # one for the process, because messages are made in every layer and in every thread
+class CommandWriter:
+    """Writes commands for a reader about whom nothing is known, so they tell nothing about a cluster or an account."""
+
+    @property
+    def choices(self) -> UserChoices:
+        return UserChoices()
+
+    @property
+    def sudo(self) -> Sudo | None:
+        """How the user has started us; None if that was without sudo."""
+        return None
+
+    @property
+    def at_prompt(self) -> bool:
+        """Whether the user can type dot-commands."""
+        return False
+
+    def dqshell_command(self, words: tuple[str, ...]) -> str:
+        """The line for the words that follow "dqshell"."""
+        return exact_command("dqshell", *words)
+
+
+_writers = [CommandWriter()]
+
+
+def writer() -> CommandWriter:
+    """The writer that is in use."""
+    return _writers[-1]
+
+
+@contextmanager
+def using(new: CommandWriter) -> Iterator[None]:
+    """Let all threads use this writer, until the block ends."""
+    _writers.append(new)
+    try:
+        yield
+    finally:
+        _writers.remove(new)
 
 
 def shell_command(*words: str) -> str:
@@ -71,23 +102,19 @@ def shell_command(*words: str) -> str:
     sudo, each program that needs it gets sudo. So call this when the message is made, and not for a constant, and
     once for each part of a pipeline.
     """
-    if words[0] == "dqshell" and GIVEN.at_prompt() and (line := GIVEN.dot_command(words[1:])):
-        return line
-    if words[0] == "dqshell" and (missing := GIVEN.missing):
-        words = _without_needless_dashes(words)
-        end = words.index("--") if "--" in words else len(words)
-        words = (*words[:end], *missing(GIVEN.values, words[1:]), *words[end:])
+    if words[0] == "dqshell":
+        return writer().dqshell_command(words[1:])
     return exact_command(*words)
 
 
 def exact_command(*words: str) -> str:
     """Like `shell_command`, but for a line that already has all the options that it needs."""
-    return _line(_with_sudo(words, GIVEN.sudo()))
+    return _line(_with_sudo(words, writer().sudo))
 
 
 def remote_command(*words: str) -> str:
     """A command for another machine, where our paths, tunnels and configuration mean nothing. It only gets sudo."""
-    sudo = GIVEN.sudo()
+    sudo = writer().sudo
     if sudo is not None:
         sudo = sudo._replace(dqshell=(*sudo.as_user, "dqshell"))
     return _line(_with_sudo(words, sudo))
@@ -95,7 +122,7 @@ def remote_command(*words: str) -> str:
 
 def tool_command(*words: str) -> str:
     """A command of an application's own tool, which needs root to talk to the daemon."""
-    sudo = GIVEN.sudo()
+    sudo = writer().sudo
     return _line((*sudo.for_tools, *words) if sudo else words)
 
 
@@ -113,10 +140,11 @@ def _with_sudo(words: tuple[str, ...], sudo: Sudo | None) -> tuple[str, ...]:
 
 
 def _line(words: tuple[str, ...]) -> str:
-    return " ".join(map(_quoted, _without_needless_dashes(words)))
+    return " ".join(map(_quoted, without_needless_dashes(words)))
 
 
-def _without_needless_dashes(words: tuple[str, ...]) -> tuple[str, ...]:
+def without_needless_dashes(words: tuple[str, ...]) -> tuple[str, ...]:
+    """The words without their "--", unless an argument behind it looks like an option."""
     if "--" in words:
         separator = words.index("--")
         if not any(word.startswith("-") for word in words[separator + 1 :]):
@@ -131,7 +159,3 @@ def _quoted(word: str) -> str:
     data = word.encode("utf-8", "surrogateescape")
     escaped = re.sub(rb"[^\w@%+=:,./ -]", lambda match: b"\\%03o" % ord(match[0]), data)
     return f"$'{escaped.decode('ascii')}'"
-
-
-LateAdvice.shell_command = shell_command  # errors/ stands below this module, so it cannot import it
-LateAdvice.given = lambda: GIVEN.values

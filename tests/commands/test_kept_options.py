@@ -18,16 +18,18 @@ from dqshell.applications import PROFILES
 from dqshell.commands.framework import kept_options
 from dqshell.commands.framework.catalog import COMMANDS
 from dqshell.commands.framework.kept_options import missing_options
+from dqshell.commands.framework.writer import ShellWriter
 from dqshell.config import settings
 from dqshell.config.file import ConfigFile
 from dqshell.config.merged import Configuration
 from dqshell.driver import Session
 from dqshell.errors import Busy
-from dqshell.system.shell_command import GIVEN
+from dqshell.system.shell_command import UserChoices, using
 from dqshell.tools.kube.kubectl import kubectl
 from tests.cli.program import Finished, within
 from tests.commands.hints import PACKAGE
 from tests.config.machines import MICROK8S, write
+from tests.memory import console
 from tests.repl.terminal import CTRL_D, Terminal
 from tests.tools.kube.conftest import File, Running, file, live  # noqa: F401
 from tests.tools.kube.table import thing
@@ -90,8 +92,8 @@ def test_no_command_is_made_while_a_module_is_imported() -> None:
     """Making one imports the module of that command, which may be the half-imported one."""
     program = """
 from dqshell.commands.framework.catalog import COMMANDS
-from dqshell.system.shell_command import GIVEN
-GIVEN.missing = lambda given, words: exit(" ".join(words))
+from dqshell.system.shell_command import CommandWriter
+CommandWriter.dqshell_command = lambda self, words: exit(" ".join(words))
 for entry in COMMANDS.values():
     entry.load()
 """
@@ -102,6 +104,12 @@ for entry in COMMANDS.values():
 TLS = {"servers": "a.invalid:1", "cert": "c.pem", "key": "k.pem"}
 FILES = {"command": "kube get", "directory": "d", "at": "5"}
 KEY = "-----BEGIN PRIVATE KEY-----\nsecret"
+
+
+def choices(command="", connected=None, opened=None, settings=None, **options) -> UserChoices:
+    made = UserChoices(command, options)
+    made.connected, made.opened, made.settings = connected, opened, settings
+    return made
 
 
 @pytest.mark.parametrize(
@@ -148,7 +156,7 @@ KEY = "-----BEGIN PRIVATE KEY-----\nsecret"
     ],
 )
 def test_which_options_are_repeated(given: dict[str, object], words: str, added: str) -> None:
-    assert missing_options(given, words.split()) == added.split()
+    assert missing_options(choices(**given), words.split()) == added.split()
 
 
 def printed(done: Finished, name: str) -> list[str]:
@@ -192,17 +200,17 @@ def test_what_a_read_only_cluster_from_the_configuration_needs(words: str, added
     given = {"cluster": "prod"}
     config = ConfigFile("config.toml", '[clusters.prod]\nservers = "a.invalid:1"\nread_only = true')
     chosen = settings.cluster(given, {}, Configuration(config))
-    assert missing_options({**given, "settings": chosen}, words.split()) == added.split()
-    assert "--no-readonly" not in missing_options({**given, "settings": chosen, "readonly": True}, words.split())
+    assert missing_options(choices(**given, settings=chosen), words.split()) == added.split()
+    assert "--no-readonly" not in missing_options(choices(**given, settings=chosen, readonly=True), words.split())
 
 
 def test_kubectl_is_that_of_the_distribution_on_this_machine(tmp_path: Path) -> None:
     for name in "cluster.yaml", "cluster.crt", "cluster.key":
         write(tmp_path, f"{MICROK8S}/{name}", "")
     for servers, expected in (None, "microk8s kubectl get"), ("a.invalid:1", "kubectl get"):
-        with GIVEN:
-            given = {"cluster": "microk8s", "servers": servers}
-            GIVEN.values["settings"] = settings.cluster(given, {"DQSHELL_ROOT": str(tmp_path)}, None, PROFILES)
+        given, environment = {"cluster": "microk8s", "servers": servers}, console().environment
+        environment.choices.settings = settings.cluster(given, {"DQSHELL_ROOT": str(tmp_path)}, None, PROFILES)
+        with using(ShellWriter(environment)):
             assert kubectl("get") == expected
 
 
@@ -255,5 +263,5 @@ def test_repeated_advice_is_parsed_once_and_follows_the_given_options(monkeypatc
     peek = Mock(wraps=kept_options.peek)
     monkeypatch.setattr(kept_options, "peek", peek)
     for name in "one", "two", "three":
-        assert kept_options.missing_options({"cluster": name}, ["health", "--write", "repeated"]) == ["-C", name]
+        assert kept_options.missing_options(choices(cluster=name), ["health", "--write", "repeated"]) == ["-C", name]
     assert peek.call_count == 1

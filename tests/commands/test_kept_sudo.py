@@ -9,9 +9,11 @@ from collections.abc import Iterator
 import pytest
 
 from dqshell.commands.framework.kept_sudo import typed_sudo
-from dqshell.system.shell_command import GIVEN, remote_command, shell_command, tool_command
+from dqshell.commands.framework.writer import ShellWriter
+from dqshell.system.shell_command import remote_command, shell_command, tool_command, using, writer
 from tests.addresses import NOBODY
 from tests.cli.program import within
+from tests.memory import console
 
 TYPED = "/usr/bin/dqshell health"
 
@@ -20,12 +22,12 @@ TYPED = "/usr/bin/dqshell health"
 def _installed_and_run_as_root(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     monkeypatch.setattr("sys.argv", ["/usr/bin/dqshell"])
     monkeypatch.setattr("os.geteuid", lambda: 0)
-    with GIVEN:
+    with using(ShellWriter(console().environment)):
         yield
 
 
 def start(command: str = TYPED, **variables: str) -> None:
-    GIVEN.sudo = lambda: typed_sudo({"SUDO_COMMAND": command, "HOME": pwd.getpwuid(0).pw_dir, **variables})
+    writer().sudo = typed_sudo({"SUDO_COMMAND": command, "HOME": pwd.getpwuid(0).pw_dir, **variables})
 
 
 @pytest.mark.parametrize(
@@ -70,9 +72,9 @@ def test_each_program_runs_as_the_user_that_it_needs(monkeypatch: pytest.MonkeyP
 def test_an_installation_that_sudo_does_not_find_is_named_by_its_path(monkeypatch, tmp_path) -> None:
     program = tmp_path / "dqshell"
     program.touch(0o755)
-    start()
     for path, words in (program, program), (tmp_path / "__main__.py", f"{sys.executable} -m dqshell"):
         monkeypatch.setattr("sys.argv", [str(path)])
+        start()
         assert shell_command("dqshell", "nodes") == f"sudo {words} nodes"
 
 

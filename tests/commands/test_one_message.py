@@ -13,7 +13,8 @@ from dqshell.driver import Limits, Session
 from dqshell.errors import ConnectionLost, NoLeader, how_to_find_out
 from dqshell.repl.background import SessionKeeper
 from dqshell.repl.console import PromptConsole
-from dqshell.system.shell_command import GIVEN, shell_command
+from dqshell.repl.writer import PromptWriter
+from dqshell.system.shell_command import shell_command, using
 from tests.driver.nodes import leader_of, wait_until
 from tests.driver.proxy import Cut, Proxy, through
 from tests.facts import Facts
@@ -141,10 +142,10 @@ def test_a_transaction_that_is_lost_at_the_prompt_gets_one_message(script: Shell
     assert script.errors == f"notice: reconnected to {node}\n"
 
 
-def test_the_prompt_gives_the_steps_after_an_unknown_outcome_as_dot_commands(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(GIVEN, "at_prompt", lambda: True)
-    monkeypatch.setattr(GIVEN, "values", {"opened": "my db"})
+def test_the_prompt_gives_the_steps_after_an_unknown_outcome_as_dot_commands() -> None:
     output = console(kind=PromptConsole)
-    advice = how_to_find_out(shell_command, may_arrive=True, database="my db", node="n1.invalid:1")
+    output.environment.choices.opened = "my db"
+    with Session(["n1.invalid:1"], "my db") as session, using(PromptWriter(Interpreter(session, output))):
+        advice = how_to_find_out(shell_command, may_arrive=True, database="my db", node="n1.invalid:1")
     output.error(ConnectionLost(CAUSE, statement="COMMIT", advice=advice))
     assert "\n  .transfer --away-from n1.invalid:1\n  .health --write\n" in said(output.environment.stderr)

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 import pytest
 
 from dqshell import applications
-from dqshell.system.shell_command import GIVEN, PROGRAMS, Sudo
+from dqshell.system.shell_command import PROGRAMS, CommandWriter, Sudo, using
 from tests.commands.hints import PACKAGE
 from tests.commands.unmarked import of_the_program, unmarked
 
@@ -135,8 +135,10 @@ def test_the_search_follows_variables_and_functions(command: str, form: str, cou
 
 @pytest.mark.parametrize("application", applications.ALL, ids=lambda application: application.name)
 def test_all_commands_of_an_application_get_sudo(application: applications.Application) -> None:
-    with GIVEN:
-        GIVEN.sudo = lambda: Sudo(("sudo",), ("sudo",), ("sudo", "dqshell"))
+    class UnderSudo(CommandWriter):
+        sudo = Sudo(("sudo",), ("sudo",), ("sudo", "dqshell"))
+
+    with using(UnderSudo()):
         services = [application.service(home) for home in application.directories]
         services += [service.with_quorum() for service in services]
         commands = [line for service in services for line in (service.start, service.stop, service.restart)]

@@ -12,7 +12,6 @@ import pytest
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.system import interrupts
-from dqshell.system.shell_command import GIVEN
 from tests.addresses import NOBODY
 from tests.driver.nodes import wait_until
 from tests.facts import Facts
@@ -136,12 +135,11 @@ def test_connect_by_name_takes_the_settings_of_that_cluster_and_stays_read_only(
         f"[clusters.down]\nservers = '{NOBODY}'\nfresh = true"
     )
     console.environment.variables = {"DQSHELL_CONFIG": str(config)}
-    with GIVEN:
-        for typed, reached in ("prod", "prod"), ("lab", "lab"), ("down", "lab"):
-            assert shell.interpreter.run(f".connect {typed}") == (typed == reached)
-            session = shell.interpreter.session
-            assert (console.cluster, session.database, session.readonly) == (reached, "elsewhere", True)
-            assert (GIVEN.values["cluster"], console.must_be_fresh) == (reached, False)
+    for typed, reached in ("prod", "prod"), ("lab", "lab"), ("down", "lab"):
+        assert shell.interpreter.run(f".connect {typed}") == (typed == reached)
+        session = shell.interpreter.session
+        assert (console.cluster, session.database, session.readonly) == (reached, "elsewhere", True)
+        assert (console.environment.choices.options["cluster"], console.must_be_fresh) == (reached, False)
     session.close()
 
 

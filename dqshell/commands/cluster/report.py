@@ -6,7 +6,7 @@ import click
 
 from ...errors import Error, Refused
 from ...monitoring.report import Report
-from ...system.shell_command import GIVEN
+from ...system.shell_command import CommandWriter, using
 from ..framework.call import Call
 from ..framework.options import show_options
 from ..framework.parsing import DIRECTORY, Command
@@ -39,8 +39,8 @@ def report(call: Call, *, directory: str | None, anonymous: bool) -> CommandResu
         raise
     except Error:
         pass  # the parts that need the cluster say why
-    if anonymous:
-        GIVEN.forget()  # advice would repeat the names of the cluster and its files
+    if anonymous:  # advice would repeat the names of the cluster and its files
+        call.resources.enter_context(using(CommandWriter()))
     page = Report(call, directory).page(anonymous)
     sections: dict[str, list[str]] = {}
     lines: list[str] = []

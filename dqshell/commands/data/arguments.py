@@ -11,7 +11,7 @@ from ...config.schema import CLUSTER
 from ...driver.routing.cluster_cache import Databases
 from ...driver.transport.dial import check_address
 from ...errors import ConfigurationError, InterfaceError
-from ...system.shell_command import GIVEN, shell_command
+from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.parsing import ORDER
 
@@ -33,7 +33,7 @@ def chosen_database(call: Call, word: str | None, *usage: str) -> str:
         advice = f"Type:\n  {shell_command('dqshell', *usage)}\n{call.which_databases()}"
         raise InterfaceError("name the database, because none is configured", advice=advice)
     if not call.at_prompt:
-        GIVEN.values["opened"] = database
+        call.environment.choices.opened = database
     return database
 
 

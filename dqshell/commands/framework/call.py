@@ -19,7 +19,7 @@ from ...errors import Cancelled, ConfigurationError, Error, InterfaceError, Refu
 from ...output.console import Console, Verbosity
 from ...render.settings import Settings
 from ...system.environment import Environment
-from ...system.shell_command import GIVEN, shell_command
+from ...system.shell_command import shell_command
 from .command_target import CommandTarget
 from .options import choose, is_to_be_run
 from .parsing import Command, Values, read
@@ -52,7 +52,7 @@ class OpenPrompt(Protocol):
 
 
 class Call:
-    """A command that was called on the command line. At the prompt, it gets an `PromptCall`, which has the same.
+    """A command that was called on the command line. At the prompt, it gets a `PromptCall`, which has the same.
 
     values   all options by name
     named    whether the command's name was given, which "sql" does without
@@ -160,8 +160,9 @@ class Call:
             file = settings.load(variables)
             if name := self._offered(file):
                 chosen = select({**self.values, "cluster": name}, variables, file)
-                GIVEN.values["cluster"] = name
-        GIVEN.values.setdefault("settings", chosen)  # those of .connect count only when it has succeeded
+                self.environment.choices.options["cluster"] = name
+        if self.environment.choices.settings is None:  # those of .connect count only when it has succeeded
+            self.environment.choices.settings = chosen
         self._check_readonly(chosen)
         return chosen
 

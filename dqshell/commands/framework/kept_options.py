@@ -2,13 +2,6 @@
 
 Permissions, such as --yes, --force and --no-readonly, are never repeated. Neither is what the environment sets, which
 the next command has, too. But a repair gets --no-readonly if the configuration would refuse it.
-
-Beside the options, the given values have:
-
-    command    the name of the command that runs
-    opened     the database that it works on, if that was an argument
-    connected  the servers that .connect has gone to
-    settings   the ChosenSettings of the cluster, once they are known
 """
 
 from __future__ import annotations
@@ -21,6 +14,7 @@ from urllib.parse import quote, unquote
 from ...config import servers
 from ...driver.transport.certificate import is_text
 from ...errors import ConfigurationError
+from ...system.shell_command import UserChoices
 from .catalog import COMMANDS, split
 from .parsing import ORDER, peek
 
@@ -60,23 +54,23 @@ def _parse(words: tuple[str, ...]) -> _Suggestion:
     return _Suggestion(name, {option.name for option in options}, own, read.args, repairs)
 
 
-def missing_options(given: Mapping[str, Any], words: Sequence[str]) -> list[str]:
+def missing_options(choices: UserChoices, words: Sequence[str]) -> list[str]:
     """The options to add to the words of a command of dqshell."""
     name, takes, own, arguments, repairs = _parse(tuple(words))
     if "--help" in words or name.startswith("config"):
         return []
-    if "servers" not in takes and given.get("connected"):  # -C would lead to the files of the former cluster
+    if "servers" not in takes and choices.connected:  # -C would lead to the files of the former cluster
         return []
-    wanted = _way_to_cluster(given)
+    wanted = _way_to_cluster(choices)
     if _names_files(name, takes, own, arguments) or _names_another_cluster(own, wanted):
         return []
-    wanted |= _way_to_files(given, name, own)
-    if chosen := given.get("settings"):
+    wanted |= _way_to_files(choices, name, own)
+    if chosen := choices.settings:
         if name in _DIRECTORY_WORDS and not (wanted.get("directory") or _is_profile(own.get("cluster", chosen.name))):
             return list(_DIRECTORY_WORDS[name])
-        wanted["no_readonly"] = repairs and chosen.is_configured("read_only") and not given.get("readonly")
+        wanted["no_readonly"] = repairs and chosen.is_configured("read_only") and not choices.options.get("readonly")
     if name.startswith("kube"):
-        wanted["database"] = _database_of_kubernetes(given)
+        wanted["database"] = _database_of_kubernetes(choices)
     added = [option for option in wanted if option in takes and option not in own]
     return [word for option in added for word in _words(option, wanted[option])]
 
@@ -87,10 +81,10 @@ def _is_profile(name: str | None) -> bool:
     return any(profile.name == name for profile in PROFILES)
 
 
-def _way_to_cluster(given: Mapping[str, Any]) -> dict[str, Any]:
-    way = {option: given.get(option) for option in _TO_CLUSTER}
-    text, connected = way["servers"] or "", given.get("connected")
-    if (known := given.get("known_cluster")) and known.has_lost_server:  # another cluster may have its address now
+def _way_to_cluster(choices: UserChoices) -> dict[str, Any]:
+    way = {option: choices.options.get(option) for option in _TO_CLUSTER}
+    text, connected = way["servers"] or "", choices.connected
+    if (known := choices.known_cluster) and known.has_lost_server:  # another cluster may have its address now
         connected = ",".join(known.addresses)
     if text.startswith(servers.SCHEME):
         way["servers"] = _shown_dsn(text, connected)
@@ -99,10 +93,11 @@ def _way_to_cluster(given: Mapping[str, Any]) -> dict[str, Any]:
     return way
 
 
-def _way_to_files(given: Mapping[str, Any], suggested: str, own: Mapping[str, Any]) -> dict[str, Any]:
+def _way_to_files(choices: UserChoices, suggested: str, own: Mapping[str, Any]) -> dict[str, Any]:
     # Without --directory among the options, --at is about an argument.
-    if "directory" in given and "directory" not in own and _reads_same_files(given["command"], suggested, own):
-        return {"directory": given["directory"], "at": given.get("at")}
+    options = choices.options
+    if "directory" in options and "directory" not in own and _reads_same_files(choices.command, suggested, own):
+        return {"directory": options["directory"], "at": options.get("at")}
     return {}
 
 
@@ -130,11 +125,10 @@ def _reads_same_files(running: str, suggested: str, own: Mapping[str, Any]) -> b
     return suggested != "sql" or "at" in own  # other SQL is meant for the cluster, and must not change a node's files
 
 
-def _database_of_kubernetes(given: Mapping[str, Any]) -> str | None:
+def _database_of_kubernetes(choices: UserChoices) -> str | None:
     from ..kube.options import DATABASE  # only advice about Kubernetes needs it
 
-    opened = given.get("opened")
-    return given.get("database") or (None if opened == DATABASE else opened)
+    return choices.options.get("database") or (None if choices.opened == DATABASE else choices.opened)
 
 
 def _words(option: str, value: Any) -> Iterator[str]:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from ...errors import Cancelled, Error, InterfaceError
-from ...system.shell_command import GIVEN, shell_command
+from ...system.shell_command import shell_command
 from ...wording import did_you_mean, mistyped
 from .result import CommandResult
 
@@ -178,7 +178,7 @@ class Command(click.Command):
             if argument.type.name == "DATABASE" and argument.type is not DATABASE_OR_NEXT:
                 words[index] = call.database_named(words[index])
                 if not call.at_prompt:
-                    GIVEN.values["opened"] = words[index]
+                    call.environment.choices.opened = words[index]
         try:
             with call.resources:
                 result = self.callback(call, *words, **{name: call.values[name] for name in keywords})

@@ -17,7 +17,7 @@ import click
 from ...errors import ConfigurationError, InterfaceError
 from ...output.report import shortened
 from ...render.settings import MODE_NAMES
-from ...system.shell_command import GIVEN, exact_command, shell_command
+from ...system.shell_command import exact_command, shell_command, writer
 from .catalog import COMMANDS, split, take_word
 from .options import VERBS, is_address, is_to_be_run, sql_options
 from .other_tools import DATABASE, FLAGS, our_command, our_phrase, with_our_meanings, with_servers
@@ -114,7 +114,7 @@ def nothing_to_do(word: str, which_databases: str) -> ConfigurationError:
     """The error for a word that is neither a command nor a database, and came without SQL."""
     advice = f"{which_databases} {_NO_GUESS}"
     if ours := our_phrase([word]):
-        GIVEN.values.pop("settings", None)  # a guess must not get --no-readonly
+        writer().choices.settings = None  # a guess must not get --no-readonly
         advice = f"Type:\n  {shell_command('dqshell', *ours)}"
     return ConfigurationError(f"{word!r} is neither a command nor a database, and no SQL was given", advice=advice)
 

@@ -12,7 +12,7 @@ from ...errors import Error, ExitCode, InterfaceError
 from ...output.console import Console
 from ...output.steps import step_lines
 from ...system.next_step import NextStep
-from ...system.shell_command import GIVEN, shell_command
+from ...system.shell_command import shell_command, writer
 from ...tools.kube import manifests
 from ...tools.kube.catalog import ObjectCatalog
 from ...tools.kube.caveats import MAX_NAMED_OBJECTS
@@ -129,7 +129,7 @@ def _to_manifests(console: Console, source: KineSource, path: str, namespace: st
 
 def _tell_how_to_read(console: Console, path: str) -> None:
     """Under sudo, only root can read the export, and only the user has the credentials for the new cluster."""
-    if GIVEN.sudo() and (user := console.environment.variables.get("SUDO_USER")):
+    if writer().sudo and (user := console.environment.variables.get("SUDO_USER")):
         chown = shell_command("chown", "-R", "--", f"{user}:", path)
         console.notice(f"to let your kubectl read the files, first run:\n  {chown}")
 

@@ -13,7 +13,7 @@ from ...driver import role_name
 from ...errors import InterfaceError, Refused
 from ...sandbox.local import Sandbox
 from ...system import directories
-from ...system.shell_command import GIVEN, exact_command, shell_command
+from ...system.shell_command import exact_command, shell_command
 from ...wording import counted
 from ..framework.call import Call
 from ..framework.catalog import COMMANDS as DECLARED
@@ -75,9 +75,9 @@ def sandbox(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool)
     call.console = console = sql.console(sql_call, [])
     console.notice(f"starting {counted(nodes + spares, 'dqlite node')} on this machine ...")
     with Sandbox.private(nodes, port=port, latency_ms=LATENCY_MS, spares=spares, tls=tls) as cluster:
-        GIVEN.values["servers"] = ",".join(cluster.addresses)
+        call.environment.choices.options["servers"] = ",".join(cluster.addresses)
         if tls:
-            GIVEN.values.update(cert=cluster.cert, key=cluster.key)
+            call.environment.choices.options.update(cert=cluster.cert, key=cluster.key)
         session = Target(cluster.addresses, cluster.network).session(
             DATABASE, console, create=True, same_cluster_only=False
         )

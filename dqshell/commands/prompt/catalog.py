@@ -2,20 +2,17 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Sequence
 
 from click import Option
 
 from ...errors import EXIT_CODE_MEANINGS, Error, ExitCode
-from ...system.shell_command import GIVEN
 from ..framework.call import run_at_prompt
 from ..framework.catalog import COMMANDS as EVERYWHERE
 from ..framework.catalog import CommandEntry, split
 from ..framework.dot_command import DECLARED, DotCommandSpec, Shell
 from ..framework.options import connection_options, output_options
 from ..framework.parsing import options_of, together
-from ..framework.words import quoted
 from . import data, database, output, program, session  # noqa: F401  they declare commands
 
 # In the order of help.
@@ -73,22 +70,3 @@ class ClusterCommand(DotCommandSpec):
 _ALL = [*DECLARED.values(), *(ClusterCommand(entry) for entry in EVERYWHERE.values() if entry.at_prompt)]
 _ALL.sort(key=lambda command: _GROUPS.index(command.group))
 COMMANDS: dict[str, DotCommandSpec] = {command.name: command for command in _ALL}
-
-
-def _as_dot_command(words: Sequence[str]) -> str:
-    """A suggested command of dqshell as it is typed at the prompt; "" if it needs a shell, as with -s or --help."""
-    command = COMMANDS.get(words[0]) if words else None
-    is_on_files = GIVEN.values.get("directory") or GIVEN.values.get("at")
-    if not isinstance(command, ClusterCommand) or is_on_files:
-        return ""
-    rest = list(words[1:])
-    if rest in (["--write", "--", "DATABASE"], ["--write", "--", GIVEN.values.get("opened")]):
-        rest = ["--write"]  # it goes to the session's database
-    rest = [word for word in rest if word != "--"]
-    flags = {flag for option in command.options for flag in option.opts}
-    if any(word.startswith("-") and word not in flags for word in rest):
-        return ""
-    return " ".join([f".{command.name}", *(word if shlex.quote(word) == word else quoted(word) for word in rest)])
-
-
-GIVEN.dot_command = _as_dot_command

@@ -5,7 +5,6 @@ from __future__ import annotations
 from ...config import servers
 from ...config.schema import Setting
 from ...errors import InterfaceError
-from ...system.shell_command import GIVEN
 from ..framework.call import Call
 from ..framework.dot_command import Shell
 from ..framework.options import sql_options
@@ -38,9 +37,10 @@ def _connect_by_address(shell: Shell, addresses: str, database: str | None) -> N
     if not shell.reads_script:  # if a failure went unnoticed, the following statements would go to the old cluster
         session.connect()
     shell.use(session)
-    GIVEN.values["connected"] = ",".join(session.addresses)
+    choices = shell.console.environment.choices
+    choices.connected = ",".join(session.addresses)
     if shell.console.cluster:  # its settings still apply, but -s would override a name in the environment
-        GIVEN.values["cluster"] = shell.console.cluster
+        choices.options["cluster"] = shell.console.cluster
     # The name and the colour in the prompt belong to the old cluster.
     shell.console.cluster = ""
     shell.console.prompt_color = "none"
@@ -66,7 +66,9 @@ def _connect_by_name(shell: Shell, name: str, database: str | None) -> None:
         console.listed, console.must_be_fresh = before
         console.attend(old)
         raise
-    GIVEN.values.update(values, connected=None, settings=call.chosen)
+    choices = console.environment.choices
+    choices.options.update(values)
+    choices.connected, choices.settings = None, call.chosen
     shell.use(session)
     shell.chosen = call.chosen
     console.cluster = name

@@ -35,7 +35,6 @@ from ...sqltext.splitter import IncompleteStatement, UnreadableScript
 from ...sqltext.statement import COMMIT, Statement
 from ...system.environment import OutputFailed
 from ...system.interrupts import forget, times_interrupted
-from ...system.shell_command import GIVEN
 from ..framework.call import Quit
 from .kubernetes import KubernetesGuard, Page, labels
 from .resuming import ResumeTracker
@@ -148,7 +147,7 @@ class Interpreter:
         session.keeper.idle.is_attended = self.session.keeper.idle.is_attended
         self.session.close()
         self._executor.session = session
-        GIVEN.values["opened"] = session.database
+        self.console.environment.choices.opened = session.database
         self.console.attend(session)
 
     # Read input.

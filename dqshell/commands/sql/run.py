@@ -17,7 +17,7 @@ from ...output.report import shortened
 from ...sql.resuming.upcoming import NestedInput
 from ...sql.script_file import check_script
 from ...sqltext.parameters import parameter_names
-from ...system.shell_command import GIVEN, shell_command
+from ...system.shell_command import shell_command
 from ..framework import parsing
 from ..framework.call import Call, Quit, open_console
 from ..framework.catalog import COMMANDS
@@ -70,7 +70,7 @@ def sql(call: Call, *words: str) -> int:
         return _run_offline(call, words)
     if words and not call.named and _is_server(call, words):
         _check_behind_server(words)
-        call.values["servers"] = GIVEN.values["servers"] = words[0]
+        call.values["servers"] = call.environment.choices.options["servers"] = words[0]
         words = words[1:]
     if words:
         _check_for_a_file(call, words[0])
@@ -95,7 +95,7 @@ def _run_on_cluster(call: Call, database: str | None, statements: Sequence[str],
     output.prompt_color = chosen.text("prompt_color") or "none"
     if call.database != database:
         output.usual_database = call.database or ""
-    GIVEN.values["opened"] = database
+    call.environment.choices.opened = database
     session = call.session(database)
     interpreter = _interpreter(call, statements, session)
     is_prompt = _is_prompt(call, statements)
@@ -317,7 +317,7 @@ def _check_that_it_is_meant(call: Call, session: Session, *, is_prompt: bool = F
     if is_idle:
         from ..framework.suggestions import nothing_to_do
 
-        GIVEN.values["opened"] = None  # the line that is suggested must not take it for a database
+        call.environment.choices.opened = None  # the line that is suggested must not take it for a database
         raise nothing_to_do(name, others)
     call.console.notice(f"there is no database {name!r} yet; the first CREATE makes it. {others}")
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from ...config import settings
-from ...system.shell_command import GIVEN, shell_command
+from ...system.shell_command import shell_command, writer
 from ...wording import listed, similar
 from .cluster_cache import Databases, Remembered
 
@@ -19,7 +19,7 @@ def names_at(servers: Sequence[str]) -> list[str]:
 
 def which_databases(known: Iterable[str], wrong: str = "", most: int | None = _MAX_NAMED_DATABASES) -> str:
     """Sentences with the known names other than the `wrong` one, or else with the command that lists all."""
-    if isinstance(directory := GIVEN.values.get("directory"), str):
+    if isinstance(directory := writer().choices.options.get("directory"), str):
         return f"`{shell_command('dqshell', 'inspect', '--', directory)}` lists the databases."
     names = [name for name in known if name != wrong]
     if not names:

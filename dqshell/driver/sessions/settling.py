@@ -111,7 +111,7 @@ class Settlement:
         else:
             afterwards = f", and restart {leader} afterwards" if link.kind.may(HANGS_ON_CUT_RESULTS) else ""
             cure = f"end it with a transfer{afterwards}:\n  {shell_command('dqshell', 'transfer')}"
-        verdict = verdict.amended(advice=f"{how_to_wait(shell_command)} If its client is gone, {cure}")
+        verdict = verdict.amended(advice=f"{how_to_wait()} If its client is gone, {cure}")
         lost_locks = link.network.lost_locks
         return lost_locks.explained(verdict, link.address, link.database, link.members, link.kind) or verdict
 

@@ -17,6 +17,7 @@ from dqshell.driver.routing.known_cluster import KnownCluster
 from dqshell.errors import Cancelled, NoLeader, Refused
 from dqshell.monitoring.watch import _Watcher
 from dqshell.system import interrupts
+from dqshell.system.shell_command import UserChoices
 from tests.driver.landscape import Landscape, address, members
 from tests.driver.nodes import wait_until
 from tests.driver.simulated import NEWEST, OLDEST, Told, held_up
@@ -478,7 +479,8 @@ def test_a_cluster_yaml_does_not_lead_to_a_new_cluster_at_the_address_of_its_fir
 
 def test_suggested_commands_no_longer_name_a_server_that_has_left():
     cluster = KnownCluster([address("a")], members("A b"))
-    given = {"servers": address("a"), "known_cluster": cluster}
+    given = UserChoices("nodes", {"servers": address("a")})
+    given.known_cluster = cluster
     assert missing_options(given, ["nodes"]) == ["-s", address("a")]
     cluster.follow(members("b c"))
     assert missing_options(given, ["nodes"]) == ["-s", f"{address('b')},{address('c')}"]

@@ -20,7 +20,7 @@ from collections.abc import Collection, Mapping, Sequence
 from errno import ECONNREFUSED
 
 from ....errors import ConnectionDropped, Error, NoAnswer, NodeUnreachable, RemoteProtocolError
-from ....system.shell_command import GIVEN, remote_command
+from ....system.shell_command import remote_command, writer
 from ....wire.framing import PeerSpeaksTls
 from ....wording import listed, plural
 from ...transport.dial import Answered, NotAccepted, NotConnected, OtherProgram, Rejected
@@ -47,7 +47,7 @@ def answer_in(error: Error | None) -> Answered | None:
 
 def health_elsewhere(application: str = "") -> str:
     """The command `health` for another member's machine. That has its own files, so only the cluster is named."""
-    name = application or GIVEN.values.get("cluster")
+    name = application or writer().choices.options.get("cluster")
     return remote_command("dqshell", "health", *(["-C", name] if name else []))
 
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 from ....applications import PLAIN, PROFILES, Application, by_name, by_transport
-from ....system.shell_command import GIVEN, remote_command, shell_command
+from ....system.shell_command import remote_command, shell_command, writer
 from ....wording import listed
 
 
@@ -39,9 +39,9 @@ def how_to_recover(
 
 
 def _chosen_application() -> Application:
-    chosen = GIVEN.values.get("settings")
+    chosen = writer().choices.settings
     if chosen is None:
-        return by_name(GIVEN.values.get("cluster")) or PLAIN
+        return by_name(writer().choices.options.get("cluster")) or PLAIN
     return by_name(chosen.name) or by_transport(chosen.text("transport") or "") or PLAIN
 
 
@@ -61,7 +61,7 @@ def _with_own_tool(application: Application, kept: Sequence[str], sources: Seque
 
 
 def _with_dqshell(application: Application, kept: Sequence[str], sources: Sequence[str], options: Sequence[str]) -> str:
-    name = GIVEN.values.get("cluster")
+    name = writer().choices.options.get("cluster")
     cluster = ["-C", name] if name else []  # it has the certificates with which `recover` asks the others
 
     def recover(*directories: str) -> str:

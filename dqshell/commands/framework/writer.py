@@ -1,0 +1,39 @@
+"""Write the commands that we suggest on the command line: with the user's options, and with sudo if it was typed.
+
+Most runs suggest nothing, so the modules that do the work are imported only when a command is written.
+"""
+
+from __future__ import annotations
+
+from functools import cached_property
+
+from ...system.environment import Environment
+from ...system.shell_command import CommandWriter, Sudo, UserChoices, exact_command, without_needless_dashes
+
+
+class ShellWriter(CommandWriter):
+    """Writes commands for the shell from which the user has started the run with this `environment`."""
+
+    def __init__(self, environment: Environment) -> None:
+        self._environment = environment
+
+    @property
+    def choices(self) -> UserChoices:
+        return self._environment.choices
+
+    @cached_property
+    def sudo(self) -> Sudo | None:
+        if "SUDO_COMMAND" not in self._environment.variables:
+            return None
+        from .kept_sudo import typed_sudo
+
+        return typed_sudo(self._environment.variables)
+
+    def dqshell_command(self, words: tuple[str, ...]) -> str:
+        if not self.choices.command:
+            return super().dqshell_command(words)
+        from .kept_options import missing_options
+
+        words = without_needless_dashes(words)
+        end = words.index("--") if "--" in words else len(words)
+        return exact_command("dqshell", *words[:end], *missing_options(self.choices, words), *words[end:])

@@ -1,0 +1,43 @@
+"""Write the commands that we suggest at the prompt as dot-commands, such as `.transfer --away-from 10.0.0.1:9001`."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Sequence
+
+from ..commands.framework.words import quoted
+from ..commands.framework.writer import ShellWriter
+from ..commands.prompt.catalog import COMMANDS, ClusterCommand
+from ..commands.sql.interpreter import Interpreter
+
+
+class PromptWriter(ShellWriter):
+    """Writes a command for a shell only if the user cannot type it at the prompt of this `interpreter`."""
+
+    def __init__(self, interpreter: Interpreter) -> None:
+        super().__init__(interpreter.console.environment)
+        self._interpreter = interpreter
+
+    @property
+    def at_prompt(self) -> bool:
+        """A read-only session refuses most of what we suggest, and a prompt that ends reads no further input."""
+        return not (self._interpreter.session.readonly or self._environment.is_ending)
+
+    def dqshell_command(self, words: tuple[str, ...]) -> str:
+        line = self._as_dot_command(words) if self.at_prompt else ""
+        return line or super().dqshell_command(words)
+
+    def _as_dot_command(self, words: Sequence[str]) -> str:
+        """The line to type; "" if the command needs a shell, as with -s or --help."""
+        command = COMMANDS.get(words[0]) if words else None
+        is_on_files = self.choices.options.get("directory") or self.choices.options.get("at")
+        if not isinstance(command, ClusterCommand) or is_on_files:
+            return ""
+        rest = list(words[1:])
+        if rest in (["--write", "--", "DATABASE"], ["--write", "--", self.choices.opened]):
+            rest = ["--write"]  # it goes to the session's database
+        rest = [word for word in rest if word != "--"]
+        flags = {flag for option in command.options for flag in option.opts}
+        if any(word.startswith("-") and word not in flags for word in rest):
+            return ""
+        return " ".join([f".{command.name}", *(word if shlex.quote(word) == word else quoted(word) for word in rest)])
