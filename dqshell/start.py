@@ -5,6 +5,8 @@ from __future__ import annotations
 import gc
 import os
 import signal
+import sys
+from contextlib import suppress
 
 
 def main() -> None:
@@ -12,6 +14,12 @@ def main() -> None:
     gc.set_threshold(50_000)  # input and results arrive in pages, which have more objects than the default of 700
     if signal.getsignal(signal.SIGINT) is signal.default_int_handler:  # shells let background jobs ignore SIGINT
         signal.signal(signal.SIGINT, lambda *_: os._exit(130))
+    if sys.argv[1:] == ["--version"]:  # this needs no command and no driver
+        from .cli.versions import version_line
+
+        with suppress(OSError):  # if the output fails, the program below reports that
+            os.write(1, version_line().encode())
+            return
     from .cli.main import main
 
     main()

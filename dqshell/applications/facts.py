@@ -6,8 +6,11 @@ import json
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
+from typing import TYPE_CHECKING
 
-from ..data_directory.configuration import StoredMember
+if TYPE_CHECKING:
+    from ..data_directory.configuration import StoredMember
+
 
 Tables = Mapping[str, Collection[str]]
 """The columns of a database's tables, by table."""

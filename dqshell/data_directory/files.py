@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, BinaryIO
 
 from ..system.interrupts import raise_if_interrupted
 from .names import is_our_copy, is_read_by_nodes, open_segments
-from .segments import end_of_batches
 from .source import ByteSource
 
 if TYPE_CHECKING:
@@ -120,6 +119,8 @@ class HeldFolder(Folder):
     """
 
     def __init__(self, path: str) -> None:
+        from .segments import end_of_batches  # most users of a Folder read no log
+
         super().__init__(path)
         self._held: dict[str, int] = {}  # the descriptor of each file, by name
         self._ends: dict[str, int] = {}  # where the complete batches of each open segment end

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
 
-from ..cluster.planning.policy import Policy
 from ..cluster.status.target import Target
 from ..config.settings import ChosenSettings
 from ..driver.routing.cluster_cache import Databases
 from ..output.console import Console
+
+if TYPE_CHECKING:
+    from ..cluster.planning.policy import Policy
 
 
 class CommandContext(Protocol):

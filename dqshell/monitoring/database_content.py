@@ -28,17 +28,14 @@ from .scope import CheckScope
 
 
 def read_database(
-    context: CommandContext, view: View, scope: CheckScope, network: Network
+    database: str, context: CommandContext, view: View, scope: CheckScope, network: Network
 ) -> tuple[Membership, HealthFindings]:
     """The application's list of members, and what is wrong with the content.
 
     Raises Interrupted, and ConfigurationError if the user has named a database that does not exist.
     """
     application = network.application
-    database = scope.database or (application.database if application else context.database or scope.write_to)
     found = HealthFindings()
-    if not database:
-        return Membership(application), found
     membership = Membership(application, unchecked="no leader answers")
     if view.leader_is_confirmed:
         membership = _read(database, context, view, scope, network, found)

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 from ..cluster.maintenance.rolling.unfinished import unfinished_maintenance
 from ..cluster.status.application_health import MemberFindings, judge
-from ..cluster.status.application_members import add_states, names_in
+from ..cluster.status.application_members import Membership, add_states, names_in
 from ..cluster.status.health import Health, first_of
 from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.node import View
@@ -20,7 +20,6 @@ from ..cluster.status.quorum_check_result import QuorumCheckResult
 from ..driver import Network
 from ..wording import on_one_line
 from .context import CommandContext
-from .database_content import read_database
 from .local_causes import add_local_causes
 from .local_certificates import add_certificate_faults
 from .local_node import add_local_faults
@@ -46,7 +45,13 @@ def gather(context: CommandContext, view: View, scope: CheckScope, network: Netw
     If `network` still has its connection to the leader, a healthy application takes two round trips. Raises
     Interrupted, and ConfigurationError if the user has named a database that does not exist.
     """
-    membership, content = read_database(context, view, scope, network or context.target.network)
+    network = network or context.target.network
+    application = network.application
+    membership, content = Membership(application), HealthFindings()
+    if database := scope.database or (application.database if application else context.database or scope.write_to):
+        from .database_content import read_database  # it needs much of the driver
+
+        membership, content = read_database(database, context, view, scope, network)
     add_states(view, membership.members)
     names = names_in(view, membership)
     view.names = lambda: names  # otherwise, the view would ask the leader again

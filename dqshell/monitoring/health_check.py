@@ -1,34 +1,32 @@
-"""Examine the cluster for `health`, with the tests that were requested, and put the verdict into words or a row."""
+"""Examine the cluster for `health`, with the tests that were requested, and put the verdict into words or a row.
+
+Monitoring runs `health` every few seconds, mostly without --write or --prove. So the code of those two tests, which
+needs sessions and moves the leadership, is imported only when one is requested.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import dataclass
+from typing import TYPE_CHECKING
 
-from ..cluster.leadership.quorum_check import check_all, in_turn
-from ..cluster.leadership.transfer import consequence
-from ..cluster.leadership.transfer_guards import report_choice_of_database
-from ..cluster.planning import drain_records
-from ..cluster.planning.approval import Approval
-from ..cluster.planning.plan import Plan, TransferStep
-from ..cluster.planning.second_look import under_approval
-from ..cluster.readiness.write_probe import prove_write
 from ..cluster.status.countdown import Countdown
 from ..cluster.status.health import GREEN, UNKNOWN, Health
 from ..cluster.status.kept_connections import reusing_connections
 from ..cluster.status.lookup import probe_all_nodes
 from ..cluster.status.node import View
 from ..cluster.status.poller import ClusterPoller
-from ..cluster.status.quorum_check_result import QuorumCheckResult
+from ..cluster.status.quorum_check_result import QuorumCheckResult, WithheldCheck
 from ..cluster.status.target import Target
 from ..errors import ExitCode
 from ..output.console import Console
-from ..output.question import confirm_plan
 from .context import CommandContext
 from .examination import Examination, gather
-from .local_write import LocalWrite
 from .scope import CheckScope
+
+if TYPE_CHECKING:
+    from .local_write import LocalWrite
 
 _LOCAL_WRITE_WAIT_SECONDS = 2.0
 
@@ -79,7 +77,9 @@ class HealthResult:
         """`require_leader`: a leader counts only if a majority of the voters names it."""
         if self.health.leader is None or (require_leader and not self.health.is_confirmed):
             return ExitCode.NO_LEADER
-        return ExitCode.OK if self.health.state == GREEN else ExitCode.NOT_HEALTHY
+        if self.health.state != GREEN:
+            return ExitCode.NOT_HEALTHY
+        return ExitCode.REFUSED if isinstance(self.proof, WithheldCheck) else ExitCode.OK
 
 
 def check(context: CommandContext, target: Target, request: HealthOptions) -> HealthResult:
@@ -103,6 +103,9 @@ def check(context: CommandContext, target: Target, request: HealthOptions) -> He
     write_problem = ""
     local = None
     if request.write_to:
+        from ..cluster.readiness.write_probe import prove_write
+        from .local_write import LocalWrite
+
         known = context.known_databases()
         with closing(LocalWrite(context, request.write_to)) as local:
             if request.watches_log:
@@ -116,7 +119,9 @@ def check(context: CommandContext, target: Target, request: HealthOptions) -> He
 
     proof = None
     if request.prove and view.leader_is_confirmed:
-        proof = _prove(context, view)
+        from .prove import prove_quorum
+
+        proof = prove_quorum(context, view)
         view, leaderless = _look_for_a_leader(console, target, target.wait)  # the leadership has moved
 
     examination = Examination(
@@ -159,33 +164,6 @@ def _look_for_a_leader(console: Console, target: Target, wait: float) -> tuple[V
     console.waiting("")
     leaderless = poller.countdown.elapsed if view.leader is None else 0.0
     return view, leaderless
-
-
-def _prove(context: CommandContext, view: View) -> QuorumCheckResult:
-    """Ask, then pass the leadership to each voter. Drained ones are left out, because they may go down."""
-    assert view.leader is not None
-    console, target = context.console, context.target
-    policy = context.policy()
-    members = drain_records.marked(policy.members(view))
-    next_leaders = in_turn(members)
-    ids = {member.address: member.id for member in members}
-    steps = [TransferStep(ids[address], address, ids[view.leader.address]) for address in next_leaders]
-    approval = Approval(Plan(members, steps), was_asked=console.will_ask)
-    with reusing_connections(target) as reusing:
-        if next_leaders:
-            if console.can_confirm:
-                report_choice_of_database(view, reusing.network, policy, console)
-            what_then = consequence(view.leader.address, target.network)
-            question = f"Move the leadership to {', then to '.join(next_leaders)}; {what_then}"
-            view = confirm_plan(question, approval, view, console, reusing, policy)
-        assert view.leader is not None
-        # If the first leader has lost the leadership meanwhile, nobody has approved to give it back.
-        voters = list(dict.fromkeys([view.leader.address, *next_leaders]))
-        with under_approval(approval, reusing, console, policy):
-            proof = check_all(voters, reusing, console, policy)
-    if proof.has_moved:
-        context.leadership_moved()
-    return proof
 
 
 def in_words(checked: HealthResult, on_terminal: bool, with_minor: bool) -> Iterator[str]:

@@ -13,11 +13,10 @@ from ..cluster.status.probe import ask_nodes
 from ..driver.routing.advice.finding import Finding
 from ..driver.routing.advice.next_steps import choose
 from ..errors import ConfigurationError, Error, Interrupted
-from ..sandbox.node import installed_version
 from ..system.atomic_file import explained
 from ..tools.recovery.disk import dropped_files
 from .context import CommandContext
-from .sizes import STEP_TIMEOUT_SECONDS
+from .scope import STEP_TIMEOUT_SECONDS
 
 
 def add_local_causes(findings: HealthFindings, context: CommandContext, view: View, directory: str | None) -> None:
@@ -65,7 +64,8 @@ def _ask(context: CommandContext, addresses: Sequence[str]) -> Sequence[Node]:
 def _causes_in_directory(
     context: CommandContext, view: View | None, application: applications.Application | None, directory: str
 ) -> list[Finding]:
-    from ..tools.recovery.causes import causes  # a healthy cluster needs none of these
+    from ..sandbox.node import installed_version  # a healthy cluster needs none of these
+    from ..tools.recovery.causes import causes
     from ..tools.recovery.data_places import find_data
 
     progress = context.console.progress

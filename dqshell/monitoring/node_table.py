@@ -8,7 +8,7 @@ from contextlib import suppress
 
 from ..cluster.status.absences import briefly_about
 from ..cluster.status.agreement import disagreements, outdated
-from ..cluster.status.lookup import connect_to_leader, probe_all_nodes, probe_majority, why_no_leader
+from ..cluster.status.lookup import connect_to_leader, probe_all_nodes, probe_majority, unconfirmed, why_no_leader
 from ..cluster.status.node import Node, View
 from ..cluster.status.target import Target
 from ..driver import SPARE, role_name
@@ -206,10 +206,6 @@ def _no_leader(view: View, console: Console) -> NoLeader:
         return NoLeader(why_no_leader(view), advice=advice_without_leader(view.outage()))
     lead = "To get a majority" if view.voters and not view.majority_answers else ""
     return NoLeader(why_no_leader(view), advice=advice_without_leader(view.outage(), lead))
-
-
-def unconfirmed(leader: Node) -> str:
-    return f"{leader.address} says that it leads, but no majority of the voters agrees"
 
 
 def show_like_go_dqlite(console: Console, target: Target) -> None:

@@ -31,8 +31,8 @@ from ..wording import readable_size
 from .anonymous import anonymized
 from .context import CommandContext
 from .examination import Examination, gather
-from .scope import CheckScope
-from .sizes import STEP_TIMEOUT_SECONDS, open_database, pages_of
+from .scope import STEP_TIMEOUT_SECONDS, CheckScope
+from .sizes import open_database, pages_of
 
 Lines = Iterator[str]
 

@@ -7,8 +7,8 @@ from ..driver import Limits, Listener, Session
 from ..errors import Refused
 from .context import CommandContext
 from .database_content import why_not_open
+from .scope import STEP_TIMEOUT_SECONDS
 
-STEP_TIMEOUT_SECONDS = 2.0
 """Seconds for each step with a node, for commands that must end soon."""
 
 

@@ -28,9 +28,8 @@ from ..wording import counted
 from .context import CommandContext
 from .examination import Examination, ExtraFindings, gather
 from .on_event import OnEvent
-from .scope import CheckScope
+from .scope import STEP_TIMEOUT_SECONDS, CheckScope
 from .screen import Screen, sparkline
-from .sizes import STEP_TIMEOUT_SECONDS
 
 _Item = TypeVar("_Item")
 

@@ -78,6 +78,22 @@ def test_cluster_commands_do_without_the_prompt(words: list[str], cluster: Sandb
     assert not imported("-s", ",".join(cluster.addresses), *words) & NEVER_IN_A_CLUSTER_COMMAND
 
 
+def test_the_version_needs_neither_click_nor_the_driver() -> None:
+    assert not imported("--version") & {"click", "dqshell.driver", "dqshell.commands"}
+
+
+def test_leader_loads_no_application_and_no_data_directory(cluster: Sandbox) -> None:
+    modules = imported("leader", "-s", cluster.addresses[0])
+    assert "dqshell.cluster.status" in modules
+    assert not modules & {"dqshell.applications", "dqshell.data_directory", "dqshell.monitoring", "dqshell.tools"}
+
+
+def test_health_loads_its_optional_tests_only_if_they_are_requested(cluster: Sandbox) -> None:
+    modules = imported("health", "-s", cluster.addresses[0])
+    assert "dqshell.monitoring.examination" in modules
+    assert not modules & {"dqshell.cluster.leadership", "dqshell.driver.sessions.run", "dqshell.data_directory.log"}
+
+
 def test_the_first_prompt_waits_for_little(cluster: Sandbox, database: str, tmp_path: Path) -> None:
     # On a missing database, the background imports sqlite3 to find out whether its query would create one.
     assert within("-s", cluster.addresses[0], database, "CREATE TABLE t (a)").code == 0

@@ -36,7 +36,7 @@ from ..planning.choice import leader_class, possible_leaders
 from ..planning.plan import AssignStep, Members, Plan, TransferStep
 from ..planning.policy import Policy
 from ..status.quorum import Member, majority
-from ..status.quorum_check_result import CHECK_THE_NETWORK, QuorumCheckResult
+from ..status.quorum_check_result import CHECK_THE_NETWORK, QuorumCheckResult, WithheldCheck
 from ..status.target import Target
 from .leadership_round import LONG_REST_SECONDS, SHORT_REST_SECONDS, LeadershipRound
 from .old_leader import TransferWithheld
@@ -297,10 +297,6 @@ def _advice(findings: QuorumCheckResult) -> str:
 def in_turn(members: Members) -> list[str]:
     """The addresses of all followers that a check may give the leadership, the best one last."""
     return [one.address for one in reversed(possible_leaders(members)) if not one.drained and not one.avoided]
-
-
-class WithheldCheck(QuorumCheckResult):
-    """The findings of a check that was withheld, because it might have harmed the leader."""
 
 
 def check_all(

@@ -11,7 +11,6 @@ from ...applications import Application
 from ...applications.facts import ListedMember, Tables
 from ...data_directory.files import Folder
 from ...driver import Connection, Network
-from ...driver.routing.databases import exists
 from ...errors import DatabaseError, Interrupted
 from ...sqltext.quoting import text_literal
 from ...system import clock
@@ -135,6 +134,8 @@ def _has_database(view: View, network: Network) -> bool:
     assert network.application is not None
     if network.transport == network.application.transport:
         return True  # the application's own server has let us in
+    from ...driver.routing.databases import exists  # only the clusters of applications need it
+
     try:
         return exists(network.application.database, view.leader.address, view.leader.members, network)
     except Interrupted:

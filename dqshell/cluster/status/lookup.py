@@ -112,6 +112,10 @@ def why_no_leader(view: View) -> str:
     return f"no leader now, though {answering} of {voters} voters answer: `{health}` waits for an election"
 
 
+def unconfirmed(leader: Node) -> str:
+    return f"{leader.address} says that it leads, but no majority of the voters agrees"
+
+
 def find_node(listener: Listener, target: Target, wanted: str, *, lenient: bool = False) -> Node:
     """The node with this name, without waiting for others. See View.find for `lenient`, and for what is raised."""
     view = _look(target, listener, once_heard(wanted, lenient))

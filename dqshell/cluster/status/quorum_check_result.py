@@ -92,3 +92,7 @@ class QuorumCheckResult:
     def are_connected(self, group: Collection[str]) -> bool:
         """Whether each of these that has led was named by all the others."""
         return all(self.heard[one].issuperset(group) for one in group if one in self.heard)
+
+
+class WithheldCheck(QuorumCheckResult):
+    """The findings of a check that was withheld, because it might have harmed the leader."""

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import click
 
-from ...cluster.status.lookup import Leadership, connect_to_leader, probe_majority
+from ...cluster.status.lookup import Leadership, connect_to_leader, probe_majority, unconfirmed
 from ...config.schema import MILLISECONDS, number
 from ...errors import Cancelled, ConfigurationError, Error, ExitCode, NoLeader, Refused
-from ...monitoring.node_table import show_nodes, unconfirmed
 from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.options import show_options, yes_option
@@ -52,6 +51,8 @@ def nodes(call: Call, *, watch: float | None, exec: str | None) -> None:
     if watch is None:
         if exec is not None:
             raise ConfigurationError("--exec needs --watch")
+        from ...monitoring.node_table import show_nodes  # `leader` does without the applications
+
         show_nodes(call.console, call.target)
         return
     from ...monitoring.watch import watch as show
@@ -219,8 +220,7 @@ def health(
     finds the directory of a running program made with go-dqlite, on dqlite 1.16.5 or later. The disks of other machines
     are not checked.
     """
-    from ...cluster.leadership.quorum_check import WithheldCheck
-    from ...monitoring import health_check, local_causes  # the other commands here do without the applications
+    from ...monitoring import health_check, local_causes
 
     if format == _PROMETHEUS:
         call.values["format"] = None  # it is no format for other results
@@ -250,8 +250,6 @@ def health(
 
     checked = health_check.check(call, target, request)
     exit_code = checked.exit_code(require_leader)
-    if exit_code is ExitCode.OK and isinstance(checked.proof, WithheldCheck):
-        exit_code = ExitCode.REFUSED
     if format == _PROMETHEUS:
         from ...monitoring.metrics import show_metrics
 

@@ -17,14 +17,17 @@ import socket
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
 
 from ... import applications
 from ...applications import PLAIN, Application
-from ...data_directory.description import DataDirectory
 from ...data_directory.files import Folder, HeldFolder
 from ...data_directory.names import LOCK
 from ...system import small_files
 from ...system.atomic_file import lock
+
+if TYPE_CHECKING:
+    from ...data_directory.description import DataDirectory
 
 APP, BARE = "app", "bare"
 INFO, CLUSTER = "info.yaml", "cluster.yaml"

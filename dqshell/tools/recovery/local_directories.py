@@ -11,7 +11,6 @@ from ...data_directory.files import Folder
 from ...data_directory.names import LOCK
 from ...driver import ServerInfo
 from .data_owner import INFO, Owner, owner_of
-from .spares import why_left_behind
 
 
 def likely_directories(servers: str) -> list[str]:
@@ -42,6 +41,8 @@ def owner_at(directory: str) -> Owner:
 
 
 def why_left_behind_at(directory: str, members: Collection[ServerInfo]) -> str:
+    from .spares import why_left_behind  # it reads the log, and only an outage needs it
+
     return why_left_behind(Folder(directory), owner_at(directory), members)
 
 

@@ -9,8 +9,6 @@ from pathlib import Path
 from ....driver.transport.dial import split_address
 from ....errors import ConfigurationError, Error
 
-AGENT = "SSH_AUTH_SOCK"  # the variable by which ssh finds its agent; sudo removes it
-
 _STDERR_DESCRIPTOR = 2
 
 

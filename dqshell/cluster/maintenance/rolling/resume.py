@@ -28,11 +28,10 @@ from ...planning import drain_records
 from ...planning.plan import Members
 from ...status.quorum import Member
 from . import state as states
-from .command import AGENT, running_pid
+from .command import running_pid
 from .options import RollingOptions
-from .state import RunState, Turn, TurnPhase
+from .state import AGENT, RunState, Turn, TurnPhase, why_not_go_on
 
-_MAX_STATE_AGE_SECONDS = 86400.0  # seconds after which the earlier restarts were probably for another purpose
 _MAX_QUORUM_CHECK_AGE_SECONDS = 600.0  # seconds for which the earlier run's quorum checks count
 
 
@@ -83,21 +82,6 @@ def resume(
     if earlier.turn is not None:
         state.turn = _resume_turn(earlier.turn, members, state, options, goes_on, listener, behind)
     return state
-
-
-def why_not_go_on(earlier: RunState, named: list[str], members: Members) -> str:
-    """Why a run for the `named` nodes would start over; "" if it would continue the `earlier` one."""
-    if abs(time() - earlier.updated) >= _MAX_STATE_AGE_SECONDS:
-        return "is too old"
-    if earlier.named != named:
-        return "was for other nodes"
-    if earlier.is_given_up:
-        return "was given up"
-    # The `undrain` of earlier versions leaves only this note.
-    in_turn = [one for one in members if earlier.turn is not None and one.address == earlier.turn.address]
-    if any((drain_records.early_undrain(one, members) or 0.0) > earlier.updated + 1 for one in in_turn):
-        return "was given up"
-    return ""
 
 
 def _report_going_on(state: RunState, command: str, age: float, listener: Listener) -> None:

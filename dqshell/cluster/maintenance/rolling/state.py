@@ -20,11 +20,13 @@ from ....errors import ConfigurationError, Error, Refused, reason_of
 from ....system import directories, state_file
 from ....system.atomic_file import cannot, sync_directory
 from ....system.shell_command import shell_command
-from ...planning.drain_records import digest, is_same_cluster
+from ...planning.drain_records import digest, early_undrain, is_same_cluster
 from ...status.quorum import Member
 
 _FORMAT_VERSION = 1
+AGENT = "SSH_AUTH_SOCK"  # the variable by which ssh finds its agent; sudo removes it
 _FILE = "state.json"
+_MAX_STATE_AGE_SECONDS = 86400.0  # seconds after which the earlier restarts were probably for another purpose
 
 
 class TurnPhase(Enum):
@@ -204,6 +206,21 @@ def _check_access() -> None:
 
 def _addresses(members: Sequence[Member]) -> dict[int, str]:
     return {member.id: member.address for member in members}
+
+
+def why_not_go_on(earlier: RunState, named: list[str], members: Sequence[Member]) -> str:
+    """Why a run for the `named` nodes would start over; "" if it would continue the `earlier` one."""
+    if abs(time() - earlier.updated) >= _MAX_STATE_AGE_SECONDS:
+        return "is too old"
+    if earlier.named != named:
+        return "was for other nodes"
+    if earlier.is_given_up:
+        return "was given up"
+    # The `undrain` of earlier versions leaves only this note.
+    in_turn = [one for one in members if earlier.turn is not None and one.address == earlier.turn.address]
+    if any((early_undrain(one, members) or 0.0) > earlier.updated + 1 for one in in_turn):
+        return "was given up"
+    return ""
 
 
 def _folder(members: Sequence[Member]) -> Path:

@@ -2,24 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from time import time
 
 from ....driver.routing.advice.finding import Fact, Finding
 from ....system.shell_command import shell_command
 from ....wording import ago
 from ...planning import drain_records
-from ...planning.plan import Members
-from ...status.quorum import DRAINED_WEIGHT
-from .command import AGENT
-from .resume import why_not_go_on
-from .state import RunState, is_running, readable
+from ...status.quorum import DRAINED_WEIGHT, Member
+from .state import AGENT, RunState, is_running, readable, why_not_go_on
 
 _SUDO_WITH_AGENT = f"sudo --preserve-env={AGENT}"
 _MAX_REBOOT_SECONDS = 3600.0  # a drained node that is down for longer may be gone for good
 
 
-def unfinished_maintenance(members: Members) -> Iterator[Finding]:
+def unfinished_maintenance(members: Sequence[Member]) -> Iterator[Finding]:
     """Yield a warning for a rolling restart that has stopped, and for each other node that was drained here."""
     yield from map(Finding, drain_records.warnings())
     state = readable(members)

@@ -1,0 +1,47 @@
+"""Run the quorum check for `health --prove`, after the user has agreed.
+
+A voter that answers us may still be unable to commit, for example if a firewall separates it from the other voters.
+Only a voter that a majority follows can become the leader, so passing the leadership to each voter in turn shows that.
+"""
+
+from __future__ import annotations
+
+from ..cluster.leadership.quorum_check import check_all, in_turn
+from ..cluster.leadership.transfer import consequence
+from ..cluster.leadership.transfer_guards import report_choice_of_database
+from ..cluster.planning import drain_records
+from ..cluster.planning.approval import Approval
+from ..cluster.planning.plan import Plan, TransferStep
+from ..cluster.planning.second_look import under_approval
+from ..cluster.status.kept_connections import reusing_connections
+from ..cluster.status.node import View
+from ..cluster.status.quorum_check_result import QuorumCheckResult
+from ..output.question import confirm_plan
+from .context import CommandContext
+
+
+def prove_quorum(context: CommandContext, view: View) -> QuorumCheckResult:
+    """Ask, then pass the leadership to each voter. Drained ones are left out, because they may go down."""
+    assert view.leader is not None
+    console, target = context.console, context.target
+    policy = context.policy()
+    members = drain_records.marked(policy.members(view))
+    next_leaders = in_turn(members)
+    ids = {member.address: member.id for member in members}
+    steps = [TransferStep(ids[address], address, ids[view.leader.address]) for address in next_leaders]
+    approval = Approval(Plan(members, steps), was_asked=console.will_ask)
+    with reusing_connections(target) as reusing:
+        if next_leaders:
+            if console.can_confirm:
+                report_choice_of_database(view, reusing.network, policy, console)
+            what_then = consequence(view.leader.address, target.network)
+            question = f"Move the leadership to {', then to '.join(next_leaders)}; {what_then}"
+            view = confirm_plan(question, approval, view, console, reusing, policy)
+        assert view.leader is not None
+        # If the first leader has lost the leadership meanwhile, nobody has approved to give it back.
+        voters = list(dict.fromkeys([view.leader.address, *next_leaders]))
+        with under_approval(approval, reusing, console, policy):
+            proof = check_all(voters, reusing, console, policy)
+    if proof.has_moved:
+        context.leadership_moved()
+    return proof
