@@ -327,9 +327,8 @@ class _DirectoryReader:
         is_open = self.reader.file.startswith("open-") and entry.index > self.covered
         # Terms only go down if the node forgot its own, or in dqlite's own recovery, which writes a closed segment.
         if is_open and directory.metadata and entry.term < directory.last.term <= directory.metadata.term:
-            raise _Stale(
-                self.reader.file, f"it has entries of term {entry.term}, after some of term {directory.last.term}"
-            )
+            why = f"it has entries of term {entry.term}, after some of term {directory.last.term}"
+            raise _Stale(self.reader.file, why)
         if entry.type == CONFIGURATION:
             self.take_members(source, entry)
         # The pages of earlier entries are in the snapshot, or were replaced by newer ones there.

@@ -34,10 +34,8 @@ def is_older(first_page: bytes, other: bytes) -> bool:
     if not 0 < page_count(first_page) < page_count(other) or any(other[AUTO_VACUUM_OFFSET : AUTO_VACUUM_OFFSET + 4]):
         return False
     # A VACUUM increases the version of the schema. The numbers are big-endian, so their bytes can be compared.
-    return (
-        first_page[SCHEMA_VERSION_OFFSET : SCHEMA_VERSION_OFFSET + 4]
-        <= other[SCHEMA_VERSION_OFFSET : SCHEMA_VERSION_OFFSET + 4]
-    )
+    schema_version = slice(SCHEMA_VERSION_OFFSET, SCHEMA_VERSION_OFFSET + 4)
+    return first_page[schema_version] <= other[schema_version]
 
 
 def database_size(first_page: bytes) -> int:

@@ -96,9 +96,8 @@ class LogReader:
         for file in chain.opened:
             self.read_open(file)
         for file in chain.adrift:
-            self.report(
-                FileFinding(file, "behind", "a closed segment before it is missing, or it is from an older copy")
-            )
+            what = "a closed segment before it is missing, or it is from an older copy"
+            self.report(FileFinding(file, "behind", what))
 
     def damaged(self, file: str, error: Damaged | OSError, first: int, last: int) -> None:
         """Report damage that makes the entries from `first` to `last` unreadable."""

@@ -278,10 +278,8 @@ class XXH32:
         rest = self._rest
         words = len(rest) - len(rest) % 4
         for offset in range(0, words, 4):
-            result = (
-                _rotate_left(result + int.from_bytes(rest[offset : offset + 4], "little") * _P3 & _MASK_32_BITS, 17)
-                * _P4
-            )
+            word = int.from_bytes(rest[offset : offset + 4], "little")
+            result = _rotate_left(result + word * _P3 & _MASK_32_BITS, 17) * _P4
         for byte in rest[words:]:
             result = _rotate_left(result + byte * _P5 & _MASK_32_BITS, 11) * _P1
         result &= _MASK_32_BITS

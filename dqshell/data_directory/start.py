@@ -156,10 +156,8 @@ class _Node:
         if items := contents.sound:
             last = first + len(items) - 1
             name = closed_name(first, last)
-            self.closed = [
-                *(segment for segment in self.closed if segment.file != name),
-                ClosedSegment(first, last, name),
-            ]
+            self.closed = [segment for segment in self.closed if segment.file != name]
+            self.closed.append(ClosedSegment(first, last, name))
             self.renamed[name] = items
         return items
 

@@ -47,10 +47,9 @@ class BatchedRestore:
         self._saved = saved
         # An index that grows with the rows is slow, and makes many large commits instead of one. But creating that of
         # a very large table afterwards would take too long.
-        self._early = [
-            index for index in self._source.indexes if self._source.count(index.table) > _MAX_LATE_INDEX_ROWS
-        ]
-        self._late = [index for index in self._source.indexes if index not in self._early]
+        indexes = self._source.indexes
+        self._early = [index for index in indexes if self._source.count(index.table) > _MAX_LATE_INDEX_ROWS]
+        self._late = [index for index in indexes if index not in self._early]
 
     def run(self, old_size: int, made_tokens: bool) -> None:
         """For the arguments, see Staging.mark. Raises Error, whose outcome is that of the swap."""

@@ -68,9 +68,8 @@ class FileValues:
 
     def _look_at(self, table: FileTable) -> None:
         counts = self._first_row(table.name, [_COUNT_NUL.format(column) for column in table.columns])
-        self._with_nul[table.name] = {
-            column: count for column, count in zip(table.columns, counts, strict=True) if count
-        }
+        by_column = zip(table.columns, counts, strict=True)
+        self._with_nul[table.name] = {column: count for column, count in by_column if count}
         for column in self._source.schema.columns(table.name):
             if not needs_fitting(column.type.upper()):
                 continue

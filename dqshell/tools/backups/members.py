@@ -76,12 +76,10 @@ class MemberCheck:
         reloading = self._reloading
         if reloading is None:
             application = known or applications.by_tables(self._source.content)
+            if application is None or not application.uses(database):
+                return
             # Only the application's own database lists the members, by which a copy is recognised.
-            if (
-                application is None
-                or not application.uses(database)
-                or (database == application.database and not known)
-            ):
+            if database == application.database and not known:
                 return
             reloading = Reloading(application)
         for warning in reloading.warnings(self._source.name):

@@ -129,9 +129,8 @@ class SqliteFile:
         except sqlite3.IntegrityError as error:
             raise EditRejected(str(error)) from None
         except sqlite3.Error as error:
-            raise Error(
-                f"cannot change a temporary copy of {self.name}: {error}", advice="Nothing was restored."
-            ) from None
+            problem = f"cannot change a temporary copy of {self.name}: {error}"
+            raise Error(problem, advice="Nothing was restored.") from None
         finally:
             original.close()
         self._read_schema()

@@ -41,10 +41,8 @@ def find_strays(
     schema = SchemaReader(query)
     ids = ", ".join(str(member.row) for member in members)
     names = ", ".join(text_literal(str(name)) for name in [*(member.name for member in members), *fingerprints])
-    references = {
-        (members_table, "id"),
-        *((key.table, key.columns[0]) for key in schema.foreign_keys_to(members_table)),
-    }
+    references = {(key.table, key.columns[0]) for key in schema.foreign_keys_to(members_table)}
+    references.add((members_table, "id"))
     strays = []
     for table in schema.stored_tables():
         columns = [column.name for column in table.writable_columns]
@@ -56,9 +54,8 @@ def find_strays(
             f"+{quoted(column)} IN ({ids if (table.name, column) in references else names})" for column in columns
         )
         for row in query(f"SELECT {selected} FROM {quoted(table.name)} WHERE {belongs}", []):
-            texts = {
-                column: value for column, value in zip(wanted, row, strict=True) if value and isinstance(value, str)
-            }
+            by_column = zip(wanted, row, strict=True)
+            texts = {column: value for column, value in by_column if value and isinstance(value, str)}
             if texts:
                 strays.append(StrayCertificates(table.name, texts))
     return strays

@@ -36,9 +36,8 @@ def check_deletions(directory: DataDirectory, library: Callable[[], str]) -> Ite
     version = library()
     is_new = bool(version) and not Releases(version, version).may(CANNOT_DELETE)
     if snapshot and snapshot.half_deleted:
-        finding = FileFinding(
-            snapshot.file, DELETED, f"it has the pages of the deleted {_named(snapshot.half_deleted)}"
-        )
+        what = f"it has the pages of the deleted {_named(snapshot.half_deleted)}"
+        finding = FileFinding(snapshot.file, DELETED, what)
         means = "The node starts with dqlite up to 1.18.2, but not with a later release."
         remedy = "To upgrade this node, remove it from the cluster, move its data aside, and add it as a new one."
         yield Diagnosis(finding, means, remedy), is_new

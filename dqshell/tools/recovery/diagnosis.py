@@ -187,9 +187,8 @@ class Diagnostician:
             means = "The node starts with it or not, depending on the release, and has wrong or missing rows."
             return self._give_up(finding, means)
         if finding.kind == "packed":
-            return Diagnosis(
-                finding, self._verdict, "Unpack it before the node starts, and inspect the directory again."
-            )
+            advice = "Unpack it before the node starts, and inspect the directory again."
+            return Diagnosis(finding, self._verdict, advice)
         if finding.kind in ("overlap", "misplaced"):
             return self._diagnose_stray(finding)
         if finding.file in METADATA:

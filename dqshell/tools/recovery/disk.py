@@ -59,10 +59,8 @@ def dropped_files(directory: str) -> Iterator[tuple[str, str]]:
             f"This warning ends when you move the {PUT_ASIDE}* files out of the data directory. First check the disk, "
             f"and run this here to see what they contain:\n  {inspect}"
         )
-        yield (
-            f"has put damaged data aside as {listed(names)}: its transactions are lost, unless another node had them",
-            cure,
-        )
+        fault = f"has put damaged data aside as {listed(names)}"
+        yield f"{fault}: its transactions are lost, unless another node had them", cure
 
 
 def _size(directory: str, name: str) -> int | None:

@@ -127,9 +127,8 @@ def _check_start(application: Application, files: Folder) -> Iterator[Diagnosis]
     fault, cure = application.start_obstacle(files)
     if fault:
         remedy, *to_type = map(str.strip, cure.splitlines())
-        yield Diagnosis(
-            FileFinding(application.beside, "contradiction", fault), "That has cost no data.", remedy, to_type
-        )
+        finding = FileFinding(application.beside, "contradiction", fault)
+        yield Diagnosis(finding, "That has cost no data.", remedy, to_type)
 
 
 def check_format(snapshot: Snapshot, version: str, compresses: bool) -> Iterator[tuple[Diagnosis, bool]]:
@@ -160,9 +159,8 @@ def read_and_check(
     """
     directory = read_directory(files, copies, to_start=to_start)
     if _has_only_open_segments(directory) and not directory.damage:
-        directory.damage.append(
-            FileFinding(directory.segments[0].file, "gap", "all closed segments and snapshots are missing")
-        )
+        what = "all closed segments and snapshots are missing"
+        directory.damage.append(FileFinding(directory.segments[0].file, "gap", what))
     if not (directory.has_all_pages and directory.last.index):  # there is no whole database to check
         return directory
     for name, verdict in copies.check(progress).items():
@@ -220,9 +218,8 @@ def compare(inspections: Sequence[Inspection]) -> Inspection:
         _compare_sides(inspection, inspections)
     # The log of another cluster differs anyway, and must not outvote the others.
     same_cluster = [inspection for inspection in inspections if not inspection.strange]
-    for inspection, odd in zip(
-        same_cluster, find_odd_entries([inspection.directory for inspection in same_cluster]), strict=True
-    ):
+    odd_entries = find_odd_entries([inspection.directory for inspection in same_cluster])
+    for inspection, odd in zip(same_cluster, odd_entries, strict=True):
         if odd and inspection.parting:
             means = "Nodes take such entries for equal, and would mix the data of two clusters."
             inspection.damage.append(Diagnosis(odd, means, "Never let the nodes of both run at the same time."))

@@ -73,9 +73,8 @@ def _voters(directory: DataDirectory) -> set[int]:
 def _about_files(source: str, used: DataDirectory) -> list[str]:
     """Name what is damaged, unchecked or unused in the directory that is used."""
     lines = _labelled_lines("damaged", [f"{source}/{finding.file}: {finding.what}" for finding in used.damage])
-    lines += _labelled_lines(
-        "unknown file", [f"{source}/{finding.file}, which is not used" for finding in unknown_files(used)]
-    )
+    unknown = [f"{source}/{finding.file}, which is not used" for finding in unknown_files(used)]
+    lines += _labelled_lines("unknown file", unknown)
     unchecked = [note for note in used.notes if note.kind == UNCHECKED]
     lines += _labelled_lines("not checked", [f"{note.file or source}: {note.what}" for note in unchecked])
     lines += _labelled_lines("not used", [f"{source}/{line}" for line in _notes(used, ASIDE)])

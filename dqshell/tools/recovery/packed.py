@@ -153,9 +153,8 @@ class PackedFolder(Folder):
     def segments(self) -> list[ClosedSegment]:
         """All segments, without those whose entries a longer one has, too."""
         kept: list[ClosedSegment] = []
-        for segment in sorted(
-            closed_segments(self._packed_names()), key=lambda segment: (segment.first, -segment.last)
-        ):
+        segments = closed_segments(self._packed_names())
+        for segment in sorted(segments, key=lambda segment: (segment.first, -segment.last)):
             if not kept or segment.last > kept[-1].last:
                 kept.append(segment)
         return kept

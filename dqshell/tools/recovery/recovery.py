@@ -226,9 +226,8 @@ class Recovery:
             ]
         doubts = list(self.answers.doubts(self._read_addresses))
         with_data = {member.id for member in self.before if member.role != SPARE}
-        if unread := [
-            one.address for one in self.kept if one.id in with_data and one.address not in self._read_addresses
-        ]:
+        read = self._read_addresses
+        if unread := [one.address for one in self.kept if one.id in with_data and one.address not in read]:
             doubts.append(
                 f"not read: the data of {', '.join(unread)}. Recover on only one machine: if that was already done "
                 "there, this makes a second cluster"
@@ -325,14 +324,9 @@ def read_home(place: DataPlace, progress: ReportProgress = ignore) -> Home:
     shown = place.shown
     if os.path.basename(shown) in (".", ".."):  # the directory is replaced, so "." would mean the old one afterwards
         shown = os.path.realpath(place.path)
-    _log.debug(
-        "read %s: node %x, last entry %d of term %d, damage: %s",
-        shown,
-        id,
-        directory.last.index,
-        directory.last.term,
-        [finding.kind for finding in directory.damage],
-    )
+    last = directory.last
+    damage = [finding.kind for finding in directory.damage]
+    _log.debug("read %s: node %x, last entry %d of term %d, damage: %s", shown, id, last.index, last.term, damage)
     home = Home(place.path, shown, directory, owner, id, names, tables, by_tables, archived)
     if archived:
         try:

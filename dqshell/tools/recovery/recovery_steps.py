@@ -43,9 +43,8 @@ def _steps_of_a_drill(recovery: Recovery) -> Iterator[NextStep]:
         "the copy only where it cannot reach them"
     )
     if recovery.machine and recovery.machine.files:
-        yield NextStep(
-            f"If it needs the member's other files, unpack {os.path.join(recovery.target.shown, MEMBER)} there"
-        )
+        packed = os.path.join(recovery.target.shown, MEMBER)
+        yield NextStep(f"If it needs the member's other files, unpack {packed} there")
     yield from _starting(recovery, Service())
     yield NextStep("After the drill, stop what you have started. Never add it to the other cluster")
 

@@ -162,9 +162,8 @@ class SavedFolder(Folder):
 def application_in(copies: DatabaseCopies) -> Application:
     """The application that the tables of these databases suggest, for an archive that does not name one."""
     for database in sorted(applications.DATABASES):
-        if application := applications.by_tables(
-            [name for (name,) in copies.rows(database, "SELECT name FROM sqlite_master")]
-        ):
+        names = [name for (name,) in copies.rows(database, "SELECT name FROM sqlite_master")]
+        if application := applications.by_tables(names):
             return application
     return PLAIN
 

@@ -132,9 +132,8 @@ def check(
             raise MachineError(f"cannot check a temporary copy of {name}: {error}", advice=advice) from None
         raise MachineError(f"cannot check {name}: {error}") from None
     except UnicodeError:
-        return IntegrityResult(
-            checker.verdict.flaws, ["it has a name that is not UTF-8, which Python cannot pass to SQLite"]
-        )
+        unchecked = ["it has a name that is not UTF-8, which Python cannot pass to SQLite"]
+        return IntegrityResult(checker.verdict.flaws, unchecked)
     except MemoryError:
         raise MachineError(f"cannot check {name}: out of memory") from None
     return checker.verdict

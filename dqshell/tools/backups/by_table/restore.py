@@ -60,10 +60,7 @@ class TableRestore(restore.Restore):
         contents = FileValues(source, is_backup, progress)
         super().__init__(source, contents, session, [table.name for table in existing], force=False)
         if self.no_swap:
-            raise refusal(
-                f"{named(*self.replaces)} cannot be replaced in one step: {self.no_swap}",
-                WHOLE_INSTEAD,
-            )
+            raise refusal(f"{named(*self.replaces)} cannot be replaced in one step: {self.no_swap}", WHOLE_INSTEAD)
         if not self.in_batches:
             self.unfinished = []  # it needs no room, so it need not disturb another restore
         progress("checking the foreign keys")
@@ -127,9 +124,8 @@ class TableRestore(restore.Restore):
             others += further
             if obstacle := next(filter(None, map(self._obstacle_to, further)), ""):
                 raise Refused(f"You cannot restore {named(*others)} too, because {obstacle}")
-            dangling = ReferenceCheck(
-                self.source.query, self._live, self._names + others, self._is_all_utf8
-            ).would_dangle()
+            references = ReferenceCheck(self.source.query, self._live, self._names + others, self._is_all_utf8)
+            dangling = references.would_dangle()
             wanted = []
         return others
 
