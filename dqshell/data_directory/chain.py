@@ -33,7 +33,7 @@ class Chain:
     cut_off: Sequence[ClosedSegment] = ()  # after a gap that no snapshot covers
     opened: Sequence[str] = ()
     strays: Sequence[ClosedSegment] = ()  # they overlap others, and are left out, or used only in part
-    adrift: Sequence[str] = ()  # open segments that do not follow the closed ones, so their indexes are unknown
+    unplaced: Sequence[str] = ()  # open segments that do not follow the closed ones, so their indexes are unknown
 
     @property
     def first(self) -> int:
@@ -56,14 +56,14 @@ def chain(files: Folder, snapshot: int, without: Collection[str] = ()) -> Chain:
         else:  # entries before it are missing
             cut_off += run
     opened = open_segments(names)
-    adrift: list[str] = []
+    unplaced: list[str] = []
     # If the closed segments end before the snapshot, they count only if the open ones close that gap.
     if used and used[-1].last < snapshot:
         if not cut_off and not _lead_to_snapshot(files, opened, used[-1].last, snapshot):
-            adrift, opened = [name for name in opened if read_contents(files, name).items], []
+            unplaced, opened = [name for name in opened if read_contents(files, name).items], []
         if cut_off or not opened:
             older, used = older + used, []
-    return Chain(snapshot, used, older, cut_off, opened, strays, adrift)
+    return Chain(snapshot, used, older, cut_off, opened, strays, unplaced)
 
 
 def _is_segment(files: Folder, segment: ClosedSegment) -> bool:

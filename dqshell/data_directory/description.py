@@ -62,7 +62,7 @@ class DataDirectory:
     # Problems that lose data, keep the node from starting, or show that the disk fails.
     damage: list[FileFinding] = field(default_factory=list)
     notes: list[FileFinding] = field(default_factory=list)  # facts that are no damage
-    holed: set[str] = field(default_factory=set)  # the databases with pages that no transaction has written
+    incomplete: set[str] = field(default_factory=set)  # the databases with pages that no transaction has written
     deleted: list[str] = field(default_factory=list)  # the databases that are deleted after the last entry
     is_whole: bool = False  # the log has everything from the first entry on, so a damaged snapshot is not needed
 

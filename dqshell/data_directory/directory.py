@@ -368,7 +368,7 @@ class _DirectoryReader:
         if entry.type != COMMAND or not (frames := read_command(source, entry)):
             return
         if not check_frames(source, frames, self.collector.pages.get(frames.database, b"")):
-            self.directory.holed.add(frames.database)
+            self.directory.incomplete.add(frames.database)
         read_frames(source, frames, self.collector)
 
 

@@ -95,7 +95,7 @@ class LogReader:
             self.read_closed(segment)
         for file in chain.opened:
             self.read_open(file)
-        for file in chain.adrift:
+        for file in chain.unplaced:
             what = "a closed segment before it is missing, or it is from an older copy"
             self.report(FileFinding(file, "behind", what))
 

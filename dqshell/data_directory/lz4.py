@@ -259,12 +259,12 @@ class XXH32:
         spread = bytearray(2 * len(data))  # each u32 becomes a u64
         for byte in range(4):
             spread[byte::8] = data[byte::4]
-        applications = int.from_bytes(spread, "little") * _P2 & _EVERY_LANE
+        products = int.from_bytes(spread, "little") * _P2 & _EVERY_LANE
         split = _SPLIT if len(data) == _CHUNK_BYTES else Struct(_SPREAD_STRIPE * (len(data) // _STRIPE_BYTES))
         registers = self._registers
         p1, lanes, twice = _P1, _LANES, _DUPLICATING_FACTOR
         order: Iterator[Literal["little"]] = repeat("little")
-        for words in map(int.from_bytes, split.unpack(applications.to_bytes(len(spread), "little")), order):
+        for words in map(int.from_bytes, split.unpack(products.to_bytes(len(spread), "little")), order):
             registers = (registers * p1 + words & lanes) * twice >> 19 & lanes
         self._registers = registers
 

@@ -52,8 +52,8 @@ def chain_without(files: Folder, covered: int, misnumbered: Sequence[FileFinding
     if chosen.used or chosen.cut_off:
         return chosen
     # The open segments follow the misnumbered ones, and not the snapshot.
-    adrift = [name for name in chosen.opened if read_contents(files, name).items]
-    return replace(chosen, opened=(), adrift=[*chosen.adrift, *adrift])
+    unplaced = [name for name in chosen.opened if read_contents(files, name).items]
+    return replace(chosen, opened=(), unplaced=[*chosen.unplaced, *unplaced])
 
 
 def _is_first_entry(entry: Entry) -> bool:

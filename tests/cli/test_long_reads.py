@@ -121,7 +121,7 @@ def test_a_copy_that_stalls_ends_no_node_and_shows_one_moment(command, node, fil
             stalls.append(done)
             write_and_connect(node, filled)
 
-    monkeypatch.setattr(dump._Copy, "_tell", stall)
+    monkeypatch.setattr(dump._Copy, "_report_progress", stall)
     done = run(node, *words_of(command, filled, tmp_path / "out"))
     assert (done.code, len(stalls)) == (0, 1), done
     all_changes = 9900 if command == "export" else 9901

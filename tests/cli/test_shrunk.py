@@ -129,7 +129,7 @@ def test_a_reader_that_held_the_checkpoint_up_does_no_harm(nodes, database, dump
 
 @crashing
 @pytest.mark.slow
-@pytest.mark.parametrize("step", ["sends_pages", "_Copy._tell"])
+@pytest.mark.parametrize("step", ["sends_pages", "_Copy._report_progress"])
 @pytest.mark.parametrize("before", [300, 1200])
 def test_a_backup_is_whole_if_the_database_shrinks_meanwhile(
     step, before, nodes, database, dumps, tmp_path, monkeypatch
@@ -179,7 +179,7 @@ def test_an_interrupted_copy_leaves_no_reader_behind(nodes, database, tmp_path, 
         raise Cancelled
 
     with monkeypatch.context() as patch:
-        patch.setattr(dump._Copy, "_tell", interrupt)
+        patch.setattr(dump._Copy, "_report_progress", interrupt)
         assert run(nodes, "backup", database, f"{tmp_path}/copy.db").code == 130
     assert list(tmp_path.iterdir()) == []
     # Only a checkpoint lets the leader survive this.

@@ -110,20 +110,20 @@ def check_copy(
     If it is damaged, it gets its name but no manifest, and Error is raised with this advice.
     """
     try:
-        verdict = check()
+        integrity = check()
     except MachineError as error:
         notice(f"{main.path} was not checked: {error.message}")
         notice(f"to check it later, run:\n  {shell_command('dqshell', 'backup', '--verify', '--', main.path)}")
         return
-    _log.debug("checked the copy of %s: %d flaws", database, len(verdict.flaws))
-    if verdict.flaws:
+    _log.debug("checked the copy of %s: %d flaws", database, len(integrity.flaws))
+    if integrity.flaws:
         main.publish()  # what is left of the database may be all that the user has
         salvage = shell_command("sqlite3", "--", main.path, ".recover")
         raise Error(
-            f"{main.path} has a damaged copy of {database}: {'; '.join(verdict.flaws)}",
+            f"{main.path} has a damaged copy of {database}: {'; '.join(integrity.flaws)}",
             advice=f"{advice} This prints the rows that are left as SQL:\n  {salvage}",
         )
-    for line in verdict.notices(main.path):
+    for line in integrity.notices(main.path):
         notice(line)
 
 
@@ -300,9 +300,9 @@ def verify(path: str, progress: ReportProgress, notice: Notice = ignore, plain: 
     """Compare a backup with its manifest, and let SQLite check it. Returns the manifest. Raises Error if anything is
     wrong. `plain`: the path of its content, if it is compressed."""
     manifest = compare_with_manifest(path, progress)
-    verdict = check_file(plain or path, progress)
-    verdict.refuse_damage(path)
-    for line in verdict.notices(path):
+    integrity = check_file(plain or path, progress)
+    integrity.refuse_damage(path)
+    for line in integrity.notices(path):
         notice(line)
     return manifest
 

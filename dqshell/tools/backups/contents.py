@@ -53,7 +53,7 @@ class FileValues:
         for table in source.tables:
             if table.count:
                 progress(f"looking at {table.name}")
-                self._look_at(table)
+                self._scan_table(table)
 
     def setting(self, name: str) -> Value:
         """The value of a PRAGMA."""
@@ -66,7 +66,7 @@ class FileValues:
     def _first_row(self, table: str, columns: Sequence[str]) -> Sequence[Any]:
         return next(self._source.rows(table, columns, 1))[0]
 
-    def _look_at(self, table: FileTable) -> None:
+    def _scan_table(self, table: FileTable) -> None:
         counts = self._first_row(table.name, [_COUNT_NUL.format(column) for column in table.columns])
         by_column = zip(table.columns, counts, strict=True)
         self._with_nul[table.name] = {column: count for column, count in by_column if count}
@@ -74,12 +74,12 @@ class FileValues:
             if not needs_fitting(column.type.upper()):
                 continue
             if not column.is_generated:
-                self._look_at_typed(table.name, column)
+                self._scan_typed_column(table.name, column)
                 continue
             with suppress(Error):  # only the server may have the function that computes it
-                self._look_at_typed(table.name, column)
+                self._scan_typed_column(table.name, column)
 
-    def _look_at_typed(self, table: str, column: Column) -> None:
+    def _scan_typed_column(self, table: str, column: Column) -> None:
         value = quoted(column.name)
         harmful_types = "'real', 'blob'"
         if column.type.upper() == "BOOLEAN":

@@ -173,10 +173,10 @@ def _confirm_leader(connection: Connection, cluster: Target, progress: ReportPro
     Voters may need a moment to answer. Raises NotLeader after `cluster.wait` seconds, or when the leadership is lost.
     """
     deadline = Deadline(cluster.wait)
-    while doubt := _why_not_leader(connection, cluster):
+    while reason := _why_not_leader(connection, cluster):
         if connection.closed or deadline.has_passed:
-            raise _not_leading(connection, doubt)
-        progress(f"waiting for a majority to confirm the leader: {doubt}")
+            raise _not_leading(connection, reason)
+        progress(f"waiting for a majority to confirm the leader: {reason}")
         clock.sleep(_VOTER_POLL_SECONDS)
 
 
@@ -194,9 +194,9 @@ def _why_not_leader(connection: Connection, cluster: Target) -> str:
         return voters.ask().doubt()
 
 
-def _not_leading(connection: Connection, doubt: str) -> NotLeader:
+def _not_leading(connection: Connection, reason: str) -> NotLeader:
     return NotLeader(
-        f"a copy might lack the latest changes, so none was made: {doubt}",
+        f"a copy might lack the latest changes, so none was made: {reason}",
         node=connection.address,
         advice="Run it again, or name the node to copy from:\n  "
         + shell_command("dqshell", "backup", "DATABASE", "FILE", "--node", "NODE"),
@@ -370,7 +370,7 @@ class _Copy:
             with _before_the_copy():
                 has_pages = sends_pages(leader)
             if has_pages and shape.pages >= CHECKPOINT_PAGES:
-                if copy_pages_if_idle(leader, main, self._tell):
+                if copy_pages_if_idle(leader, main, self._report_progress):
                     return self._sizes_after_sql()
                 shape = Shape.of(leader)  # that commit may have been a VACUUM
             if shape.is_large or not (has_pages or (shape.danger and rows_to)):
@@ -382,7 +382,7 @@ class _Copy:
                 leader.timeout = self._preparing
             _log.debug("copying the %s of %s with SQL", "pages" if has_pages else "rows", self._database)
             if has_pages:
-                copy_pages(leader, main, self._tell, with_lock=with_lock)
+                copy_pages(leader, main, self._report_progress, with_lock=with_lock)
             else:
                 copy_rows(leader, rows_to, self._progress, with_lock=with_lock)
         if with_lock:
@@ -421,7 +421,7 @@ class _Copy:
                     done += file.write(event)
                 except OSError as error:
                     raise cannot("write", str(file.name), error) from None
-                self._tell(done, sizes[-1])
+                self._report_progress(done, sizes[-1])
             elif hasattr(event, "size"):  # the next file begins
                 if len(sizes) == len(files):
                     raise Error(f"{connection.address} sent more files than a database has")
@@ -438,7 +438,7 @@ class _Copy:
             raise Error(f"{connection.address} sent {len(sizes)} files, where a database has {len(files)}")
         return sizes[0], sizes[1]
 
-    def _tell(self, done: int, size: int) -> None:
+    def _report_progress(self, done: int, size: int) -> None:
         """Report the progress, but not too often."""
         self._connection.timeout = self._silence
         if self._throttle.is_due():

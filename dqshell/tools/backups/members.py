@@ -135,7 +135,7 @@ class MemberCheck:
         unpaired = [member for member in saved.members if all(member is not old for old, _ in pairs)]
         joined = [member for member in live.members if all(member is not new for _, new in pairs)]
         if joined:
-            raise self._lacks(joined, saved, unpaired)
+            raise self._refusal_for_unlisted(joined, saved, unpaired)
         for member in unpaired:
             if taken := [one for one in live.members if member.name == one.name or have_same_address(member, one)]:
                 raise refusal(
@@ -229,7 +229,9 @@ class MemberCheck:
                 self._without_identities(),
             )
 
-    def _lacks(self, joined: Sequence[ListedMember], saved: Roster, unpaired: Sequence[ListedMember]) -> Refused:
+    def _refusal_for_unlisted(
+        self, joined: Sequence[ListedMember], saved: Roster, unpaired: Sequence[ListedMember]
+    ) -> Refused:
         application = self._application
         what = f"{self._source.name} does not list {_named(joined)} among the members of {application.title}"
         if not application.identities:

@@ -75,9 +75,9 @@ class SqliteFile:
         self.may_miss_its_wal = _lacks_wal(path) and (self.is_piped or os.stat(path).st_nlink > 1)
         try:
             self._read("BEGIN")
-            verdict = check(self._connection, name, progress)
-            verdict.refuse_damage(name)
-            self.unchecked = verdict.notices(name)
+            integrity = check(self._connection, name, progress)
+            integrity.refuse_damage(name)
+            self.unchecked = integrity.notices(name)
             self._read_schema()
             if not self.tables and _lacks_wal(path):
                 wal = "a WAL" if piped_from else beside(path, "-wal")

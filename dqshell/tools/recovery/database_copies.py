@@ -63,18 +63,18 @@ class DatabaseCopies(SizeCollector):
             raise MachineError(problem, advice="Set TMPDIR to a larger disk.")
 
     def check(self, progress: ReportProgress) -> dict[str, IntegrityResult]:
-        """The verdict on each database, as far as no `failure` prevents it. Raises Interrupted."""
-        verdicts = {}
+        """The result of SQLite's check for each database, unless a `failure` prevents it. Raises Interrupted."""
+        results = {}
         for database, copy in self.files.items():
             if not copy.size:
                 continue
             try:
                 copy.finish()
                 connection = self.connections[database]
-                verdicts[database] = check(connection, database, progress, is_quick=True, written_by=copy.written_by)
+                results[database] = check(connection, database, progress, is_quick=True, written_by=copy.written_by)
             except MachineError as error:
                 self.failure = error
-        return verdicts
+        return results
 
     def rows(self, database: str, sql: str) -> list[tuple[Any, ...]]:
         """Query a database after `check`. Returns nothing if that is impossible."""

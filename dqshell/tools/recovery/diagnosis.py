@@ -151,7 +151,7 @@ class Diagnostician:
                 f"aside, and add it as a new one{release}. If they are stopped, start them first. The rest applies "
                 f"only if they cannot get a leader.{condition} To {goal}:"
             )
-        return Diagnosis(finding, means or self._verdict, remedy, [command], is_loss=True)
+        return Diagnosis(finding, means or self._prediction, remedy, [command], is_loss=True)
 
     @property
     def _knows_the_voters(self) -> bool:
@@ -164,7 +164,7 @@ class Diagnostician:
         return self._is_needed and sum(member.role == VOTER for member in self._directory.members) <= 1
 
     @cached_property
-    def _verdict(self) -> str:
+    def _prediction(self) -> str:
         """One sentence on what happens if the node is started as it is."""
         start = self.start
         if snapshot_in(start.fails_at):
@@ -188,7 +188,7 @@ class Diagnostician:
             return self._give_up(finding, means)
         if finding.kind == "packed":
             advice = "Unpack it before the node starts, and inspect the directory again."
-            return Diagnosis(finding, self._verdict, advice)
+            return Diagnosis(finding, self._prediction, advice)
         if finding.kind in ("overlap", "misplaced"):
             return self._diagnose_stray(finding)
         if finding.file in METADATA:
@@ -214,13 +214,13 @@ class Diagnostician:
         advice = (
             f"If that was done on purpose, move it out of {self._shown}. Otherwise, run this there, and inspect again:"
         )
-        return Diagnosis(finding, self._verdict, advice, [command])
+        return Diagnosis(finding, self._prediction, advice, [command])
 
     def _diagnose_stray(self, finding: FileFinding) -> Diagnosis:
         advice = "Move it away before the node starts."
         if dropped := self._dropped.get(finding.file):
             advice += f" Keep it: it has {dropped.described()} that the log lacks."
-        return Diagnosis(finding, self._verdict, advice, moves=[finding.file])
+        return Diagnosis(finding, self._prediction, advice, moves=[finding.file])
 
     def _diagnose_metadata(self, finding: FileFinding) -> Diagnosis:
         directory = self._directory
@@ -228,8 +228,8 @@ class Diagnostician:
         knows_term = directory.metadata is not None and directory.metadata.term >= directory.last.term
         if finding.kind != "behind" and knows_term:
             advice = f"Move {finding.file} away: the other one has what the node needs."
-            return Diagnosis(finding, self._verdict, advice, moves=[finding.file])
-        means = f"{self._verdict} It has lost the record of its last vote, and may vote twice in one election."
+            return Diagnosis(finding, self._prediction, advice, moves=[finding.file])
+        means = f"{self._prediction} It has lost the record of its last vote, and may vote twice in one election."
         if self._is_needed:
             return self._give_up(finding, means)
         if finding.kind == "behind":
@@ -244,7 +244,8 @@ class Diagnostician:
         if finding.kind == "missing":
             if self._is_needed:
                 return self._give_up(finding)
-            return Diagnosis(finding, f"{self._verdict} Perhaps it was receiving the snapshot.", self._start_advice())
+            means = f"{self._prediction} Perhaps it was receiving the snapshot."
+            return Diagnosis(finding, means, self._start_advice())
         newest = directory.snapshots[-1]
         if directory.snapshot:
             older = directory.snapshots[: directory.snapshots.index(directory.snapshot)]
@@ -253,7 +254,7 @@ class Diagnostician:
         if directory.last.index < newest.index:  # only the damaged snapshot has the last entries
             return self._give_up(finding)
         others = "the log has" if directory.is_whole else "an older snapshot and the log have"
-        means = f"{self._verdict} But {others} the same data."
+        means = f"{self._prediction} But {others} the same data."
         return Diagnosis(finding, means, f"Move {file} and {file}{META} away.", moves=[file, file + META])
 
     def _diagnose_deleted(self, finding: FileFinding) -> Diagnosis:
@@ -272,7 +273,7 @@ class Diagnostician:
         if segment.last <= self._covered:
             older = [closed.file for closed in self._closed[: bisect_right(self._closed, segment)]]
             advice = "Move it and all older segments away: a snapshot has their data."
-            return Diagnosis(finding, self._verdict, advice, moves=older)
+            return Diagnosis(finding, self._prediction, advice, moves=older)
         is_last = segment.last >= self._directory.end
         if finding.kind == "empty" and is_last and self.start.loads(segment.first - 1):
             lost = f"If it ever had {entries(segment.first, segment.last)}, they are lost."
@@ -288,12 +289,13 @@ class Diagnostician:
         # Only damage to the very last entry can come from a write that was cut short.
         if finding.first < finding.last or finding.at == 0:
             return self._give_up(finding)
-        means = f"{self._verdict} A power cut does that to the entry that is being written."
+        means = f"{self._prediction} A power cut does that to the entry that is being written."
         return Diagnosis(finding, means, "After a power cut, or a repair with truncate, just start the node.")
 
     def _diagnose_cut_off(self, finding: FileFinding) -> Diagnosis:
         """A node drops a last batch that is damaged, but fails at one that its file is too short for."""
-        means = f"{self._verdict} {entries(finding.first, finding.last).capitalize()} and all that follows are missing."
+        missing = entries(finding.first, finding.last).capitalize()
+        means = f"{self._prediction} {missing} and all that follows are missing."
         with self._directory.files.source(finding.file) as source:
             if source.size >= OPEN_SEGMENT_BYTES:  # only a batch that outgrows the allocated space is cut off here
                 means += " A kill or a power cut does that to a large commit that is being written."
@@ -334,7 +336,7 @@ def odd_entry(finding: FileFinding) -> Diagnosis:
     )
 
 
-def remark(finding: FileFinding, directory: DataDirectory) -> Diagnosis:
+def explain_note(finding: FileFinding, directory: DataDirectory) -> Diagnosis:
     """Explain one of the directory's notes."""
     if finding.kind == UNCHECKED and finding.file:
         return Diagnosis(finding, "No damage was found in the rest.", ASK_THE_SERVER)

@@ -26,7 +26,7 @@ from .data_owner import Owner, application_of, owner_of, steady, why_running
 from .data_places import DataPlace
 from .database_copies import DatabaseCopies
 from .deleted_databases import check_deletions
-from .diagnosis import ODD_ENTRY, UNCHECKED, WRONG_PAGES, Diagnosis, Diagnostician, odd_entry, remark
+from .diagnosis import ODD_ENTRY, UNCHECKED, WRONG_PAGES, Diagnosis, Diagnostician, explain_note, odd_entry
 from .disk import space_needed
 from .parting import Parting, describe_own_part, find_parting
 from .spares import why_left_behind
@@ -91,7 +91,7 @@ def inspect(
     directory.files = place.files  # those of `steady` are closed now
     damage += check_app_files(directory, member, place.shown, application)
     damage += _check_start(application, place.files)
-    notes = [remark(finding, directory) for finding in [*directory.notes, *unknown_files(directory)]]
+    notes = [explain_note(finding, directory) for finding in [*directory.notes, *unknown_files(directory)]]
     notes += check_both_missing(directory, owner, member)
     notes += _note_if_left_behind(left_behind)
     by_release: list[tuple[Diagnosis, bool]] = []
@@ -163,17 +163,18 @@ def read_and_check(
         directory.damage.append(FileFinding(directory.segments[0].file, "gap", what))
     if not (directory.has_all_pages and directory.last.index):  # there is no whole database to check
         return directory
-    for name, verdict in copies.check(progress).items():
-        if verdict.flaws:
-            flaw = verdict.flaws[0].removeprefix("*** in database main ***\n").partition("\n")[0]
+    for name, integrity in copies.check(progress).items():
+        if integrity.flaws:
+            flaw = integrity.flaws[0].removeprefix("*** in database main ***\n").partition("\n")[0]
             directory.damage.append(FileFinding(f"database {name}", WRONG_PAGES, f"SQLite says: {flaw}"))
         else:
-            directory.notes += [FileFinding(f"database {name}", UNCHECKED, reason) for reason in verdict.unchecked]
+            directory.notes += [FileFinding(f"database {name}", UNCHECKED, reason) for reason in integrity.unchecked]
     if failure := copies.failure:
         what = f"SQLite did not check all databases: {failure.message}. {failure.advice}"
         directory.notes.append(FileFinding("", UNCHECKED, what.rstrip(". ")))
-    holed = {f"database {name}" for name in directory.holed} - {finding.file for finding in directory.damage}
-    directory.damage += [FileFinding(file, WRONG_PAGES, "the log lacks some of its pages") for file in sorted(holed)]
+    incomplete = {f"database {name}" for name in directory.incomplete} - {finding.file for finding in directory.damage}
+    for file in sorted(incomplete):
+        directory.damage.append(FileFinding(file, WRONG_PAGES, "the log lacks some of its pages"))
     return directory
 
 

@@ -60,8 +60,8 @@ def values_in(content: bytes) -> Iterator[bytes]:
 
 
 def _is_sound(database: sqlite3.Connection) -> bool:
-    verdict = check(database, "a database of the member", lambda _: None)
-    return not verdict.flaws and database.execute(f"SELECT count(*) FROM ({_TABLES})").fetchone()[0] > 0
+    integrity = check(database, "a database of the member", lambda _: None)
+    return not integrity.flaws and database.execute(f"SELECT count(*) FROM ({_TABLES})").fetchone()[0] > 0
 
 
 def _content_of(database: sqlite3.Connection) -> bytes:

@@ -121,11 +121,11 @@ def ask_members(members: Sequence[StoredMember], ways: Iterable[Network]) -> Mem
             # The first way is the likeliest, so its error stays unless another one has found out more.
             if node.address not in nodes or _knowledge(node) > _knowledge(nodes[node.address]):
                 nodes[node.address] = node
-        answers = _sort(nodes.values(), known)
+        answers = _classify(nodes.values(), known)
         addresses = list(answers.listening)
         if not addresses or answers.members:
             break
-    answers = _sort(nodes.values(), known)
+    answers = _classify(nodes.values(), known)
     unknown = [address for address in answers.listening if address not in answers.unusable + answers.other_programs]
     answers.unusable += filter(_speaks_tls, unknown)
     return answers
@@ -159,7 +159,7 @@ def _knowledge(node: Node) -> int:
     return 1
 
 
-def _sort(nodes: Collection[Node], known: Collection[tuple[int, str]]) -> MemberAnswers:
+def _classify(nodes: Collection[Node], known: Collection[tuple[int, str]]) -> MemberAnswers:
     answers = MemberAnswers()
     for node in nodes:
         if node.error is None or _has_answered(node):

@@ -10,7 +10,7 @@ Everything is written and verified before anything in DIR changes. Then the syst
 RENAME_EXCHANGE). So at any moment, DIR is either the old directory or the new one. Until then, the file UNFINISHED
 marks the new one. Nodes never write to closed segments and snapshots, so both directories share these files.
 
-Two more marks tell the next run that the process was killed after the exchange, when the rest was still to be done:
+Two more markers tell the next run that the process was killed after the exchange, when the rest was still to be done:
 
     UNREPORTED             in DIR, until the application's files are corrected and the user has the next steps
     UNDOING.before-TIME    put into the recovered directory before an undo. If the directory with that name has it, the
@@ -65,7 +65,7 @@ def replace(directory: str, source: Folder, log: RecoveredLog, texts: Texts) -> 
     before = directory  # for messages, until it has a name
     is_exchanged = False
     try:
-        with _claimed(directory):
+        with _locked(directory):
             try:
                 before = _unused_name(directory, BEFORE)
                 _clean_up(directory)
@@ -78,7 +78,7 @@ def replace(directory: str, source: Folder, log: RecoveredLog, texts: Texts) -> 
                 exchange(directory, before)
                 is_exchanged = True
             finally:
-                # `exchange` can also fail after it has exchanged the names. Then the mark has come along.
+                # `exchange` can also fail after it has exchanged the names. Then the marker has come along.
                 is_exchanged = is_exchanged or os.path.exists(os.path.join(directory, UNFINISHED))
                 _clean_up(directory)
     except (OSError, Cancelled) as cause:
@@ -108,13 +108,13 @@ def is_half_exchanged(directory: str) -> bool:
 
 
 def _clean_up(directory: str) -> None:
-    """Remove incomplete directories, and the mark of a completed one. Failures do no harm."""
+    """Remove incomplete directories, and the marker of a completed one. Failures do no harm."""
     with suppress(OSError):
         for path in _directories_beside(directory, BEFORE):
             if _is_undone(path):
                 os.rename(path, _unused_name(directory, UNDONE))
             elif os.path.exists(os.path.join(path, UNFINISHED)):
-                # It is renamed first: half removed and without its mark, it would pass for an old directory.
+                # It is renamed first: half removed and without its marker, it would pass for an old directory.
                 os.rename(path, _unused_name(directory, NEW))
         for path in _directories_beside(directory, NEW):
             shutil.rmtree(path, ignore_errors=True)
@@ -150,12 +150,12 @@ def undo(directory: str, before: str, restore_others: Callable[[], None] = lambd
     place. Raises Error: then the directory is unchanged, unless the error's outcome says that it was applied.
     """
     directory = os.path.realpath(directory)
-    mark = UNDOING + mark_of(before)
-    with _claimed(directory):
+    marker = UNDOING + mark_of(before)
+    with _locked(directory):
         undone = _unused_name(directory, UNDONE)
         try:
             if not _is_undone(before):
-                _mark(directory, mark)
+                _create_marker(directory, marker)
                 exchange(directory, before)
             restore_others()
             os.rename(before, undone)  # from here on, another undo would take the recovery before this one back
@@ -164,26 +164,26 @@ def undo(directory: str, before: str, restore_others: Callable[[], None] = lambd
             error = cannot("rename", before, cause) if isinstance(cause, OSError) else Interrupted("interrupted")
             # Each of these steps can fail after the names were exchanged. Only the disk tells whether they were.
             recovered = _first_existing(undone, before + ASIDE, before)
-            if not os.path.lexists(directory) or not os.path.exists(os.path.join(recovered, mark)):
-                _unmark(directory, mark)
+            if not os.path.lexists(directory) or not os.path.exists(os.path.join(recovered, marker)):
+                _remove_marker(directory, marker)
                 raise error.amended(detail=_describe_unchanged(directory, before)) from None
             state = f"{directory} is in the state before the recovery; the recovered directory is {recovered}"
             advice = "" if recovered == undone else "Run this command again: it only finishes this undo."
             raise error.amended(Effect.APPLIED, detail=state, advice=advice) from None
-    _unmark(undone, mark)
+    _remove_marker(undone, marker)
     _log.info("undid the recovery of %s; the recovered directory is now %s", directory, undone)
     return undone
 
 
-def _mark(directory: str, mark: str) -> None:
+def _create_marker(directory: str, marker: str) -> None:
     """Put an empty file into a directory, which needs no space on a full disk. Raises OSError."""
-    os.close(os.open(os.path.join(directory, mark), os.O_WRONLY | os.O_CREAT | os.O_NOFOLLOW, 0o644))
+    os.close(os.open(os.path.join(directory, marker), os.O_WRONLY | os.O_CREAT | os.O_NOFOLLOW, 0o644))
     sync_directory(directory)
 
 
-def _unmark(directory: str, mark: str) -> None:
+def _remove_marker(directory: str, marker: str) -> None:
     with suppress(OSError):
-        os.unlink(os.path.join(directory, mark))
+        os.unlink(os.path.join(directory, marker))
 
 
 def _is_undone(before: str) -> bool:
@@ -197,14 +197,14 @@ def interrupted_undo(directory: str) -> str | None:
 
 
 def unreported(directory: str) -> str | None:
-    """The text of the mark UNREPORTED, if the directory has it."""
+    """The text of the marker UNREPORTED, if the directory has it."""
     with suppress(OSError):
         return small_files.read(os.path.join(directory, UNREPORTED)).decode(errors="replace")
     return None
 
 
 def mark_as_reported(directory: str) -> None:
-    _unmark(directory, UNREPORTED)
+    _remove_marker(directory, UNREPORTED)
 
 
 def check_replaceable(directory: str) -> None:
@@ -231,7 +231,7 @@ def is_mount_point(directory: str) -> bool:
 
 
 @contextmanager
-def _claimed(directory: str) -> Iterator[None]:
+def _locked(directory: str) -> Iterator[None]:
     """Keep a node from starting in the directory (from dqlite 1.16.5 on), and another dqshell from changing it. Raises
     Refused."""
     check_replaceable(directory)
@@ -274,13 +274,13 @@ def copies_undone(directory: str) -> list[str]:
 
 def is_put_aside(name: str) -> bool:
     """Whether a recovery has given the directory this name."""
-    return any(mark in name for mark in (NEW, BEFORE, UNDONE)) or name.endswith(REPLACED)
+    return any(infix in name for infix in (NEW, BEFORE, UNDONE)) or name.endswith(REPLACED)
 
 
-def _directories_beside(directory: str, mark: str, end: str = "") -> list[str]:
-    """The directories beside it with this mark in their names, the latest first."""
+def _directories_beside(directory: str, infix: str, end: str = "") -> list[str]:
+    """The directories beside it whose names have this `infix` before the time, the latest first."""
     parent, name = os.path.split(os.path.realpath(directory))
-    pattern = re.compile(re.escape(name + mark) + r"\d{8}-\d{6}(-\d+)?" + re.escape(end))
+    pattern = re.compile(re.escape(name + infix) + r"\d{8}-\d{6}(-\d+)?" + re.escape(end))
     try:
         neighbours = sorted(filter(pattern.fullmatch, os.listdir(parent)), reverse=True)
     except OSError:
@@ -390,12 +390,12 @@ def _data_files(names: Iterable[str]) -> set[str]:
     }
 
 
-def _unused_name(directory: str, mark: str) -> str:
+def _unused_name(directory: str, infix: str) -> str:
     """An unused name beside the directory, which contains the time."""
     neighbours: list[str] = []
     with suppress(OSError):  # whoever uses the name reports that
         neighbours = os.listdir(os.path.dirname(directory))
-    first = mark + strftime("%Y%m%d-%H%M%S", gmtime())
+    first = infix + strftime("%Y%m%d-%H%M%S", gmtime())
     end, number = first, 1
     # The copies of an application's files get the same end, and outlast an undo.
     while os.path.lexists(directory + end) or any(name.endswith(end) for name in neighbours):

@@ -537,7 +537,7 @@ def carry_out(recovery: Recovery) -> str:
     """Carry out the recovery. Returns the path of the target's old directory. Raises as `recover_directory.replace`
     does.
 
-    The new directory has the mark UNREPORTED, with the index of its last entry. Remove it after the next steps.
+    The new directory has the marker file UNREPORTED, with the index of its last entry. Remove it after the next steps.
     """
     members = [member.address for member in recovery.after]
     _log.info("recovering %s from %s, with the members %s", recovery.target.shown, recovery.source.shown, members)

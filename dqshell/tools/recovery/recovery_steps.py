@@ -78,9 +78,9 @@ def _before_the_start(recovery: Recovery) -> Iterator[NextStep]:
                 f"Copy {target.shown} to a machine with the address of {recovered.named(first)}, and go on there"
             )
         yield from machine.steps(target.shown)
-        yield from _own_copies(recovery, machine.root or target.shown)
+        yield from _about_lacking_files(recovery, machine.root or target.shown)
         return
-    yield from _own_copies(recovery, "the application's directory")
+    yield from _about_lacking_files(recovery, "the application's directory")
     # An application that keeps the role in a file of its own has a step that puts both back.
     if len(recovery.homes) > 1 and not is_of_this_machine(first.address) and not application.keeps_role:
         yield NextStep(
@@ -91,7 +91,7 @@ def _before_the_start(recovery: Recovery) -> Iterator[NextStep]:
     yield from application.steps_before_start(recovered, recovery.corrected is not None and not machine)
 
 
-def _own_copies(recovery: Recovery, root: str) -> Iterator[NextStep]:
+def _about_lacking_files(recovery: Recovery, root: str) -> Iterator[NextStep]:
     if recovery.machine and recovery.lacks:
         yield NextStep(f"Make sure that {root} has the member's former {listed(recovery.lacks)}")
 

@@ -52,14 +52,14 @@ def _candidates(view: View, node: Node, servers: str, given: str) -> Iterator[st
             return
         # A program may run several nodes. And before dqlite 1.16.5, a node has no file open until its first write.
         paths = in_use or [of_application, os.path.realpath(f"{process}/cwd")]
-        yield from (path for path in paths if _names(path, node))
+        yield from (path for path in paths if _belongs_to(path, node))
     if node.is_online:
         for path in given, of_application, folder_of_servers(servers):
-            if _names(path, node) and not view.runs_elsewhere(node, path) and why_running(path, ()):
+            if _belongs_to(path, node) and not view.runs_elsewhere(node, path) and why_running(path, ()):
                 yield path
 
 
-def _names(directory: str, node: Node) -> bool:
+def _belongs_to(directory: str, node: Node) -> bool:
     if not os.access(directory, os.R_OK):
         return False
     owner = owner_at(directory)

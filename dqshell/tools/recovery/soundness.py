@@ -133,17 +133,17 @@ def check(
         raise MachineError(f"cannot check {name}: {error}") from None
     except UnicodeError:
         unchecked = ["it has a name that is not UTF-8, which Python cannot pass to SQLite"]
-        return IntegrityResult(checker.verdict.flaws, unchecked)
+        return IntegrityResult(checker.result.flaws, unchecked)
     except MemoryError:
         raise MachineError(f"cannot check {name}: out of memory") from None
-    return checker.verdict
+    return checker.result
 
 
 class _Checker:
-    """One check with this PRAGMA, which fills in `verdict`. Its methods raise sqlite3.Error."""
+    """One check with this PRAGMA, which fills in `result`. Its methods raise sqlite3.Error."""
 
     def __init__(self, pragma: str, progress: ReportProgress) -> None:
-        self.verdict = IntegrityResult()
+        self.result = IntegrityResult()
         self.has_copy = False
         self._pragma = pragma
         self._progress = progress
@@ -161,10 +161,10 @@ class _Checker:
                 copy.set_progress_handler(self._must_stop, _STEPS_PER_INTERRUPT_CHECK)
                 unknown = skip_unknown(copy)  # this connection has not met them yet
                 self._check_copy(copy, unknown)
-            if not unknown and not self.verdict.unchecked:  # the copy has passed as it is, but without these
-                self.verdict.unchecked.append(f"{THIS_SQLITE} cannot compute the CHECK constraints")
+            if not unknown and not self.result.unchecked:  # the copy has passed as it is, but without these
+                self.result.unchecked.append(f"{THIS_SQLITE} cannot compute the CHECK constraints")
         if unknown:
-            self.verdict.unchecked.insert(0, cannot_read(unknown))
+            self.result.unchecked.insert(0, cannot_read(unknown))
 
     def _must_stop(self) -> bool:
         self._progress("checking it")
@@ -180,10 +180,10 @@ class _Checker:
             if not failure:
                 return
             if objects:
-                self.verdict.unchecked.append(f"{THIS_SQLITE} cannot compute {named(objects)} ({failure})")
+                self.result.unchecked.append(f"{THIS_SQLITE} cannot compute {named(objects)} ({failure})")
                 self._simplified |= simplify(copy, objects)
         if failure := self._failure_of_run(copy):
-            self.verdict.unchecked.append(f"{THIS_SQLITE} cannot run the check ({failure})")
+            self.result.unchecked.append(f"{THIS_SQLITE} cannot run the check ({failure})")
 
     def _failure_of_run(self, connection: sqlite3.Connection) -> str:
         """Run the check. Returns SQLite's error if it has given up because it cannot compute something, or else ""."""
@@ -205,9 +205,9 @@ class _Checker:
         if not flaws and len(complaints) == _MAX_COMPLAINTS:  # damage may come after any number of the others
             with closing(connection.execute(f"PRAGMA {self._pragma}({_UNLIMITED_COMPLAINTS})")) as rows:
                 flaws = next(([complaint] for (complaint,) in rows if not computed.explains(complaint)), [])
-        self.verdict.flaws.extend(flaws)
+        self.result.flaws.extend(flaws)
         if computed.differing:
-            self.verdict.unchecked.append(
+            self.result.unchecked.append(
                 f"{THIS_SQLITE} computes other values for {named(computed.differing)} than were stored or accepted"
             )
 
