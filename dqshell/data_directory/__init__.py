@@ -1,5 +1,8 @@
 """Read a dqlite node's data directory without libdqlite: decode its files into entries and pages.
 
+A data directory has no file that SQLite could open, and the protocol cannot reach a node that does not start. So
+`inspect`, `recover`, `history`, `archive` and `backup --directory` read the node's own files through this package.
+
     directory      everything in a directory: start with `read_directory`
     description    what that returns
     pages          the pages of its databases, from a snapshot and the log

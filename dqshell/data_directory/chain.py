@@ -1,8 +1,19 @@
 """Choose the segments that form the log.
 
-In a sound directory, their names are enough. After an accident, closed segments may overlap: a node was killed while
-it cut its log short, two nodes have used one directory, or files of an older copy or of another node were added. Then
-their entries decide. A node goes by the names alone, and may choose worse (see start.py).
+In an undamaged directory, their names are enough. After an accident, closed segments may overlap: a node was killed
+while it cut its log short, two nodes have used one directory, or files of an older copy or of another node were added.
+Then their entries decide (see `_best_of`). A node goes by the names alone, and may choose worse (see start.py).
+
+With a snapshot up to entry 100, `chain` sorts these files into the fields of a Chain, which log.py then reads:
+
+    1-20            older     a gap follows it, but the snapshot has the missing entries
+    61-120          used
+    70-80           strays    61-120 has the same entries
+    121-150         used
+    171-200         cut_off   the entries 151 to 170 are nowhere
+    open-1          opened
+
+The snapshot "covers" the entries up to its index: their effect is in it, so the log does not need them.
 """
 
 from __future__ import annotations
@@ -67,7 +78,7 @@ def chain(files: Folder, snapshot: int, without: Collection[str] = ()) -> Chain:
 
 
 def _is_segment(files: Folder, segment: ClosedSegment) -> bool:
-    """Whether a file is a segment. Nodes also take one for it that is called 2026-01."""
+    """Whether a file is a segment. A node would mistake any file with a name such as 2026-01 for one."""
     if not 0 < segment.first <= segment.last:
         return False
     return segment.file == closed_name(segment.first, segment.last) or bool(read_contents(files, segment.file).items)
@@ -164,7 +175,7 @@ def _paths_in(files: Folder, segment: ClosedSegment, covered: int) -> Iterator[_
 
 
 def _link(paths: Sequence[_Path]) -> None:
-    """Extend each path backwards: by the one that begins earliest among those that reach it and agree with it."""
+    """Give each path its predecessor: of the paths that adjoin or overlap it with equal entries, the earliest one."""
     # In this order, each candidate has been extended already.
     by_end = sorted((path for path in paths if path.last >= path.first), key=lambda path: path.last)
     ends = [path.last for path in by_end]
@@ -180,7 +191,8 @@ def _link(paths: Sequence[_Path]) -> None:
 def _best_of(files: Folder, group: Sequence[ClosedSegment], covered: int, *, goes_on: bool) -> list[ClosedSegment]:
     """The best log that overlapping segments form. `goes_on`: other segments follow them.
 
-    It has no gap, and then the most committed transactions. Among equals, the later term wins, as in an election.
+    A candidate without a gap comes first, then the one with the most committed transactions. Among equals, the later
+    term wins, as in an election.
     """
     paths = [path for segment in group for path in _paths_in(files, segment, covered)]
     _link(paths)

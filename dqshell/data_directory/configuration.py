@@ -1,5 +1,8 @@
-"""Decode and encode the members of a cluster, as stored in an entry or a snapshot (dqlite src/raft/configuration.c,
-uv_snapshot.c).
+"""Decode and encode the members of a cluster, as an entry of the log or a snapshot stores them.
+
+Raft calls the list of members the "configuration". Each change of the members is an entry with the whole new list, and
+a snapshot has the list of its time. So the last such list names the members of a stopped node's cluster. The formats
+are those of dqlite's src/raft/configuration.c and uv_snapshot.c:
 
     members   u8 format, u64 number of members; for each: u64 id, address with a NUL, u8 role. Fields are not aligned.
               The end is padded to a multiple of 8 bytes, with arbitrary data

@@ -1,4 +1,13 @@
-"""List the entries of one file, whatever its name is and whether or not it belongs to the log."""
+"""List the entries of one file, whatever its name is and whether or not it belongs to the log.
+
+To decide which files form the log (chain.py), or what the log lacks (left_out.py), the entries of different files must
+be compared. So each entry gets a Fingerprint. A node writes entries in batches that share a checksum (see segments.py).
+If only the data of a batch is damaged, its entries become None, and the later ones keep their positions:
+
+    batches in the file     [a]  [b, c: wrong checksum]  [d]
+    SegmentContents.items    a    None, None              d
+    SegmentContents.sound    a
+"""
 
 from __future__ import annotations
 
@@ -54,7 +63,7 @@ def fingerprint(source: ByteSource, entry: Entry) -> Fingerprint:
 
 
 def read_contents(files: Folder, name: str) -> SegmentContents:
-    """Read a file as a segment. Raises OSError only if that says nothing about the file."""
+    """Read a file as a segment. Raises OSError only if this process lacks the permission, descriptors or memory."""
     contents = SegmentContents()
     try:
         with files.source(name) as source:

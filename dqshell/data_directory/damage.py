@@ -1,4 +1,15 @@
-"""Describe damage to a data directory."""
+"""Describe damage to a data directory: what is wrong with a file, and which entries are lost through it.
+
+The decoders of this package raise Damaged at the first wrong byte. `read_directory` must go on after that, so it turns
+each such error into a FileFinding, and adds up what the damage costs. If a byte of entry 130 is wrong in a log of 200
+entries:
+
+    FileFinding   names the segment, the offset, and the entries that cannot be read
+    LostEntries   has the entries 130 to 200, because a log cannot be applied beyond a missing entry
+
+LeftOut counts transactions outside the log, such as those in a segment that somebody has renamed.
+tools/recovery/diagnosis.py explains the findings to the user.
+"""
 
 from __future__ import annotations
 
@@ -138,7 +149,7 @@ def is_about_this_process(error: Exception) -> bool:
 
 
 def finding(file: str, error: Damaged | OSError, first: int = 0, last: int = 0) -> FileFinding:
-    """The finding for an error in a file. One that says nothing about the file is raised again."""
+    """The finding for an error in a file. An error that `is_about_this_process` is raised again instead."""
     if is_about_this_process(error):
         raise error
     if isinstance(error, CutOff):

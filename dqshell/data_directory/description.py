@@ -1,4 +1,10 @@
-"""What a data directory contains, as `read_directory` has found it."""
+"""Define the classes that describe the content of a data directory.
+
+DataDirectory is the result of `read_directory` (directory.py). It has the snapshots, the segments, the members and the
+damage, but no pages of databases. `inspect` shows it, and `recover` compares those of several nodes by their
+LogPosition, as an election does: the term counts first, so LogPosition(term=5, index=90) is newer than
+LogPosition(term=4, index=120).
+"""
 
 from __future__ import annotations
 
@@ -38,7 +44,7 @@ class Snapshot:
     wal: bool = False  # a database in it has a WAL, as before dqlite 1.17
     sound: bool = False  # neither file is damaged
     has_meta: bool = True  # nodes ignore a snapshot without its second file
-    headers: Mapping[str, bytes] = field(default_factory=dict)  # that of each database
+    headers: Mapping[str, bytes] = field(default_factory=dict)  # the SQLite header of each database
     deleted: list[str] = field(default_factory=list)  # the databases whose header says that they have no pages
     half_deleted: list[str] = field(default_factory=list)  # those of them that have further pages all the same
 
@@ -78,8 +84,11 @@ class DataDirectory:
 
     @property
     def snapshot(self) -> Snapshot | None:
-        """The newest undamaged snapshot. If there is none: none if the log is whole, or else the newest one, because
-        reading a part of it is better than nothing."""
+        """The snapshot from which the databases are rebuilt: the newest undamaged one.
+
+        If all are damaged, it is None if the log has every entry from the first on. Otherwise it is the newest one,
+        because reading a part of it is better than nothing.
+        """
         for snapshot in reversed(self.snapshots):
             if snapshot.sound:
                 return snapshot

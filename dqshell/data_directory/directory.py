@@ -1,4 +1,18 @@
-"""Read a data directory the way a node does, but without changing anything."""
+"""Read a data directory the way a node does, but without changing anything.
+
+A node that meets damage fails to start, or renames the file and goes on without it. `read_directory` instead collects
+all damage in a DataDirectory, and reads as far as it can. It is the entry point of this package, and takes these steps:
+
+    1. Read the term and the vote from metadata1 and metadata2.
+    2. Check all snapshots, and take the databases from the newest undamaged one.
+    3. Choose the segments of the log (chain.py), and apply their entries after that snapshot (log.py).
+    4. Compare all other files with the log, to find transactions that it lacks (left_out.py, misplaced.py).
+
+No database is kept here. A caller that needs pages passes a Collector (pages.py), which receives them in order.
+
+An open segment is "stale" if it was left from an older copy of the directory. Its name does not show that, but its
+entries do: if open-1 has entries of term 3 after the log has reached term 5, everything is read again without open-1.
+"""
 
 from __future__ import annotations
 
@@ -78,7 +92,7 @@ class _FirstPages(Collector):
         self.longer: set[str] = set()  # the databases of which it has seen more than the first page
         self.is_watching = False  # the pages come from an open segment, which may be stale
         self.went_back = False  # while it was watching, a header was older than the one before
-        self.is_wanted = False  # by the collector: the first page that comes next
+        self.is_wanted = False  # the other collector wants the page 1 that `take` gets next
 
     def deleted(self) -> list[str]:
         """The databases that are deleted by now."""
@@ -266,7 +280,7 @@ class _DirectoryReader:
         return chosen.strays
 
     def check_incomplete_snapshots(self) -> None:
-        """Count what is lost. Even a part of a snapshot shows up to which entry the log once went."""
+        """Count the lost entries. Even the name of an incomplete snapshot shows how far the log once went."""
         directory = self.directory
         end = max([snapshot.index for snapshot in directory.snapshots], default=0)
         newest = None
@@ -344,7 +358,11 @@ class _DirectoryReader:
             directory.last = LogPosition(entry.term, entry.index)
 
     def take_members(self, source: ByteSource, entry: Entry) -> None:
-        """Take in an entry with members, and note if it looks like that of a recovery. Raises Damaged."""
+        """Take in an entry with members, and note if a recovery seems to have written it. Raises Damaged.
+
+        The signs are that it begins a term with a single voter, that it changes several voters at once, or that its
+        term falls, or jumps by TERM_STEP or more.
+        """
         directory, old = self.directory, self.directory.configuration
         is_latest = not old or entry.index > old.index  # otherwise, those of the snapshot count
         try:

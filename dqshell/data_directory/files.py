@@ -1,6 +1,13 @@
 """Open the files of a data directory: of a stopped node, of a running one, or in an archive.
 
-Everything that reads a directory takes a `Folder`, or one of its subclasses, so that it need not know where they are.
+Everything that reads a directory takes a `Folder`, or one of its subclasses, so that it need not know where the files
+are:
+
+    Folder         the directory of a stopped node
+    HeldFolder     that of a running node, which renames and deletes files; they are all held open
+    Subfolder      files that somebody has moved into a subfolder (see misplaced.py)
+
+The subclasses for tar files and for dqshell's archives are in tools/recovery.
 """
 
 from __future__ import annotations

@@ -1,4 +1,11 @@
-"""Read the header of an SQLite database: the start of its first page (https://sqlite.org/fileformat2.html)."""
+"""Read the header of an SQLite database: the start of its first page (https://sqlite.org/fileformat2.html).
+
+dqlite replicates whole pages, so a snapshot or an entry with page 1 tells the size of its database without any SQL.
+
+`is_older` uses that to notice files from an older copy of a data directory. Without auto_vacuum, only VACUUM shrinks a
+database, and VACUUM raises the version of the schema. So a header with 40 pages and version 7 cannot follow one with 50
+pages and version 7.
+"""
 
 MAGIC = b"SQLite format 3\0"
 HEADER_SIZE = 100

@@ -1,4 +1,15 @@
-"""Find transactions that are in a segment file, but not in the log that was assembled from the directory."""
+"""Find transactions that are in a segment file, but not in the log that was assembled from the directory.
+
+A data directory may have segments that are no part of its log: they overlap others, or were renamed or moved. A
+recovery would drop their transactions, so the user must learn how many there are. An entry counts as present if the log
+has an equal one at the same index, or if the log has no entry there, but its snapshot reaches that far:
+
+    the log                     a snapshot up to entry 100, and the entries 101 to 150
+    the other file              the entries 141 to 155, of which 141 to 150 equal those of the log
+    left out                    the transactions among 151 to 155
+
+If the name of the file does not tell its indexes, as with open-1, an equal entry anywhere in the log counts.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +56,7 @@ class LogComparison:
         return LeftOut(name, lacking, is_certain=bool(first) or not self._covered)
 
     def _ends_before_snapshot(self, items: Sequence[ReadEntry]) -> bool:
-        """Whether entries are from an older copy: a later term has begun since, or a database has grown."""
+        """Whether these entries are older than the snapshot: it has a later term, or one of its databases is larger."""
         snapshot = self._snapshot
         if not (snapshot and items):
             return False

@@ -1,4 +1,15 @@
-"""Read a log from its segments the way a node does, but without changing anything."""
+"""Read a log from its segments the way a node does, but without changing anything.
+
+chain.py chooses the segments. LogReader numbers their entries, checks them, and passes each to a callback, for
+`read_directory`, `history` and `archive`. An entry builds on those before it, so the readable log ends at the first
+damaged entry that is needed. Later ones are only counted, to tell the user what is lost. With a snapshot up to entry
+100, and segments up to entry 200:
+
+    entry 90 is damaged     the damage is reported, and reading goes on, because the snapshot "covers" that entry
+    entry 130 is damaged    the log ends with entry 129, and `loss` returns the entries 130 to 200
+
+Within a segment, entries are stored in batches, each of which has its own checksums (see segments.py).
+"""
 
 from __future__ import annotations
 
@@ -63,7 +74,7 @@ class LogReader:
         self.file = ""  # the segment that is being read
         self.repeats = RepeatFinder(files)
         self.lost: Counter[str] = Counter()  # transactions after the end of the readable log, by database
-        self.recognised = 0  # entries there of which we know what they are
+        self.recognised = 0  # how many entries after that end could be decoded
         self.may_go_on = False  # whether an open segment has an unknown number of further entries
 
     def loss(self, last: int, end: int) -> LostEntries | None:

@@ -6,7 +6,9 @@
 
 Blocks are linked: a match can refer up to 64 KiB back, into earlier blocks.
 
-liblz4 does it, if it is installed: libdqlite and systemd depend on it. Otherwise, plain Python does.
+liblz4 decompresses the blocks if it is installed, which is likely, because libdqlite and systemd depend on it.
+Otherwise, the slower decoder in plain Python is used, with the checksum XXH32 at the end of this file. pages.py calls
+`decompress` for each compressed snapshot.
 """
 
 from __future__ import annotations

@@ -1,7 +1,11 @@
 """Read metadata1 and metadata2: the term of a node, and its vote (dqlite src/raft/uv_metadata.c).
 
-Both have 32 bytes and no checksum. Odd versions are written to metadata1, even ones to metadata2. The greater version
-is valid.
+A node must remember both across restarts, or it could vote twice in one election. It writes the two files in turn, each
+time with the next version number: odd versions to metadata1, and even ones to metadata2. The file with the greater
+version is valid. So if metadata1 has version 7 and term 3, and metadata2 has version 8 and term 4, the node is in term
+4.
+
+Both files have 32 bytes and no checksum: u64 format, u64 version, u64 term, u64 id of the node that got the vote.
 """
 
 from __future__ import annotations

@@ -3,6 +3,14 @@
 A node that receives a snapshot deletes its closed segments. If it was killed soon after, libraft before July 2021 named
 the open ones as if they began with entry 1 (canonical/raft#218). By these names, the snapshot has their entries. In
 fact, they follow it.
+
+For example, after a snapshot up to entry 500, the entries 501 to 520 end up in a segment named 1-20. Whoever trusts
+that name skips these 20 entries. Two signs give such a segment away:
+
+    it writes a header of a database that is newer than the one in the snapshot (see `is_older` in header.py)
+    its "entry 1" is not the list of members in term 1, with which every log begins
+
+`read_directory` reports such segments as damage, and reads the log without them.
 """
 
 from __future__ import annotations
@@ -69,6 +77,7 @@ def _begins_a_log(files: Folder, segment: ClosedSegment) -> bool:
 
 
 def _has_false_start(items: Sequence[ReadEntry | None], first: int) -> bool:
+    """Whether the entries are numbered from 1 on, although the first of them cannot be the first of a log."""
     return first == 1 and any(item and not _is_first_entry(item.entry) for item in items[:1])
 
 
@@ -77,7 +86,7 @@ def _has_older_pages(items: Sequence[ReadEntry | None], snapshot: Snapshot) -> b
 
 
 def _headers(items: Sequence[ReadEntry | None], snapshot: Snapshot) -> list[tuple[bytes, bytes]]:
-    """Each header that these entries write, with that of the same database in the snapshot."""
+    """Pair each header of a database that these entries write with the header of that database in the snapshot."""
     return [(item.header, snapshot.headers.get(item.database or "", b"")) for item in items if item and item.header]
 
 

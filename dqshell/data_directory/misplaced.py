@@ -1,13 +1,15 @@
 """Find the files of a log that somebody has renamed, or moved into a subfolder.
 
-That is common advice for a node that does not start. No node reads such files, and neither does the log that
-`read_directory` returns. But they may have its end:
+People do that to get a node to start. No node reads such files, and they are no part of the log that `read_directory`
+returns. But they may have its newest entries, which a recovery must not drop unannounced. If the log ends with entry
+150, and old/ has a segment with the entries 151 to 180, that segment is reported as damage.
 
-    what it is                                         how it is reported
-    a segment or snapshot that continues the log       damage, with the name that it should have
-    any other segment with transactions of its own     in `left_out`
-    a whole data directory, or a snapshot without its  a note of the kind NEWER if it has more than the log. It may be
-    name                                               another node's, so it is never damage
+    what is found                                           how it is reported in the DataDirectory
+    a segment or snapshot that continues the log            in `damage`, with the name that it should have
+    any other segment with transactions that the log lacks  in `left_out`
+    a whole data directory, or a snapshot under any name    in `notes`, as NEWER if it has more than the log
+
+The last kind may be another node's data, so it is never damage.
 """
 
 from __future__ import annotations
@@ -37,7 +39,7 @@ _PACKED = (".gz", ".bz2", ".xz", ".zst", ".lz4", ".zip", ".packed")
 class MisplacedFiles:
     """Compares the files that no node reads with the log, and adds its findings to the `directory`.
 
-    `headers`: that of each database at the end of the log. `read`: reads a subfolder as a data directory.
+    `headers`: the SQLite header of each database after the log. `read`: reads a subfolder as a data directory.
     """
 
     def __init__(
@@ -193,7 +195,7 @@ class MisplacedFiles:
             self.end = max(self.end, segment.last)
 
     def _continues(self, segment: ClosedSegment, items: Mapping[int, ReadEntry | None]) -> bool:
-        """Whether a segment has the next entries. It has not if the node has gone on without it."""
+        """Whether a segment has the entries that the log needs next; False if the node has gone on without it."""
         directory = self._directory
         index = min((index for index in self._wanted if segment.first <= index <= segment.last), default=0)
         if not index:

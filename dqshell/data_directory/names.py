@@ -1,13 +1,17 @@
 """Interpret the file names in a data directory (dqlite src/raft/uv.c, uv_list.c).
 
-metadata1, metadata2      term and vote
-FIRST-LAST                closed segment; nodes write 16 digits each, and also read fewer
-open-N                    open segment; its name does not say which entries it has, so only SQLite's check of the
-                          database, or another node's directory, shows that a closed segment before it is missing
-snapshot-TERM-INDEX-TIME  data of a snapshot; the same with .meta: its members
-dqlite-lock               locked while a node runs, from dqlite 1.16.5 on
-corrupt-TIME-NAME         renamed by a node that could not read it
-tmp-NAME                  incomplete
+The names tell most of what a directory has, without any file being read. Somebody may have moved or renamed a file, so
+`segment_in`, `snapshot_in` and `original_name` also recognise a name with additions, such as
+0000000000000001-0000000000000020.bak.
+
+    metadata1, metadata2      term and vote
+    FIRST-LAST                closed segment; nodes write 16 digits each, and also read fewer
+    open-N                    open segment; its name does not say which entries it has, so only SQLite's check of the
+                              database, or another node's directory, shows that a closed segment before it is missing
+    snapshot-TERM-INDEX-TIME  data of a snapshot; the same with .meta: its members
+    dqlite-lock               locked while a node runs, from dqlite 1.16.5 on
+    corrupt-TIME-NAME         renamed by a node that could not read it
+    tmp-NAME                  incomplete
 """
 
 from __future__ import annotations

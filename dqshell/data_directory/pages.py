@@ -1,9 +1,19 @@
-"""Pass the pages of databases, from a snapshot (dqlite src/fsm.c) and from entries of the log, to a collector.
+"""Pass the pages of databases, from a snapshot and from entries of the log, to a collector.
 
-snapshot  u64 format, u64 number of databases, then these; possibly compressed (see lz4.py)
-database  name (text, padded), u64 size of the main file, u64 size of the WAL, the main file, the WAL
-WAL       SQLite's own, with the newer pages: a header of 32 bytes; for each page u32 number, u32 number of pages
-          after a commit, 16 bytes more, the page. Numbers are big-endian here, as in the main file.
+dqlite stores no SQL, only pages. A database is rebuilt by taking its pages from the snapshot, and then overwriting them
+with those of each later transaction. The databases may be larger than memory, so the pages are streamed to a Collector,
+which says which ones it wants:
+
+    sizes = SizeCollector()           # wants only page 1 of each database
+    read_directory(path, sizes)
+    sizes.bytes                       # {"shop": 8192}
+
+The format of a snapshot is that of dqlite's src/fsm.c:
+
+    snapshot  u64 format, u64 number of databases, then these; possibly compressed (see lz4.py)
+    database  name (text, padded), u64 size of the main file, u64 size of the WAL, the main file, the WAL
+    WAL       SQLite's own, with the newer pages: a header of 32 bytes; for each page u32 number, u32 number of pages
+              after a commit, 16 bytes more, the page. Numbers are big-endian here, as in the main file.
 """
 
 from __future__ import annotations

@@ -1,5 +1,12 @@
 """Write a log that forms a new cluster: the log of a stopped node, and then an entry with new members.
 
+A cluster that has lost its majority cannot commit a change of its members. So `recover` appends that entry to the log
+of a stopped node by itself. This module plans the files and verifies them; tools/recovery/recover_directory.py writes
+them.
+
+    entry 200    term 7            the last entry of the old log
+    entry 201    term 1,000,007    the new members, with this node as the only voter
+
 dqlite's own recovery (raft_recover) gives this entry the term 1. A survivor whose log ends in a higher term then wins
 the election, and removes the entry. Our entry gets a higher term than all entries and votes in the directory, so it
 stays. Every member that is a voter by its own log votes for this node, and then receives the missing entries.
@@ -128,7 +135,10 @@ def find_flaw(log: RecoveredLog, new: DataDirectory) -> str:
 
 
 def _unannounced_loss(old: DataDirectory, new: DataDirectory, covered: int) -> str:
-    """Read each old file by itself, however the log was chosen. The new log must lack just what was announced."""
+    """Say which transactions of an old file the new log lacks, beyond the losses that the user was told of; or "".
+
+    Each old file is read by itself, so this check does not depend on how the segments of the log were chosen.
+    """
     old_entries = {index: entry for index, entry in new.entries.items() if index <= old.last.index}
     old_entries |= {index: entry for index, entry in old.entries.items() if index <= covered}  # in the snapshot
     comparison = LogComparison(old_entries, new.snapshot)

@@ -3,7 +3,15 @@
 The name of an open segment does not say which entries it has. If it comes from an older copy, or was copied once while
 it was open and again when it was closed, a node applies its entries a second time.
 
-But transactions may repeat each other, too, byte for byte. So equal entries count only if chance hardly explains them.
+But a program may also write the same transaction again and again, byte for byte. So equal entries count as a repeat
+only if chance hardly explains them. With a letter for each entry:
+
+    closed segment    open segment    result
+    A B C D E         A B C           a repeat: it begins where a segment begins, and has nothing else
+    A B C D E         B C D E F       a repeat: four entries that the log has only once are equal. F continues the log
+    A B A B A         B A B           no repeat: the log has each of these entries several times
+
+log.py reports a repeat as damage, and skips its entries.
 """
 
 from __future__ import annotations
@@ -69,7 +77,7 @@ class RepeatFinder:
             return RepeatedPart(starts[begin], count, goes_on=False)
         if sum(occurrences[entry] == 1 for entry in own[:count]) < _MIN_EQUAL_ENTRIES:
             return None
-        # In a cycle of transactions, the same entry comes before both.
+        # If a program repeats a cycle of transactions, the same entry precedes the match and the open segment.
         if begin and known[begin - 1] == self._fingerprints(log[-1])[-1]:
             return None
         return RepeatedPart(file, count, goes_on=count < len(own) and begin + count == len(known))

@@ -1,5 +1,9 @@
-"""Read and write segments, the files with the entries of the log (dqlite src/raft/uv_segment.c, uv_encoding.c), and the
-commands in these (src/command.c).
+"""Read and write segments, the files with the entries of the log.
+
+This is the lowest layer of reading a log: it decodes the bytes of one file, and log.py joins the files. A segment
+consists of batches, which are the entries that a node wrote at once. An entry is a command, a list of members
+(configuration.py), or a barrier without content. The formats are those of dqlite's src/raft/uv_segment.c, uv_encoding.c
+and src/command.c:
 
     file     u64 format, then batches without gaps
     batch    u32 CRC of the header (from the number of entries on), u32 CRC of the data,
@@ -8,8 +12,9 @@ commands in these (src/command.c).
              u32 truncate, u8 commit, 3 unused, u32 number of pages, u16 size of a page, 2 unused, u64 number of each
              page, the pages
 
-A closed segment has no free space. An open one was allocated in advance, so zeros follow its last batch. Only one type
-of command changes anything: the pages of a transaction.
+A closed segment has no free space. An open one was allocated in advance, so zeros follow its last batch. Only commands
+of type 2 change anything: they have the pages of one transaction, which dqlite calls "frames". An INSERT that changes
+the pages 1 and 5 of the database shop is read as Frames with `database` "shop" and `numbers` [1, 5].
 """
 
 from __future__ import annotations

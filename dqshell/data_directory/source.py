@@ -1,4 +1,8 @@
-"""Read parts of a file, which may be larger than memory, and compute the checksums of nodes."""
+"""Read parts of a file that may be larger than memory, and compute the CRC with which nodes protect their files.
+
+All decoders of this package read through a ByteSource. A damaged file may claim any offset and any length, so a read
+beyond the end raises CutOff before any memory is allocated. Each read from the disk also checks for Ctrl-C.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,11 @@
 """Find open segments that are left from an older copy of the directory, for code that reads only the log.
 
-`read_directory` decides which ones are stale, but it reads everything. So it is asked only if an entry looks older than
-those before it.
+If somebody copies an old backup of a data directory over a newer one, an old open-1 may lie beside newer closed
+segments. Its name does not say which entries it has, so a reader takes them for the newest ones. They give themselves
+away by going back in time: an entry of term 3 follows one of term 5, or a database shrinks without a VACUUM.
+
+`read_directory` decides which segments are stale, but it reads everything, including the snapshots. `history` needs
+only the log. So it shows each entry to a StaleWatch, which calls `read_directory` only after such a sign.
 """
 
 from __future__ import annotations

@@ -1,6 +1,14 @@
 """Predict whether a node starts with its directory, and with which log (dqlite src/raft/uv.c, uv_segment.c).
 
-This follows the node's steps, also where they lose data, and changes no file. libraft 0.15 and dqlite 1.18.7 agree.
+A node chooses its segments by their names, drops what follows damage, and may then start with less than the files hold.
+tools/recovery/diagnosis.py must tell the user what will happen, and whether a remedy such as moving a file away would
+help. So this module imitates the node's steps, also where they lose data, and changes no file. libraft 0.15 and dqlite
+1.18.7 take the same steps.
+
+For a log with the closed segments 1-100 and 101-200, and no snapshot:
+
+    1-100 has a wrong checksum      the node does not start: `fails_at` names that file
+    101-200 has a wrong checksum    the node renames that file, tries again, and starts: `last` is 100
 """
 
 from __future__ import annotations
@@ -163,15 +171,15 @@ class _Node:
 
 
 def _is_short(contents: SegmentContents) -> bool:
-    """Whether reading fails, which a node does not call corrupt."""
+    """Whether the file is unreadable or ends too early. A node then gives up without a second attempt."""
     return isinstance(contents.error, OSError) or (isinstance(contents.error, CutOff) and contents.size > 0)
 
 
 def sort_as_a_node(closed: Collection[ClosedSegment], opened: int) -> list[ClosedSegment]:
     """Sort closed segments as a node does, together with so many open ones.
 
-    It takes a segment for the later one unless the other begins after its end. If segments overlap, their order then
-    depends on the algorithm, and even on the number of open ones. This is the merge sort of glibc.
+    A node sorts A before B only if B begins after the end of A. If segments overlap, their order then depends on the
+    algorithm, and even on the number of open ones. So this imitates the merge sort of glibc.
     """
     listed = [*sorted(closed, key=lambda segment: segment.file), *[_OPEN] * opened]
     return _merge_sort(listed)[: len(closed)]

@@ -1,7 +1,8 @@
 """Follow the end of a running node's log, to see which transactions arrive.
 
-Reading a whole directory takes as long as its databases are large. But a node appends only to open segments. So note
-where those end, and read on from there:
+`health --write` and the wait for a node to catch up use this to see whether a test write has reached this machine's
+node. Reading a whole directory takes as long as its databases are large. But a node appends only to open segments. So
+note where those end, and read on from there:
 
     with closing(LogTail(path, "shop")) as tail:
         ...  # a client commits
@@ -27,7 +28,7 @@ from .source import ByteSource
 
 
 class StoredTransaction(NamedTuple):
-    """`pages`: the numbers of those that it writes. `header`: that of the database; empty without the first page."""
+    """A transaction in the log: the numbers of the `pages` that it writes, and the `header` if page 1 is among them."""
 
     pages: set[int]
     header: bytes
@@ -64,7 +65,7 @@ class LogTail:
             self._followed.popitem()[1].file.close()
 
     def read(self) -> list[StoredTransaction]:
-        """Those that have arrived since the last call."""
+        """The transactions that have arrived since the last call."""
         before, self._names = self._names, set(self._files.names())
         self._follow_open_segments()
         transactions = [one for segment in self._followed.values() for one in self._read_on(segment)]
