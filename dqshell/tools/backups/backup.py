@@ -1,6 +1,14 @@
 """Make and verify backups: a file that sqlite3 can open, and a manifest beside it.
 
-A backup comes from a node, whose WAL is merged into the main file, or from a data directory, without asking its node.
+`dqshell backup shop shop.db` leaves two files:
+
+    shop.db         the database as one SQLite file, without a WAL
+    shop.db.json    the manifest: the node, the time, the size and the SHA-256, which `verify` compares later
+
+`back_up` gets the database from a node (see dump.py), and merges its WAL into the main file. `extract` rebuilds it from
+a data directory, without asking its node. Both write under a temporary name, and let SQLite check the copy, so a file
+with the final name is always complete. A damaged copy is kept, because it may be all that is left, but gets no
+manifest.
 """
 
 from __future__ import annotations

@@ -1,10 +1,18 @@
 """Restore a large file: load it in batches beside the old tables, and then swap both in one transaction.
 
+A large file does not fit into one transaction (see restore.py), but programs must never see half of it. So its tables
+are "staged": they are created under temporary names (see staging.py). For a table books:
+
+    first transaction    create the empty table dqshell_restore_1a2b3c4d_books
+    many transactions    insert the rows into it, and create its indexes
+    last transaction     the "swap": drop the old books, and rename the staged table to books
+
 Until the swap, programs use the old content, and a restore that stops has changed nothing of it. If there is no room
 for both, or the user wants it so, the caller saves the old content, and the first transaction drops it. The rows are
 staged even then, so a program finds no table at all rather than a half-filled one.
 
-The session needs commit tokens. They settle a COMMIT without an answer, so each batch is applied exactly once.
+The session needs commit tokens: a number that each transaction writes into a small table. If a COMMIT gets no answer,
+that number tells whether it was applied. So each batch is applied exactly once.
 """
 
 from __future__ import annotations
@@ -45,8 +53,8 @@ class BatchedRestore:
         self._force = force
         self._empties = empties
         self._saved = saved
-        # An index that grows with the rows is slow, and makes many large commits instead of one. But creating that of
-        # a very large table afterwards would take too long.
+        # Most indexes are created late, after the rows: filling an indexed table is slow, and makes many large commits.
+        # But for a very large table, that one statement would take too long, so its indexes are created early.
         indexes = self._source.indexes
         self._early = [index for index in indexes if self._source.count(index.table) > _MAX_LATE_INDEX_ROWS]
         self._late = [index for index in indexes if index not in self._early]
@@ -148,7 +156,7 @@ class BatchedRestore:
         return cause.exit_code
 
     def _drop_staged(self) -> bool:
-        """Returns whether there were any. Raises Error."""
+        """Drop the staged tables of this restore. Returns whether there were any. Raises Error."""
         self._session.progress("dropping what was loaded")
         staged = [item for item in self._session.objects() if self._staging.owns(item.name)]
         self._session.commit(partial(self._session.drop, staged), again=True)

@@ -1,5 +1,8 @@
 """Copy a database from the leader with queries instead of DUMP: page by page, or row by row.
 
+DUMP is the request of dqlite's protocol for the files of a database. It crashes some releases if the database has just
+shrunk, so dump.py falls back on this module.
+
 Pages give the same file as DUMP, but only servers whose SQLite has the table sqlite_dbpage can send them. Rows give the
 same content in a new file, as VACUUM does. Each copy shows one moment. dump.py chooses among them.
 
@@ -95,7 +98,7 @@ def copy_pages(leader: Connection, file: BinaryIO, copied: Copied, *, with_lock:
 
 
 def copy_pages_if_idle(leader: Connection, file: BinaryIO, copied: Copied) -> bool:
-    """The same with neither a transaction nor the lock. Returns False, and an empty file, if somebody commits."""
+    """Copy the pages without a transaction or a lock. If somebody commits, empty the file, and return False."""
     [(pages, page_size, version)] = _fetch_all(leader, _SIZE_AND_VERSION)
     for pieces in _read_pieces(leader, pages, page_size):
         if _fetch_all(leader, "SELECT data_version FROM pragma_data_version") != [(version,)]:
@@ -129,7 +132,10 @@ def _read_pieces(leader: Connection, pages: int, page_size: int) -> Iterator[lis
 
 
 def _copy_stored_pages(leader: Connection, file: BinaryIO, copied: Copied) -> None:
-    """These results may be large, because a query of a temporary table is no reader of the database."""
+    """Store all pages in a temporary table under the write lock, and read them from there.
+
+    These results may be large, because a query of a temporary table is no reader of the database.
+    """
     size_table, page_table = store(leader, [_SIZE, _ALL_PAGES])
     [(pages, page_size)] = _fetch_all(leader, f"SELECT c0, c1 FROM {size_table}")
     wide = min(_PAGES_PER_ROW, pages)

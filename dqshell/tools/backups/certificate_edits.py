@@ -1,5 +1,10 @@
 """Make the statements that put the members' present certificates into a copy of a backup.
 
+The members of LXD and Incus let each other in only if their database has the other's certificate. If node2 got a new
+one after the backup, a restore would lock it out. So members.py edits a temporary copy of the backup first: it deletes
+the old entry of node2 from the table of trusted certificates, and inserts the present one. A Roster is what one
+database says about the members; `saved` is that of the backup, and `live` that of the cluster.
+
 The copy runs them with the application's triggers, and without its foreign keys. So nothing cascades by itself: rows
 that depend on a replaced certificate are deleted here if we know their table. In any other table they are left
 dangling, and member_readback.py then reports that the schema is not one that we know.
@@ -39,7 +44,7 @@ class CertificateEdits:
         self._ids: dict[str, Iterator[int]] = {}  # the free ones, by table
 
     def replace(self, live: Roster, pairs: Sequence[Pair]) -> Iterator[Edit]:
-        """Add those that the backup lacks, in place of the former ones of the same members."""
+        """Add the certificates that the backup lacks, in place of the former ones of the same members."""
         trust, saved = self._trust, self._saved
         added = missing_certificates(saved, live)
         for key in [*self._outdated(live, pairs, added.values()), *added]:  # a new member may have been a client before
@@ -63,8 +68,8 @@ class CertificateEdits:
         names = {entry.name for entry in added}
         names |= {old.name for old, new in pairs if new.name in names}
         if len(added) >= len(pairs):
-            # All members have new ones. Those of renamed members cannot be found by name, so only those of members
-            # that have left stay. Otherwise, an entry may be one that was deleted by accident, and is wanted back.
+            # All members have new certificates. A renamed member's old one cannot be found by name, so all go, except
+            # those of members that have left. In other cases, an old one may have been deleted by accident, and stays.
             left = {member.name for member in saved.members} - {old.name for old, _ in pairs}
             names |= set(former.values()) - left
         return [key for key, name in former.items() if name in names]

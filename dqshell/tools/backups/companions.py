@@ -1,6 +1,10 @@
 """Find the files that belong to an SQLite file: its WAL or journal, and the manifest of a backup.
 
-SQLite follows symbolic links, and keeps its logs beside the real file. So that is where we look.
+The WAL and the journal are SQLite's "logs". They may have changes that the file itself lacks, so `restore` must read
+them, and `backup` must not write a file beside an old one.
+
+SQLite follows symbolic links, and keeps its logs beside the real file. So if latest.db is a link to /backups/shop.db,
+the WAL that counts is /backups/shop.db-wal, and not latest.db-wal.
 """
 
 from __future__ import annotations

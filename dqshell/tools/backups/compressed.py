@@ -1,4 +1,9 @@
-"""Compress a backup, and unpack one for SQLite. Readers go by the content, since a plain backup may have any name."""
+"""Compress a backup, and unpack one for SQLite.
+
+The name of a new backup decides whether it is compressed: shop.db.gz is, and shop.db is not. When a file is read, only
+its first bytes decide, because a plain backup may have any name. SQLite cannot open a compressed file, so `unpacked`
+provides a temporary plain one.
+"""
 
 from __future__ import annotations
 
@@ -63,7 +68,8 @@ def why_not_sqlite_file(path: str) -> str:
 def check_head(path: str, name: str) -> bytes:
     """Return the first bytes of what a file contains. `name`: what messages call it. Raises Error.
 
-    If they are damaged, it would be taken for another kind of file. So that raises Error, too.
+    A backup whose first bytes are damaged would be mistaken for another kind of file. So this also raises Error if they
+    are zeros, or differ from a known signature in a single bit.
     """
     head = _head_of(path, _SECTOR_BYTES)
     if compression.is_compressed(head):
@@ -110,7 +116,7 @@ def beginning_of(path: str, name: str) -> bytes:
 
 
 def _head_of(path: str, size: int = len(MAGIC)) -> bytes:
-    """Empty if it is not a file, which whoever opens it reports. Raises Error."""
+    """The first bytes of a file; empty if the path is no file, which is reported when it is opened. Raises Error."""
     if not os.path.isfile(path):
         return b""
     with explained("read", path, sudo=True), open(path, "rb") as file:

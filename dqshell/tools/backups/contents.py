@@ -1,7 +1,15 @@
 """Read the rows of a file in a form that a server stores with the same types and bytes.
 
-The protocol ends a text at a NUL, and has only UTF-8. So in a column where that would change a value, texts travel as
-blobs. A first byte tells them from real blobs, and the INSERT takes it off again.
+A restore sends the values as parameters of INSERTs. But the protocol ends a text at a NUL, and has only UTF-8. So in a
+column where that would change a value, texts travel as blobs, or are "packed". A first byte tells them from real blobs,
+and the INSERT takes it off again:
+
+    in the file           sent as           stored as
+    the text a, NUL, b    x'74610062'       the text a, NUL, b
+    the blob x'0102'      x'620102'         the blob x'0102'
+    the integer 7         7                 the integer 7
+
+filling.py gets both the INSERT and its parameters from FileValues.
 """
 
 from __future__ import annotations

@@ -1,6 +1,9 @@
 """Copy a node's database to this machine: its main file and its WAL.
 
-This is the only place that asks for a user's database on servers where DUMP may crash (see driver/quirks/shrinking.py):
+`dump`, `backup` and `compare` get their copies here. The simple way is DUMP, the protocol's request for both files. But
+dqlite 1.18.3 and later crash on it if the database has shrunk, as by VACUUM, since their last checkpoint (see
+driver/quirks/shrinking.py). This is the only place that asks such a server for a user's database. It reads the size and
+history of the database, its Shape, from the leader, and then chooses:
 
     node      database                            how
     leader    below 4 MB                          its pages by SQL, in a short read transaction
@@ -74,7 +77,7 @@ _OTHER_WAYS = "On its machine, backup --directory DIR copies it without asking t
 class CopyOptions:
     """What the copies of one command share.
 
-    listener   hears what was not checked, and that the write lock will be taken
+    listener   is told what was not checked, and that the write lock will be taken
     readonly   the write lock must not be taken
     databases  the names that need no check, for which some nodes would make a second copy
     preparing  the seconds that a node has for its first byte, if not the usual ones
@@ -206,7 +209,7 @@ def _not_leading(connection: Connection, reason: str) -> NotLeader:
 class DumpUnsafe(EndangersServer):
     """DUMP may crash the node, so it was not sent."""
 
-    is_passing = False  # whether that is so only for this node, and only for now
+    is_passing = False  # whether the danger is temporary, and limited to this node
 
 
 class DumpUnsafeNow(DumpUnsafe):
@@ -245,8 +248,8 @@ class _Copy:
     def run(self, must_lead: bool, unsafe: bool, rows_to: str, has_it: bool) -> tuple[int, int]:
         """Make the copy, and return the sizes of both files.
 
-        With `must_lead`, a node that runs no query is refused. That its log has everything is not enough: its database
-        must have it, too. For the other arguments, see `fetch`.
+        With `must_lead`, a node that runs no query is refused: a complete log is not enough, because the node must also
+        have applied it. For the other arguments, see `fetch`.
         """
         connection = self._connection
         database = self._database
@@ -390,7 +393,7 @@ class _Copy:
         return self._sizes_after_sql()
 
     def _announce_lock(self, shape: Shape) -> None:
-        """Raises DumpUnsafe if it must not be taken."""
+        """Warn that the copy will take the write lock. Raises DumpUnsafe if the options forbid that."""
         if not self._options.may_lock:
             self._refuse_if_unsafe(shape)
         why = f"{self._database!r} has auto_vacuum, so this server can copy it safely only under the write lock"

@@ -1,4 +1,12 @@
-"""Copy the rows of a file into the tables of a database."""
+"""Copy the rows of a file into the tables of a database.
+
+This is the innermost step of a restore. A small restore has one open transaction, into which `copy` inserts everything.
+A large one is committed in batches of limited size, and `stage` fills tables that have a temporary prefix in their
+names (see batches.py).
+
+A commit for each table would be slow if there are hundreds of small ones. So a table that fills a batch gets batches of
+its own, and the smaller ones are collected in a SharedBatch, and committed together.
+"""
 
 from __future__ import annotations
 

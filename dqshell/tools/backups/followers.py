@@ -1,12 +1,16 @@
 """Wait for a follower to catch up after a VACUUM, because a DUMP before that could crash it.
 
-The leader tells whether DUMP is safe now (see driver/quirks/shrinking.py). A follower that lags may still be at a
-moment when it was not, and only a copy could show how far it is. It would have to lack everything by which the database
-has grown beyond 1,000 pages. That is likely only if the database is not much larger, as after shrinking.GROW.
+DUMP is the protocol's request for a copy of a database. Some releases crash on it between a VACUUM and their next
+checkpoint, which they make after 1,000 written pages (see driver/quirks/shrinking.py). The leader's answers show when
+that is over, but a follower runs no SQL, and may lag behind.
 
-A voter that gets no whole message from its leader stops naming it after the election timeout. So one that still names
-it after that time has received what was on its way. This is no proof: it may work through a long backlog. A
-stand-by gives no such sign, and is only given the time.
+The follower is in danger only if it lacks everything by which the database has grown beyond 1,000 pages. That is likely
+only if the database is not much larger, as after shrinking.GROW. So dump.py copies a database of 3,000 pages at once,
+but for one of 1,200 pages, it first waits here for one election timeout.
+
+A voter that gets no whole message from its leader stops naming that leader after the election timeout. So a voter that
+still names it after the wait has received what was on its way. This is no proof: it may be working through a long
+backlog. A stand-by gives no such sign, and is only given the time.
 """
 
 from __future__ import annotations

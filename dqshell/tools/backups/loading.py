@@ -1,4 +1,12 @@
-"""The steps that every restore takes: create the objects of a file, copy its rows, and check the result."""
+"""Run the steps that every restore takes: create the objects of a file, copy its rows, and check the result.
+
+restore.py plans a restore, and BackupLoader runs its SQL. A small file needs only `replace_at_once`. A large one is
+first loaded into "staged" tables with temporary names (see batches.py), and `swap` then puts those in place of the old
+ones.
+
+Both end with `finish`, before the COMMIT. If books has 1,000 rows in the file and 999 in the database, that raises
+Error, and the transaction is rolled back.
+"""
 
 from __future__ import annotations
 

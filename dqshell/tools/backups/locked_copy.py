@@ -1,7 +1,12 @@
 """Store the results of queries on the leader, under the write lock. This is the last resort of a copy (see dump.py).
 
-One request stores them in temporary tables. Nobody can write meanwhile, so the WAL cannot grow, and the node finishes
-the request without waiting for us. Reading those tables then locks nothing. They end with the connection.
+From dqlite 1.18.2 on, a leader crashes if a read stays open while others write a lot. So a large database cannot be
+copied in a long read transaction. Instead, one request takes the write lock, and runs for each query:
+
+    CREATE TABLE temp.dqshell_stored_0 AS SELECT ...
+
+Nobody can write meanwhile, so the WAL cannot grow, and the node finishes the request without waiting for us. by_sql.py
+then reads these temporary tables, which locks nothing. They end with the connection.
 """
 
 from __future__ import annotations
@@ -38,6 +43,6 @@ def store(leader: Connection, queries: Sequence[Subquery]) -> list[str]:
 
 
 def _statement_to_store(table: str, query: Subquery) -> str:
-    """Columns of expressions have no type, so all values stay as they are."""
+    """The CREATE TABLE for one result. The plus leaves each column without a type, so no value is converted."""
     selected = ", ".join(f"+{name} AS {name}" for name in query.columns)
     return f"CREATE TABLE {table} AS {query.select(selected)}"

@@ -1,8 +1,12 @@
 """Make the statements that give the members in a copy of a backup the identities that they have now.
 
-A member finds its row by its address when it starts, and remembers the id. Its node in dqlite has the same id.
-The others let it in only if the database has its certificate (see certificate_edits.py). All else about it, such as its
-roles, its groups and its instances, is data, and stays as the backup has it.
+LXD and Incus list their members in a table. A member finds its row there by its address when it starts, and remembers
+the id. Its node in dqlite has the same id. So if node2 has moved from 10.0.0.2 to 10.0.0.7 since the backup, it could
+not start after a restore. members.py therefore runs these edits on a temporary copy of the backup, and restores that.
+Each Pair is one member: `old` as the backup has it, and `new` as it is now.
+
+The others let a member in only if the database has its certificate (see certificate_edits.py). All else about it, such
+as its roles, its groups and its instances, is data, and stays as the backup has it.
 """
 
 from __future__ import annotations
@@ -19,7 +23,7 @@ Edit = tuple[str, Sequence[Value]]
 
 
 def set_column(table: str, column: str, pairs: Sequence[Pair]) -> Iterator[Edit]:
-    """For `name` and `address`."""
+    """Give the members their present values in this column, which is `name` or `address`."""
     changed = [(old, new) for old, new in pairs if getattr(old, column) != getattr(new, column)]
     for old, _ in changed:  # the values are unique, and two members may have swapped theirs
         yield f"UPDATE {table} SET {column} = randomblob(16) WHERE id = ?", [old.row]
@@ -28,7 +32,7 @@ def set_column(table: str, column: str, pairs: Sequence[Pair]) -> Iterator[Edit]
 
 
 def lower_versions(table: str, pairs: Sequence[Pair]) -> Iterator[Edit]:
-    """A member does not start while another one is listed with a higher version than its own."""
+    """Lower each listed version to the present one. A member does not start while another is listed as newer."""
     for old, new in pairs:
         for column, number in new.version.items():
             if old.version.get(column, 0) > number:

@@ -1,7 +1,13 @@
 """Edit the members in a copy of a backup, and read them back to see whether the edits have had their effect.
 
-The edits are made for the releases that we know. Another one may have further tables, constraints or triggers, so
-statements that succeed prove nothing. Only what the application would find in the copy counts.
+Before a restore, members.py gives the members in a temporary copy their present names, addresses, ids and certificates,
+so that they can start with it. These edits are made for the releases of LXD and Incus that we know. Another one may
+have further tables, constraints or triggers, so statements that succeed prove nothing. For example, a table that we do
+not know may still refer to a certificate that an edit has deleted.
+
+So the list of members, the Roster, is read from the edited copy. Each present member must have its identity there, and
+no foreign key may be newly broken. Otherwise the restore is refused. `saved` is the roster of the backup, and `live`
+that of the cluster.
 """
 
 from __future__ import annotations
@@ -48,10 +54,10 @@ def edit_and_check(
 
 
 def _uncopyable_certificates(source: SqliteFile, saved: Roster, live: Roster) -> str:
-    """Whether the members have certificates that the backup lacks, in a place from which we cannot copy them."""
+    """Say which of the members' certificates the backup lacks, and dqshell cannot copy into it; or return ""."""
     missing = missing_certificates(saved, live)
     without_pem = [str(entry.name) for entry in missing.values() if not entry.pem]
-    if without_pem and not all(member.certificate for member in live.members):  # otherwise, they are of nobody
+    if without_pem and not all(member.certificate for member in live.members):  # else, no member uses them
         return f"no certificate was found for the present identity of {listed(without_pem)}"
     if live.has_certificates and not missing:  # the backup is of these members
         return ""
@@ -66,11 +72,12 @@ def _uncopyable_certificates(source: SqliteFile, saved: Roster, live: Roster) ->
 
 
 def _lacking_identity(restored: Roster, saved: Roster, live: Roster) -> str:
+    """Say which `live` members lack their row or their certificate in the `restored` roster; or return ""."""
     found = {(member.row, member.name, member.address) for member in restored.members}
     if names := [member.name for member in live.members if (member.row, member.name, member.address) not in found]:
         return f"{listed(names)} would not have the present id, name and address"
-    # The application goes by the fingerprint. If the backup has that, its certificate stands: the live one may be
-    # the damage that is to be undone.
+    # The application goes by the fingerprint. If the backup has that, its certificate is kept, because the live one may
+    # be the damage that is to be undone.
     locked_out = [
         str(entry.name)
         for key, entry in live.certificates.items()

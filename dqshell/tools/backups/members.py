@@ -1,7 +1,10 @@
 """Keep a restore from locking an application's members out of their own cluster.
 
-Such an application lists its members in its database, and a backup has the list of its time. A running member relies on
-what it has read earlier, so the harm may show only at its next start.
+An application such as LXD lists its members in its database, and a backup has the list of its time. If node3 has joined
+since, it is missing from that list after `restore --force`. A running member relies on what it has read earlier, so the
+harm may show only at its next start.
+
+So the list in the file (`saved`) is compared with the one in the cluster (`live`):
 
     a member ...                          LXD and Incus           microcluster and Juju
     is unchanged                          the file's rows         the file's rows
@@ -9,8 +12,9 @@ what it has read earlier, so the harm may show only at its next start.
     is only in the cluster                refused                 refused
     is only in the file                   a warning               a warning
 
-A member that the file lacks cannot simply be kept: it would have no settings for the file's storage pools and networks.
-Whatever is kept is read back from the edited copy before anything is loaded (see member_readback.py).
+A member "keeps its identity" through edits of a temporary copy of the file (member_edits.py, certificate_edits.py).
+These are read back before anything is loaded (member_readback.py). A member that the file lacks cannot simply be kept:
+it would have no settings for the file's storage pools and networks.
 """
 
 from __future__ import annotations
@@ -86,7 +90,7 @@ class MemberCheck:
             self._warn(warning)
 
     def check_unchanged(self) -> None:
-        """Call this after the question, which may have waited for long."""
+        """Raise Refused if the members have changed since `reconcile`, as while the user was asked to confirm."""
         if not self._compared:
             return
         live = self._read_live()
@@ -94,7 +98,7 @@ class MemberCheck:
             raise refusal(f"the members of {self._application.title} have changed in the meantime", "Try again.")
 
     def _read_live(self) -> Roster | None:
-        """Only the members that run this cluster's nodes. So a copy in a sandbox has none, and gives None."""
+        """The database's list, with only the members that run nodes of this cluster; None for a copy in a sandbox."""
         session = self._session
         if session.is_missing():
             return None

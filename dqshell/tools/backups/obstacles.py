@@ -1,5 +1,9 @@
 """Find what would keep `restore` from restoring an undamaged file, so that `backup` can warn of it in advance.
 
+A user should not learn on the day of an outage that a backup is of no use. For example, a backup that was made during a
+large restore may have only a part of the tables, and this machine's SQLite may be too old to read the definition of a
+table. `restore` makes the same check before it begins.
+
 Only the schema is read, because every value can be restored (see contents.py).
 """
 

@@ -1,4 +1,8 @@
-"""Pass a backup through a pipe. SQLite needs a real file, so it lies in a private temporary directory meanwhile."""
+"""Pass a backup through a pipe.
+
+`backup` can write to standard output, and `restore` can read from standard input or another pipe. But SQLite needs a
+real file, so the backup lies in a private temporary directory meanwhile.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,12 @@
-"""Say what an application needs after a restore, because it keeps some things in its memory or in its own files."""
+"""Say what an application needs after a restore, because it keeps some things in its memory or in its own files.
+
+A restore changes the database behind the back of the running application, which may go on with what it has read
+earlier. So members.py prints these warnings with the plan.
+
+A file from an older release needs more. The application upgrades its tables at the next restart. But LXD notes outside
+this database which one-time patches of the data it has applied, and does not repeat them. So the user gets a command
+that makes it repeat those that the file lacks.
+"""
 
 from __future__ import annotations
 

@@ -1,12 +1,20 @@
 """Restore an SQLite file into a database of a running cluster: in one transaction if it fits, otherwise in batches.
 
-The leader keeps everything that a transaction has written in memory until its COMMIT, which becomes one entry in the
-log of every node. If that is too large, the leader loses the leadership. So large files are restored in batches (see
-batches.py).
+dqlite has no request that loads a file, so the tables are created and filled with SQL. `plan` compares the file with
+the database, and returns a Restore. The command shows its summary and warnings, and then calls `carry_out`.
 
-If the session has commit tokens (exactly_once), they settle a COMMIT without an answer, and a transaction that was lost
-with its leader is repeated. Batches need them. The table of tokens is never restored or dropped, because old tokens
-would give wrong answers.
+The leader keeps everything that a transaction has written in memory until its COMMIT, which becomes one entry in the
+log of every node. If that is too large, the leader loses the leadership. So the sizes decide:
+
+    the file    the old content    what happens
+    10 MiB      any                one transaction replaces everything
+    100 MiB     100 MiB            batches load it beside the old tables, and a last transaction "swaps" both
+    300 MiB     300 MiB            too large together: the old content is saved to a file, and dropped first
+
+Commit tokens (exactly_once) are numbers that transactions write into a small table. If the session has them, they tell
+whether a COMMIT without an answer was applied, and a transaction that was lost with its leader is repeated. Batches
+need them (see batches.py). The table of tokens is never restored or dropped, because old tokens would give wrong
+answers.
 """
 
 from __future__ import annotations
@@ -112,9 +120,9 @@ class Restore:
     """A planned restore of the file `source` into the database of a session.
 
     replaces    the tables and views that are dropped
-    unfinished  the markers of other restores, whose tables are dropped, too
+    unfinished  the marker tables of other restores (see unfinished.py), whose tables are dropped, too
     no_swap     why the old content must be dropped first; "" if it stays until the new one is whole
-    must_save   the caller must make a backup before that, because the content is more than the part of a restore
+    must_save   the caller must back up the old content first; not if that is only the remains of another restore
     """
 
     restored = "the whole file"  # for messages

@@ -1,4 +1,11 @@
-"""Run the transactions of a restore, with settings under which the server stores the file's rows unchanged."""
+"""Run the transactions of a restore, with settings under which the server stores the file's rows unchanged.
+
+A backup must come back as it was, even if a row breaks a CHECK, or is inserted before the row that it refers to. So
+each transaction runs with foreign keys and CHECK constraints turned off. These settings belong to the connection, and
+the session opens a new one after a failover. So `atomic` checks them after BEGIN, and begins again if they are gone.
+
+The other modules of a restore send their statements through this wrapper of a Session.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +39,7 @@ _KEEP_FREED_PAGES = "PRAGMA secure_delete=FAST"
 
 
 def ask(session: Session, sql: str | Statement, params: Sequence[Value] = ()) -> Sequence[Sequence[Value]]:
-    """All rows of a query of the restore. Outside a transaction, it outlasts a leader, as the batches do."""
+    """All rows of a query of the restore. Outside a transaction, it is repeated if the leader is lost."""
     return with_one_more_leader(lambda: session.run(sql, params).fetchall())
 
 
@@ -62,7 +69,7 @@ class RestoringSession:
         return self._session.run(sql, params, **options)
 
     def set(self, pragma: str) -> None:
-        """Change a setting of the connection for one transaction, so that nobody is told of its loss later."""
+        """Run a PRAGMA that only one transaction needs. The session does not report its loss after a reconnect."""
         setting = Statement(pragma)
         setting.is_local = False
         self._session.run(setting)
@@ -115,7 +122,7 @@ class RestoringSession:
         return [item for item in self.schema.objects("table", "view") if not item.is_internal and item.name != TABLE]
 
     def content(self) -> list[str]:
-        """The names of those that no restore has staged."""
+        """The names of the user's tables and views, without the temporary ones of a restore in batches."""
         names = [item.name for item in self.objects()]
         staged = set(staged_among(names))
         return [name for name in names if name not in staged]

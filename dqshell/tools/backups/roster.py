@@ -1,4 +1,14 @@
-"""Read an application's list of members from a backup or a running database, and match the members of two lists."""
+"""Read an application's list of members from a backup or a running database, and match the members of two lists.
+
+An application such as LXD keeps its members and their certificates in tables of its own. Before a restore, members.py
+compares the Roster of the backup (`saved`) with that of the cluster (`live`). A member may have been renamed or moved
+in between, so `pair_up` tries three rules in turn:
+
+    in the backup              in the cluster             they are the same member because
+    id 2, node2, 10.0.0.2      id 2, web, 10.0.0.2        id and address are equal, and the lists share a certificate
+    id 3, node3, 10.0.0.3      id 5, node3, 10.0.0.7      the name is equal
+    id 4, node4, 10.0.0.4      id 6, mail, 10.0.0.4       the address is equal
+"""
 
 from __future__ import annotations
 
@@ -33,7 +43,7 @@ class TrustEntry:
 
     @property
     def name(self) -> Value:
-        """That of the member when it joined. Renaming the member does not change it."""
+        """The name that the member had when it joined. Renaming the member does not change it."""
         return self.row["name"]
 
 
@@ -70,12 +80,12 @@ class Roster:
 
 
 def identity(member: ListedMember) -> tuple[object, ...]:
-    """What the member itself, or the others, would not accept to be different."""
+    """The values that a restore must not change, or the member would not start, or be refused by the others."""
     return member.name, member.address, member.id, member.certificate
 
 
 def have_same_address(one: ListedMember, other: ListedMember) -> bool:
-    """Some releases of Juju keep no addresses."""
+    """Whether both have an address, and it is the same. Some releases of Juju keep no addresses."""
     return bool(one.address) and one.address == other.address
 
 

@@ -1,4 +1,14 @@
-"""Copy a node's database into a temporary file without a name, and query it with SQLite on this machine."""
+"""Copy a node's database into a temporary file without a name, and query it with SQLite on this machine.
+
+A long read endangers the leader from dqlite 1.18.2 on. So a command that reads whole tables as of one moment, such as
+`export`, can take a copy of the database instead. CopyReader has the `run` method of a session, so the caller need not
+know the difference:
+
+    with scratch_copy(node, "shop", progress, options) as copy:
+        result = copy.run("SELECT * FROM books")
+
+"The compiled module" is dqshell's optional C extension for rows (see wire/rows.py). Without it, Python does the work.
+"""
 
 from __future__ import annotations
 
@@ -50,7 +60,10 @@ class ScratchWriter(FileIO):
 def scratch_copy(
     node: Connection, database: str, progress: ReportProgress, options: CopyOptions
 ) -> Iterator[CopyReader]:
-    """Closes `node`, which makes it free its own copy. Raises UnreadableCopy, MachineError, and as `fetch` does."""
+    """Copy the database, and yield a reader for the copy. Closes `node`, which makes the node free its own copy.
+
+    Raises UnreadableCopy, MachineError, and as `fetch` does.
+    """
     file, connection = scratch_database()
     with file, closing(connection):
         with scratch_space():

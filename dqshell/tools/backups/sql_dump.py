@@ -1,4 +1,8 @@
-"""Recognise SQL text that was given in place of a backup, and say how to load it."""
+"""Recognise SQL text that was given in place of a backup, and say how to load it.
+
+`restore` takes only SQLite files, but people also call the output of sqlite3's .dump a backup. If shop.sql begins with
+a word such as PRAGMA or CREATE, the error names the command that works: `dqshell sql --read shop.sql shop`.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,13 @@
-"""Read an SQLite file on this machine, in order to restore it."""
+"""Read an SQLite file on this machine, in order to restore it.
+
+SqliteFile is the `source` of every restore. It checks the file when it opens it, so a damaged one is refused before the
+cluster is changed. Then it lists what must be created, and yields the rows.
+
+Not everything in the file is restored. SQLite makes its internal objects again by itself. dqshell's own tables are left
+out, too: that of the commit tokens, and the "staged" ones of a restore that was running when the backup was made (see
+unfinished.py). A virtual table, such as a full-text index, has no rows of its own. They are in ordinary "shadow"
+tables, which are copied.
+"""
 
 from __future__ import annotations
 

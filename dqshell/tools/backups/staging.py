@@ -1,11 +1,17 @@
 """Create a file's tables and indexes under temporary names, and rename them all at once at the end of a restore.
 
+A large restore takes many transactions, during which programs go on using the old tables (see batches.py). So the new
+ones are "staged" under a prefix, which is the name of a small marker table:
+
+    dqshell_restore_1a2b3c4d           the marker, by which a later run finds what this one has left behind
+    dqshell_restore_1a2b3c4d_books     becomes books
+
 They are renamed by editing sqlite_schema, which SQLite allows for changes that leave the stored rows as they are.
 ALTER TABLE would not do: it cannot rename an index, it changes the text of a definition, and it reads the whole schema
 again for each table while all writers wait.
 
-A virtual table is not staged. Its shadow tables are, as ordinary tables, and its row is added to sqlite_schema at the
-end. VACUUM and sqlite3's .dump copy it in the same way.
+A virtual table is not staged. The shadow tables that store its data are, as ordinary tables, and its row is added to
+sqlite_schema at the end. VACUUM and sqlite3's .dump copy it in the same way.
 """
 
 from __future__ import annotations

@@ -1,7 +1,12 @@
 """Find what looks like the members' certificates in a release whose tables we do not know.
 
-We cannot put such certificates into a backup. But we can tell a backup of the same members, which has them already,
-from one of other members, which would lock the present ones out.
+The members of LXD and Incus let each other in only if their database has the other's certificate. A later release may
+keep these in a new table. So this module guesses: a text counts if its column has a name such as "certificate" or
+"fingerprint", and its row belongs to a member. An example is the row ('node2', '-----BEGIN ...') in a table peers(name,
+certificate).
+
+We cannot put such "stray" certificates into a backup. But member_readback.py can tell a backup of the same members,
+which has them already, from one of other members, which would lock the present ones out.
 """
 
 from __future__ import annotations

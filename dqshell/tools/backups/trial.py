@@ -1,9 +1,15 @@
 """Test whether a server can create the tables and indexes of a file, without changing a database.
 
-Its SQLite may lack a module, a function or a collation, or be too old for the syntax.
+The server's SQLite may lack a module, a function or a collation, or be too old for the syntax. A dry run should tell
+that, and a large restore should not find it out at its end. So each CREATE statement is tried with "temp." before the
+name.
 
-A server lets nobody else write while it creates even a temporary object. So tables and views are only compiled, and an
-index of plain columns needs no trial. Virtual tables and other indexes must be made, with the tables that they name.
+A server lets nobody else write while it creates even a temporary object. So as little as possible is really created:
+
+    CREATE TABLE, CREATE VIEW               only compiled, unless one of the last two kinds names it
+    CREATE INDEX i ON books(title)          not tried, because an index of plain columns needs nothing special
+    CREATE INDEX i ON books(lower(title))   created
+    CREATE VIRTUAL TABLE ... USING fts5     created
 """
 
 from __future__ import annotations
@@ -39,7 +45,7 @@ def try_schema(leader: Connection, statements: Sequence[str], path: str, databas
 
 
 def _with_all_they_name(special: Sequence[str], statements: Sequence[str]) -> set[str]:
-    """A full-text table may name a view, which names more."""
+    """The `special` statements, and those for all tables and views that they name, directly or through a view."""
     targets = {sql: target_of(sql, "CREATE") for sql in statements if not _is_index(sql)}
     by_name = {fold(target.name): sql for sql, target in targets.items() if target}
     needed = list(special)

@@ -1,8 +1,12 @@
 """Recognise, by the names of its tables, a database in which a large restore is running or has stopped.
 
-dqshell_restore_ID          the marker of one restore. ID is random, so that two restores never share a table
-dqshell_restore_ID_NAME     a staged table or index, which the swap renames to NAME (see staging.py)
-dqshell_restore_unfinished  the old content was dropped before the new one was whole
+A large restore loads its tables under temporary names, and renames them in a last transaction, the "swap" (see
+batches.py). If it is killed before that, these tables stay. `health`, `backup` and the next `restore` find them by
+their names, and tell the user how to go on:
+
+    dqshell_restore_ID          the marker of one restore. ID is random, so that two restores never share a table
+    dqshell_restore_ID_NAME     a staged table or index, which the swap renames to NAME (see staging.py)
+    dqshell_restore_unfinished  the old content was dropped before the new one was whole
 """
 
 from __future__ import annotations
@@ -45,7 +49,7 @@ def has_begun(tables: Collection[str]) -> bool:
 
 
 def is_incomplete(tables: Collection[str]) -> bool:
-    """Whether the part of a restore is all that the database has."""
+    """Whether the database has no content of its own, but only what an unfinished restore has loaded."""
     staged = set(staged_among(tables))
     own = [name for name in tables if name not in staged and name != TABLE and not name.startswith("sqlite_")]
     return UNFINISHED in tables or bool(staged and not own)

@@ -1,4 +1,16 @@
-"""Refuse the tables that an application cannot get back alone, and say what it needs after the others."""
+"""Refuse to restore single tables where that would break an application, and warn of lesser risks.
+
+An application such as LXD lists its members in its database. A restore of the whole file keeps their present identities
+(see ../members.py), but `restore --table` copies the rows as they are. So a table is refused if:
+
+    the application knows its members by it, so that old rows could lock them out
+    it has the version of the schema, which describes all other tables
+    it refers to members by id, and a member has another id than in the file
+    it has rows of a member that joined after the file was made
+
+For example, if node3 has joined since the backup, and has rows in the chosen table, the restore would delete these
+rows, and is refused. For the other tables, this module only warns, for example that the application needs a restart.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +29,7 @@ from .choice import WHOLE_INSTEAD
 
 
 class ApplicationCheck:
-    """For the application that has made the file `source`, if any. `live` queries the database. Raises Error."""
+    """Checks tables for the application that has made the file `source`. `live` queries the database. Raises Error."""
 
     def __init__(self, session: Session, source: SqliteFile, live: Query) -> None:
         self._source = source
@@ -50,7 +62,7 @@ class ApplicationCheck:
         return None
 
     def _member_columns(self, query: Query, table: str) -> list[str]:
-        """Those in which the table has the id of a member."""
+        """The columns of a table that refer to a member by its id."""
         identities = self._application.identities
         keys = SchemaReader(query).foreign_keys(table)
         return [key.columns[0] for key in keys if identities and key.parent == identities.table]
@@ -62,14 +74,14 @@ class ApplicationCheck:
         )
 
     def _new_members(self) -> list[ListedMember]:
-        """Those that have joined since the file was made. It has no settings for their storage pools and networks."""
+        """The members that have joined since the file was made, which lacks their storage pools and networks."""
         if self._saved is None or self._live is None:
             return []
         known = {member.row for member in self._saved.members if not member.is_pending}
         return [member for member in self._live.members if member.row not in known]
 
     def _renumbered_members(self) -> str:
-        """Those that have another id than in the file, as after the cluster was rebuilt."""
+        """The names of the members that have another id than in the file, as after the cluster was rebuilt."""
         if self._saved is None or self._live is None:
             return ""
         ids = {member.name: member.row for member in self._saved.members}

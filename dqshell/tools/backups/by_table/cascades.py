@@ -1,8 +1,14 @@
 """Find the tables that may have suffered from the same mistake as the chosen ones, because deletions cascade.
 
-If a profile was deleted, its devices are gone too, and a restore of `profiles` alone does not bring them back. Counts
-of rows do not show that, because newer rows make up for the lost ones. So the values of each foreign key are compared.
-A deletion may have cascaded if rows of the file refer to a parent row, none in the database does, and that row is gone.
+If a profile was deleted, ON DELETE CASCADE has removed its devices too, and a restore of `profiles` alone does not
+bring them back. `restore --table` then warns of the other table.
+
+Counts of rows do not show such a loss, because newer rows make up for the lost ones. So the values of each foreign key
+are compared. A deletion may have cascaded if all three of these hold:
+
+    in the file, some devices have profile_id = 7
+    in the database, no device has profile_id = 7
+    in the database, the profile 7 is gone
 """
 
 from __future__ import annotations
@@ -16,7 +22,7 @@ from .differences import Differences
 
 
 def tables_with_losses(saved: Query, live: Query, chosen: Sequence[str], is_all_utf8: bool) -> list[str]:
-    """The tables other than the `chosen` ones, also those further down. Raises Error."""
+    """The tables into which deletions from the `chosen` ones may have cascaded, directly or not. Raises Error."""
     cascading = {_identity(key) for key in SchemaReader(live).foreign_keys() if key.on_delete in CHANGING_ACTIONS}
     keys = [key for key in SchemaReader(saved).foreign_keys() if key.fits_parent and _identity(key) in cascading]
     differences = Differences(saved, live, is_all_utf8)

@@ -1,4 +1,16 @@
-"""Find the chosen tables in a file and in a database, and refuse those that cannot get the file's rows."""
+"""Find the chosen tables in a file and in a database, and refuse those that cannot get the file's rows.
+
+This is the first step of `restore --table`. A table that exists in the database ("live") keeps its present definition,
+and gets only the rows from the file ("saved"). So both must have the same columns and types:
+
+    in the file        books(id, title)
+    in the database    books(title, id)          accepted, because the order does not matter
+    in the database    books(id, title, isbn)    refused: only the database has isbn
+
+A missing table is created as the file defines it, unless its name or that of one of its indexes or triggers is taken.
+Also refused are virtual tables, the shadow tables that store their data, and tables that feed them, such as the content
+of a full-text index.
+"""
 
 from __future__ import annotations
 
@@ -36,12 +48,12 @@ class ChosenTable:
         return bool(self.live)
 
     def objects(self, *kinds: str) -> list[SchemaObject]:
-        """Those that it will have."""
+        """The objects of these kinds that the table will have: the present ones if it exists, or else the file's."""
         return [item for item in self.live or self.saved if item.kind in kinds]
 
 
 def named(*tables: str) -> str:
-    """Tables in a message, from which a name may be copied into SQL."""
+    """List tables for a message, quoted where necessary, so that the user can copy a name into SQL."""
     return listed([identifier(table) for table in tables])
 
 
@@ -131,7 +143,7 @@ class TableComparison:
             )
 
     def _columns(self, table: FileTable) -> list[str]:
-        """Those to copy into an existing table. Their order does not matter."""
+        """The columns to copy into an existing table. Raises Refused if they differ in more than their order."""
         saved, live = self._source.schema.table(table.name), SchemaReader(self._live).table(table.name)
         if saved is None or live is None:
             raise refusal(f"{named(table.name)} has just been dropped", "Try again.")
@@ -157,7 +169,7 @@ class TableComparison:
 
 
 def _kind_of(column: Column) -> str:
-    """What decides whether a value is stored as it is. A primary key may get a number in place of NULL."""
+    """The properties of a column that can change a stored value. A primary key may turn NULL into a number."""
     words = column.type.upper().split() or ["untyped"]
     if column.is_generated:
         words.append("GENERATED")

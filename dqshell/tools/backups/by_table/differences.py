@@ -1,5 +1,8 @@
 """Compare the rows of a table in a file with those in a database, to tell what was lost and what is newer.
 
+`restore --table` needs the lost rows to find deletions that have cascaded (cascades.py). It counts the newer ones to
+say what the restore of a further table would overwrite.
+
     the file        the database
     (1, 'root')     (1, 'root')
     (2, 'data')     (2, 'net')      a newer row

@@ -1,7 +1,14 @@
 """Give the chosen tables the rows of a file, in the transactions of a restore.
 
+This is the part of `restore --table` that writes. Small tables are emptied and filled in one transaction
+(`replace_at_once`). Large ones are first loaded under temporary names by ../batches.py, and `swap` then puts them in
+place of the old ones.
+
 Nothing cascades, because a restore turns foreign keys off. SQL cannot turn a trigger off, so those of an existing table
 are dropped, and created again in the same transaction.
+
+An AUTOINCREMENT counter never goes back. If it is 80 in the file and 95 in the database, it stays 95, so that no id is
+given out twice.
 """
 
 from __future__ import annotations

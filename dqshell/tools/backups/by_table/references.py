@@ -1,5 +1,8 @@
 """Find the foreign keys that would newly dangle if only some tables got a file's rows.
 
+Suppose that `restore --table authors` uses a file that was made before the author 9 was added. A row of books with
+author_id = 9 would then refer to nothing, so the restore is refused.
+
 A value dangles if the parent table has no row with it. That is tolerated if it dangles in the database already, or if
 it comes from the file and dangles there. PRAGMA foreign_key_check would not do: it names rows and not values, it
 cannot compare two databases, and one key without a unique index makes it fail for the whole table.
@@ -49,7 +52,7 @@ class ReferenceCheck:
         self._tolerated: dict[FoldedReference, Values] = {}
 
     def would_dangle(self) -> list[FoldedReference]:
-        """Before the restore."""
+        """The keys that the restore would break. Call this first: it also notes the values that are tolerated."""
         in_file, in_database = self._keys(self._saved), self._keys(self._live)
         broken = []
         for key in in_database + [key for key in in_file if key.child in self._missing]:
@@ -63,7 +66,7 @@ class ReferenceCheck:
         return broken
 
     def dangle_now(self) -> list[FoldedReference]:
-        """In the transaction of the restore, when the tables have their new rows."""
+        """The keys that are broken. Call this in the restore's transaction, once the tables have their new rows."""
         keys = self._keys(self._live)
         return [key for key in keys if self._dangling(self._live, key) - self._tolerated.get(key, set())]
 
@@ -88,7 +91,7 @@ class ReferenceCheck:
         if not parent_columns:
             yield wanted
             return
-        # Most values stand in the parent exactly as they are, and reading one costs far less than asking for it.
+        # Most values occur in the parent byte for byte, and reading its rows costs far less than looking each one up.
         literals = ", ".join(literal(quoted(name), self._is_all_utf8) for name in parent_columns)
         limit = _MAX_PARENT_ROWS_PER_VALUE * len(wanted)
         present = parents(f"SELECT {literals} FROM {quoted(key.parent)} LIMIT {limit}", [])

@@ -1,4 +1,9 @@
-"""Load a chosen table into a temporary one on this machine, to learn its size and whether its rows are accepted."""
+"""Load a chosen table into a temporary one on this machine, to learn its size and whether its rows are accepted.
+
+`restore --table` keeps the present definition of a table. If a UNIQUE index on books(title) was added after the backup,
+two old rows with the same title no longer fit. The rehearsal finds that out before the cluster is changed. The size
+decides whether the restore needs batches.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,16 @@
-"""Plan the restore of some tables, and tell the user what it will do."""
+"""Plan the restore of some tables of a file, and tell the user what it will do.
+
+`dqshell restore --table books --force shop.db shop` replaces the rows of books, and leaves all other tables alone.
+TableRestore narrows the file to the chosen tables, and then works like the Restore of a whole file (../restore.py). Its
+constructor makes the checks, and changes nothing in the database:
+
+    1. Can each table get the file's rows (application.py, choice.py), and do they fit its constraints (rehearsal.py)?
+    2. Can the old rows stay until the new ones are complete? Unlike a whole restore, this one never drops them first.
+    3. Would a foreign key refer to a missing row (references.py)?
+
+If the last check fails, the advice has the command that restores the related tables too, and says how many newer rows
+that would cost.
+"""
 
 from __future__ import annotations
 
@@ -139,6 +151,7 @@ class TableRestore(restore.Restore):
         return f"The following command restores {called} too, {cost}:\n  {command}"
 
     def _spelled(self, folded: str) -> str:
+        """The name of a table as the file spells it, for its name in lower case."""
         return self._in_file[folded].name if folded in self._in_file else folded
 
     def _obstacle_to(self, name: str) -> str:
