@@ -1,1 +1,28 @@
-"""Inspect and recover the data directories of stopped nodes."""
+"""Inspect and recover the data directories of stopped nodes.
+
+`inspect` says what a directory has, and what is wrong with it. `recover` makes a new cluster from the remaining nodes
+after a majority is lost. Both read the files through the package data_directory.
+
+    Finding directories
+    data_places                            at a path, or in a tar file
+    local_directories, running_directory   those of this machine's nodes
+    data_owner, spares                     whose directory it is, whether that node runs, and whether it gets entries
+
+    Inspecting
+    inspect                                start here; causes does the same for a node that does not answer
+    diagnosis, deleted_databases           what damage means for the node, and its remedy
+    app_files, disk                        go-dqlite's own files, and the free space
+    parting, two_clusters                  whether one cluster has become two
+    soundness, unknown_schema              SQLite's check, of copies that database_copies and page_file write
+
+    Recovering
+    recovery                               the plan: start here
+    losses, other_members, unchanged       what it loses, and whether it is safe
+    recover_directory, file_copies         replace the directory, or undo that
+    recovery_steps, new_machine, placing   what the user must do afterwards
+
+    Reading what `dqshell archive` has written
+    packed, packed_file, file_times        its log
+    saved_member                           the member's other files; member_flaws, member_database and private_keys
+                                           examine them
+"""

@@ -1,10 +1,14 @@
 """Check and write the files that go-dqlite's `app` keeps in a data directory.
 
+`app` is the package of go-dqlite with which many programs run their node. It adds three files to dqlite's own:
+
     info.yaml     the id and the address with which the node starts
     cluster.yaml  the addresses at which the program looks for the leader
     join          the node is new, and the program must add it to the cluster before it serves
 
-dqlite itself reads none of them, so nothing keeps them from contradicting the log.
+dqlite itself reads none of them, so nothing keeps them from contradicting the log. For example, info.yaml may have the
+address 10.0.0.7:9001, while the log lists the same id at 10.0.0.1:9001, where the others then look for the node in
+vain. `inspect` reports each contradiction as a Diagnosis with its remedy, and `recover` writes the files anew.
 """
 
 from __future__ import annotations

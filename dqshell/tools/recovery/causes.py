@@ -1,4 +1,17 @@
-"""Find out from its directory why a node of this machine does not answer, and what would cure that."""
+"""Find out from its directory why a node of this machine does not answer, and what would cure that.
+
+Over the network, `health` sees only that a node is down. On the node's own machine, its files can tell why. `causes`
+inspects them, and stops at the first of these that applies:
+
+    the files belong to a second cluster                    see two_clusters.py
+    the leader does not list the node any more              it must join again, without its old data
+    the address is wrong, the disk full, or a file damaged  a Finding for each fault
+    none of these                                           whether the process runs, or its port is taken
+
+Each Finding has a sentence and a next step, such as "the node of this machine, 10.0.0.1:9001, is stopped, and no fault
+was found in its files" and "Start it". A View is what the nodes have answered, and an Inspection what the directory
+has.
+"""
 
 from __future__ import annotations
 
@@ -110,7 +123,7 @@ def _file_faults(inspection: Inspection, application: Application, view: View, a
 
 
 def _refill_advice(inspection: Inspection, application: Application, view: View, address: str) -> str:
-    """How a node whose log is damaged gets a new one, and stays a member of its application; "" if it cannot.
+    """How a node whose log is damaged gets a new one from the leader, and stays a member; "" if it cannot.
 
     The application's own removal would also drop the member's instances or disks. dqlite must forget the node, so that
     it neither votes with an empty log nor counts as up to date. Its metadata stay: they have its last vote, and keep

@@ -1,11 +1,16 @@
 """Find out which node a data directory belongs to, and whether that node runs.
 
-dqlite's own files do not tell. The files beside them do:
+A log lists all members, but does not say which of them wrote it. `inspect` and `recover` need to know that, and must
+not take a running node's files for a stopped one's. The "owner" of a directory is its node, not a user. The files
+beside dqlite's own name it:
 
     go-dqlite's app   info.yaml (this node) and cluster.yaml (the members) in the directory itself
     dqlite_server     server-info in the directory itself (the C API of libdqlite that keeps its own list of nodes)
     dqshell sandbox   ../sandbox.json
     applications      see `Application.own_address` and `Application.local_members`
+
+A node counts as running if its lock file is locked, if a process has one of its open segments open, or if a program
+listens at its address.
 """
 
 from __future__ import annotations

@@ -1,4 +1,16 @@
-"""Find dqlite's data directories at a path, below it, or in a tar archive, without unpacking that if possible."""
+"""Find dqlite's data directories at a path, below it, or in a tar archive, without unpacking that if possible.
+
+Users name whatever they have: a data directory, the folder of an application, or a tar file with the directories of
+several machines. `find_data` recognises a directory by names such as metadata1 and open-1, and returns a DataPlace for
+each:
+
+    /var/lib/app              that directory; if it has no data itself, those below it
+    all.tar.gz                all.tar.gz/node1, all.tar.gz/node2, ...
+    all.tar.gz/node1          only that one
+
+The commands read through `DataPlace.files`, and need not know which case it is. In this module, "archive" means a tar
+file. A folder that `dqshell archive` has written is called "packed" (see packed.py).
+"""
 
 from __future__ import annotations
 

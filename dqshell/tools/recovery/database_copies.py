@@ -1,4 +1,13 @@
-"""Copy the databases of a data directory into temporary files, and let SQLite check them."""
+"""Copy the databases of a data directory into temporary files, and let SQLite check them.
+
+The checksums of a log show only that its files are as the node wrote them. Whether the pages form a valid database,
+only SQLite can tell, and it needs a file. So `inspect` and `recover` pass a DatabaseCopies to `read_directory`, which
+gives it every page:
+
+    with closing(DatabaseCopies()) as copies:
+        read_directory(path, copies)
+        results = copies.check(progress)    # by the name of the database
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,16 @@
 """Explain what damage to a data directory means for its node, and what to do.
 
-Both come from the prediction of the node's start (data_directory/start.py). A remedy is advised only if the node is
-predicted to start with the whole log after it.
+`read_directory` says only what is wrong with a file, in a FileFinding. For `inspect`, this module turns each into a
+Diagnosis:
+
+    finding    a checksum is wrong in the newest snapshot
+    means      The node does not start, or hangs. But an older snapshot and the log have the same data.
+    remedy     Move both files of that snapshot away.
+
+Both come from a simulation of the node's start (data_directory/start.py). A remedy is advised only if the node is
+predicted to start with the whole log after all remedies together. Otherwise the advice is not to start the node
+(`_give_up`). It then depends on whether the other voters have a majority without this one: if so, they can replace it,
+and if not, it needs a recovery.
 """
 
 from __future__ import annotations
@@ -70,7 +79,10 @@ class Diagnosis:
 
 
 class Diagnostician:
-    """Explains the damage to one directory, whose files it reads again. Its methods raise OSError."""
+    """Explains the damage to one directory, whose files it reads again. Its methods raise OSError.
+
+    `_is_needed` says that the other voters are too few to elect a leader without this node.
+    """
 
     def __init__(
         self, directory: DataDirectory, member: StoredMember | None, shown: str, application: Application
@@ -95,7 +107,7 @@ class Diagnostician:
         return predict_start(self._directory, self._id)
 
     def diagnose_all(self) -> list[Diagnosis]:
-        """Explain all damage. The remedies count only together."""
+        """Explain all damage. Remedies are kept only if all of them together let the node start with its whole log."""
         diagnoses = [self._diagnose(finding) for finding in self._directory.damage]
         if not diagnoses:
             return diagnoses

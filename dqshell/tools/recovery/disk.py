@@ -1,4 +1,12 @@
-"""Check whether a node can still write to its disk, without reading the content of any file."""
+"""Check whether a node can still write to its disk, without reading the content of any file.
+
+A node with a full or read-only disk may still answer, so no request shows the danger. `health` runs these checks on the
+node's own machine. Each yields pairs of a fault and its cure. The fault continues a sentence about the node, such as
+"has a read-only file system at /var/lib/app".
+
+A disk counts as full if it lacks the room for two open segments and the largest snapshot: 116 MiB if that snapshot has
+100 MiB.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +25,7 @@ _NEW_FILES = 4  # two segments, and the two files of a snapshot
 
 
 def space_needed(snapshot_sizes: Iterable[int]) -> int:
-    """Nodes allocate segments in advance, and write a whole snapshot before they delete an old one."""
+    """The free bytes that a node needs. It allocates segments early, and writes a snapshot before it deletes one."""
     return 2 * OPEN_SEGMENT_BYTES + max(snapshot_sizes, default=0)
 
 
@@ -44,7 +52,7 @@ def disk_faults(directory: str, with_space: bool) -> Iterator[tuple[str, str]]:
 
 
 def emptied_files(directory: str) -> Iterator[tuple[str, str]]:
-    """A running program does not miss these files, which a full disk may leave empty."""
+    """Yield a fault if info.yaml or cluster.yaml is empty, as after a full disk. It shows only at the next start."""
     for name in INFO, CLUSTER:
         if _size(directory, name) == 0:
             inspect = shell_command("dqshell", "inspect", directory)
@@ -52,7 +60,11 @@ def emptied_files(directory: str) -> Iterator[tuple[str, str]]:
 
 
 def dropped_files(directory: str) -> Iterator[tuple[str, str]]:
-    """At its start, a node renames a damaged segment, and goes on without a word. Only a leader can send it again."""
+    """Yield a fault if the directory has corrupt-* files.
+
+    At its start, a node renames a damaged segment in this way, and goes on without a word. Only a leader can send these
+    entries again.
+    """
     if names := sorted(name for name in os.listdir(directory) if name.startswith(PUT_ASIDE)):
         inspect = shell_command("dqshell", "inspect", directory)
         cure = (

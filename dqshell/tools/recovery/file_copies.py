@@ -1,4 +1,9 @@
-"""Write and copy the files of a new data directory, so that the node's user can use them, also after a power cut."""
+"""Write and copy the files of a new data directory, so that the node's user can use them, also after a power cut.
+
+`recover` often runs as root, while the node runs as another user. So each new file gets the owner and the mode of a
+`model`, which is a file of the old directory. Each file is also synced, because recover_directory.py then puts the new
+directory in place of the old one.
+"""
 
 from __future__ import annotations
 

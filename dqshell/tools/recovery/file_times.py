@@ -1,4 +1,12 @@
-"""Correct the times of a log's files, some of which a wrong clock may have given."""
+"""Correct the times of a log's files, some of which a wrong clock may have given.
+
+Entries have no time. So `history` and `archive` go by the times at which the files of the log were written. But a
+machine may have started in 1970, or its clock was set back. The order of the files is certain, so `plausible` trusts
+the longest series of times that agrees with it, and corrects the others:
+
+    the times of five segments    10:00  10:10  1970   10:20  10:30
+    corrected                     10:00  10:10  10:20  10:20  10:30
+"""
 
 from __future__ import annotations
 
@@ -16,7 +24,8 @@ _EARLIEST_UNIX_TIME = 1e9  # a machine without a clock begins in 1970
 def plausible(times: Sequence[float]) -> list[float]:
     """Correct a series of times, given in the order in which they were taken, so that it never runs backwards.
 
-    Most of them are in order, and are trusted. Any other becomes the next trusted one, by which it had passed.
+    Most of them are in order, and are trusted. A time that is far out of order becomes the next trusted one, because
+    its file was certainly written by then.
     """
     present = now()
     possible = [place for place, time in enumerate(times) if _EARLIEST_UNIX_TIME <= time <= present + SLACK_SECONDS]

@@ -1,4 +1,16 @@
-"""Inspect the data directories of nodes, and find the newest. Nothing is ever written there."""
+"""Inspect the data directories of nodes, and find the newest. Nothing is ever written there.
+
+This is the work of `dqshell inspect`. The function `inspect` reads one directory, lets SQLite check copies of its
+databases, and explains each finding (see diagnosis.py). `compare` then ranks several directories as an election would,
+by the term of the last entry and then by its index:
+
+    node1    entry 200 of term 7    the newest
+    node2    entry 195 of term 7    merely behind
+    node3    entry 203 of term 6    older, despite its index; the entries that only it has are noted in `alone`
+
+That order holds only within one cluster. After a recovery, the old members may have gone on as a second cluster. The
+logs have then "parted" (see parting.py), and each "side" has its own newest directory.
+"""
 
 from __future__ import annotations
 
@@ -194,7 +206,7 @@ def own_member(directory: DataDirectory, owner: Owner) -> StoredMember | None:
 
 
 def has_several_voters(directory: DataDirectory) -> bool:
-    """Whether a majority may lack the last entries. Nothing in a directory tells."""
+    """Whether the cluster has several voters. If so, the directory does not show if its last entries are committed."""
     return sum(member.role == VOTER for member in directory.members) > 1
 
 
@@ -250,7 +262,7 @@ def newest_of(inspections: Sequence[Inspection]) -> Inspection:
 
 
 def age(directory: DataDirectory) -> LogPosition:
-    """The position that nodes compare in an election: the greater term wins, then the greater index.
+    """The position that nodes compare in an election. The greater one is the newer log: by term, then by index.
 
     dqlite's own recovery (raft_recover) ends the log with an entry of term 1. Then the terms before it count.
     """

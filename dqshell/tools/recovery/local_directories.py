@@ -1,4 +1,14 @@
-"""Find the data directory of this machine's node, if neither the user nor an application names it."""
+"""Find the data directory of this machine's node, if neither the user nor an application names it.
+
+`health` checks the disk and the files of a local node, but may have been given only addresses. So this module looks in
+two places:
+
+    beside the list of servers    with file:///var/lib/app/cluster.yaml, that is /var/lib/app
+    in /proc                      a running node has locked the file dqlite-lock in its directory
+
+The results are only candidates, because a machine may run nodes of several clusters. The caller must compare the node
+that a directory names (`owner_at`) with the members.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +25,7 @@ from .spares import why_left_behind
 
 
 def likely_directories(servers: str) -> list[str]:
-    """That of the cluster.yaml in `servers`, and those of running nodes. They may belong to any cluster."""
+    """The directories of running nodes, and that of a cluster.yaml in `servers`. They may belong to any cluster."""
     found = list(_locked_directories())
     if folder := folder_of_servers(servers):
         found.append(folder)
@@ -23,12 +33,12 @@ def likely_directories(servers: str) -> list[str]:
 
 
 def folder_of_servers(servers: str) -> str:
-    """That of the cluster.yaml in `servers`; "" if they are addresses."""
+    """The folder of the cluster.yaml that the setting `servers` names; "" if it has addresses."""
     return os.path.dirname(os.path.realpath(servers.removeprefix("file://"))) if servers.startswith("file://") else ""
 
 
 def directory_of_application(view: View) -> str:
-    """That of the selected application on this machine; "" if its files here are not used."""
+    """The data directory of the selected application on this machine; "" if its files here are not used."""
     application = view.application
     return application.data_directory(application.home) if application is not None and application.home else ""
 
@@ -46,7 +56,7 @@ def why_left_behind_at(directory: str, members: Collection[ServerInfo]) -> str:
 
 
 def _locked_directories() -> Iterator[str]:
-    """Nodes hold a lock from dqlite 1.16.5 on. Only root can see the files of other users' processes."""
+    """Yield the directories that nodes have locked, from dqlite 1.16.5 on. Only root sees other users' processes."""
     try:
         with open("/proc/locks", encoding="ascii") as lines:
             pids = {fields[4] for fields in map(str.split, lines) if fields[1] == "FLOCK"}

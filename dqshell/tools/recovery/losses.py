@@ -1,4 +1,15 @@
-"""Say what a recovery loses, and what a backup from a directory lacks."""
+"""Say what a recovery loses, and what a backup from a directory lacks.
+
+A recovery continues with the log of one directory, the "source". Before the user confirms it, the plan must say what
+that costs. An entry is committed when a majority of the voters has it. So nothing committed is lost if the undamaged
+logs of a majority were read. With three voters:
+
+    two undamaged directories were read    lost: nothing that was committed, unless segments were deleted: ...
+    only one was read                      perhaps lost: the last changes (1 of 3 voters read)
+
+Each line begins with a label. "lost" is certain, "perhaps lost" cannot be decided from these files, and "dropped" is
+for entries that were never committed.
+"""
 
 from __future__ import annotations
 
@@ -87,7 +98,7 @@ def _lost_side(shown: str, other: DataDirectory, source: str, parting: Parting) 
 
 
 def _how_to_find_out(shown: str, source: DataDirectory, read: Collection[int]) -> list[str]:
-    """Name the members whose logs may show that this one went on, if there are any. Spares get no entries."""
+    """Name the members that were not read, and whose logs may have later entries. Spares get no entries."""
     unread = [member.address for member in source.members if member.id not in read and member.role != SPARE]
     if not unread:
         return []
@@ -154,7 +165,7 @@ def unused_files(directory: DataDirectory, database: str) -> list[str]:
 
 
 def _is_whole(directory: DataDirectory) -> bool:
-    """Whether nothing in a directory shows that its log went on."""
+    """Whether a log can be read to its end: no damaged or unused file suggests that it had later entries."""
     return not (directory.lost or directory.dropped or _notes(directory, NEWER))
 
 

@@ -1,4 +1,11 @@
-"""Copy and read an SQLite file of a member, such as LXD's local.db. It may have secrets, so no copy has a name."""
+"""Copy and read an SQLite file of a member, such as LXD's local.db.
+
+Beside dqlite's data, an application may keep an ordinary SQLite file on each member. `dqshell archive` saves it while
+the application may be writing to it, so the copy is made by SQLite, between two transactions. The archive also checks
+the copy, and searches its values for private keys.
+
+The file may have secrets, so every copy is in memory, or in a temporary file that is unlinked at once.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,16 @@
-"""Check whether a member's file, such as a certificate, is usable. The file's name decides which format is expected."""
+"""Check whether a member's file, such as a certificate, is usable. The file's name decides which format is expected.
+
+`dqshell archive` saves the files that a member needs to come back. A crash or a full disk can leave one empty or cut
+short, and such a file must not replace the good copy. So `flaw_of` grades each file by the check that _CHECKS has for
+its name:
+
+    server.crt is empty                    Grade.NOTHING
+    server.crt lacks its END line          Grade.DAMAGED
+    server.crt has the text "hello"        Grade.UNKNOWN
+    notes.txt has the text "hello"         no flaw, because the name demands no format
+
+Certificates and keys come in DER, which is binary, or in PEM, which is DER in base64 between a BEGIN and an END line.
+"""
 
 from __future__ import annotations
 
@@ -62,7 +74,7 @@ def has_known_form(path: str) -> bool:
 
 
 def is_cut_from(path: str, content: bytes, earlier: bytes) -> bool:
-    """Whether a file is only the beginning of its earlier version, and ends where nobody would end it."""
+    """Whether a file is only the beginning of its earlier version, and ends within a line, or has lost a key or PEM."""
     if not earlier.startswith(content) or not earlier[len(content) :].strip():
         return False
     ends_within_line = earlier.endswith(b"\n") and b"\n" not in earlier[len(content) - 1 : len(content) + 1]

@@ -1,7 +1,14 @@
 """Bring a member back from an archive, on a machine that has none of its files.
 
-A recovery writes only the directory that it is given. So it leaves the member's files in there, corrected and still
-packed, and the user's next steps put both where the application looks for them.
+A member needs more than its log: the application keeps its certificates and settings outside the data directory.
+`dqshell archive` saves those in the file MEMBER, member.tar.gz (see saved_member.py).
+
+A recovery writes only the directory that it is given. So it leaves the member's files in there, corrected for the new
+members and still packed. NewMachine tells what the archive lacks, and makes the steps that the user runs afterwards:
+
+    1. Install the application, and stop it.
+    2. Give the recovered directory to its former owner, and copy it to where the application had its data.
+    3. Unpack the member's files into the application's folder.
 """
 
 from __future__ import annotations
@@ -52,12 +59,13 @@ class NewMachine:
 
     @property
     def files(self) -> dict[str, SavedFile]:
-        """Those that the user must put back."""
+        """The saved files that the user must put back. A recovery writes info.yaml and cluster.yaml by itself."""
         written = [os.path.join(self.application.files.data, name) for name in (INFO, CLUSTER)]
         saved = self.saved.files if self.saved else {}
         return {path: file for path, file in saved.items() if path not in written}
 
     def doubts(self) -> Iterator[str]:
+        """Yield the warnings for the plan: why the member may not come back from this archive."""
         title = self.application.title
         if self.other:
             yield f"the archive has the files of another member; to bring that one back, use `--keep {self.other}`"

@@ -1,5 +1,8 @@
 """Ask the members of a cluster whether it still works, before its data is recovered.
 
+A recovery beside a working cluster makes a second one, and both then accept writes. So `recover` first asks every
+member, and refuses if one leads, or if a majority of the voters answers.
+
 This machine's files and processes say nothing about the others. Only an answer proves that they have a leader, and only
 a refused connection suggests that a node is stopped. A node that answers, but cannot be asked, counts as running:
 
@@ -112,7 +115,11 @@ class MemberAnswers:
 
 
 def ask_members(members: Sequence[StoredMember], ways: Iterable[Network]) -> MemberAnswers:
-    """Ask these members, and all that they name. Where a program does not talk to us, try the next of the `ways`."""
+    """Ask these members, and all that they name.
+
+    `ways` are the settings to connect with, such as different certificates. Where a program accepts the connection but
+    does not talk to us, the next one is tried.
+    """
     known = {(member.id, member.address) for member in members}
     addresses = list(dict.fromkeys(member.address for member in members))
     nodes: dict[str, Node] = {}
@@ -132,8 +139,11 @@ def ask_members(members: Sequence[StoredMember], ways: Iterable[Network]) -> Mem
 
 
 def _speaks_tls(address: str) -> bool:
-    """Without its certificates, a node only closes the connection, as a proxy does whose node is gone. But it shakes
-    hands. Nothing is sent after that, so any certificate will do."""
+    """Whether the program at this address answers a TLS handshake, and so may be a node.
+
+    To a client without TLS, such a node only closes the connection, as a proxy does whose node is gone. The handshake
+    tells them apart. Nothing is sent after it, so any certificate will do.
+    """
     try:
         dialer("tls", Tls(insecure=True))(address, clock.monotonic() + _HANDSHAKE_SECONDS).close()
     except Error as error:

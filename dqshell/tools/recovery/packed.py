@@ -1,4 +1,16 @@
-"""Read an archive (see tools/archive) as if it were a data directory. Its files are packed: see packed_file.py."""
+"""Read an archive (see tools/archive) as if it were a data directory. Its files are packed: see packed_file.py.
+
+An archive has all segments and several snapshots of a long time, each compressed as NAME.packed. PackedFolder shows
+only the files that a node would have had for the wanted entries, under their usual names, and unpacks them when they
+are opened. So the code that reads data directories works on it unchanged.
+
+A "run" is a series of segments without a gap. Its "bases" are the snapshots from which its entries can be applied. If
+an archive has the entries 1 to 900, and snapshots at 300 and 600, then `during(650, 700)` shows the snapshot at 600,
+and the segments from there to entry 700.
+
+Entries have no time, so an archive notes when it has seen which entry (TimeMark). `entry_before` and `entry_after` turn
+a time into an index with these notes.
+"""
 
 from __future__ import annotations
 
@@ -56,7 +68,7 @@ class PackedFolder(Folder):
         return PackedFolder(self.path, first, last)
 
     def missing(self) -> tuple[int, int] | None:
-        """The first and the last entry of the gap before these, if there is one."""
+        """The first and the last entry of the gap before the wanted entries, if there is one."""
         runs = self.runs()
         position = self._choose_run(runs)
         if not position:
@@ -185,7 +197,7 @@ class PackedFolder(Folder):
         return list(times)[position - 1] if position else 0
 
     def entry_after(self, time: float) -> int:
-        """The first entry that may be the last one by this time, or one after all."""
+        """The first entry whose noted time is this one or later; END_INDEX if there is none."""
         times = self.times(self.segments())
         position = bisect_left(list(times.values()), time)
         return list(times)[position] if position < len(times) else END_INDEX

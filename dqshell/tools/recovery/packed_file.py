@@ -1,6 +1,8 @@
 """Read and write one file of an archive: a file of a data directory, compressed.
 
-NAME.packed begins with lines of text, up to an empty one:
+`dqshell archive` stores each segment and snapshot NAME as NAME.packed, and packed.py reads them. A file also records
+what the node's own file does not, above all when its entries were written. So it begins with lines of text, up to an
+empty one:
 
     dqshell archive 2 SIZE       the format, and the bytes of NAME
     ENTRY TIME TERM SINCE SUM    for each TimeMark

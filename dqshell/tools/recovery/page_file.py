@@ -1,4 +1,11 @@
-"""Write database pages into files of this machine, and open them with SQLite."""
+"""Write database pages into files of this machine, and open them with SQLite.
+
+A data directory has pages, but no file that SQLite could open. PageFile makes one for a backup, a check or a query:
+page N goes to the offset (N - 1) * page size, and a later version of a page overwrites the earlier one.
+`scratch_database` provides a temporary file for that, which is unlinked as soon as SQLite has opened it.
+
+MachineError means that this machine has failed, as with a full disk. It says nothing about the database.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,15 @@
 
 Within one cluster, the log with the higher term has all that was committed. After a recovery, the old members may go on
 as a second cluster. Then both commit, and their terms say nothing about which data is worth more.
+
+    entry     node1, which was recovered     node2, which went on with node3
+    200       term 7                         the same entry
+    201       term 1,000,007: new members    term 7: a transaction
+
+These logs have "parted" at entry 201. They must be told from the logs of one cluster, which may also differ in last
+entries that were never committed. If the entry of the recovery is gone, only signs remain, such as terms that are a
+million apart, and the result is not certain. `inspect`, `recover`, `compare` and `history` use this, so as not to take
+one side for an outdated copy of the other.
 """
 
 from __future__ import annotations

@@ -1,5 +1,8 @@
 """Write the shell commands that put recovered files in their places.
 
+A recovery may have been made in an archive, or in the copy of a mount point. Its next steps then give the user these
+commands, which copy the recovered directory NAME into the node's data directory, and unpack the member's other files.
+
 They are typed later, perhaps on another machine, so they assume nothing about the disks. The data directory itself is
 never renamed, only its content is replaced: it may be a mount point, or a link. Nothing is deleted. Whatever is in the
 way goes to one private folder outside the application's, because applications stumble over files that they do not know:

@@ -1,4 +1,10 @@
-"""Recognise a private key by its content, also inside another file and in the usual encodings."""
+"""Recognise a private key by its content, also inside another file and in the usual encodings.
+
+`dqshell archive` must know which of a member's files are secret, and their names do not always tell. A kubeconfig, for
+example, has a whole key in base64 after "client-key-data:". So `has_private_key` searches for the text of a PEM label,
+for the first bytes of a key in DER (the binary form), and for a JSON web key. It then decodes whatever looks like
+base64, hexadecimal or gzip, and searches that, too, up to three levels deep.
+"""
 
 from __future__ import annotations
 

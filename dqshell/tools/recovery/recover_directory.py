@@ -1,5 +1,8 @@
 """Replace a data directory by a recovered one in a single step, and keep the old one beside it.
 
+This is the part of `recover` that writes: `replace` carries out the plan, and `undo` takes it back. The directory may
+be the last copy of the data, so a kill or a power cut at any moment must leave it whole. These names are used:
+
     DIR                    the directory that the node uses
     DIR.new-TIME           the new directory while it is being made; worthless if that was killed
     DIR.before-TIME        DIR as it was before a recovery

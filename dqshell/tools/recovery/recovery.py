@@ -1,4 +1,20 @@
-"""Plan a recovery: source and target directory, the new members, possible losses, and dangers."""
+"""Plan and carry out a recovery: which log is used, who the new members are, what is lost, and what forbids it.
+
+If a majority of the voters is lost for good, no change can be committed, not even their removal. A recovery appends the
+new list of members to a log while the nodes are stopped. With `--keep` for node1 and node2 of five members, and both of
+their directories:
+
+    source     the directory with the newest log among those with sound databases, say node2's
+    target     the directory that is replaced: the source if possible, or else that of another kept node
+    after      node2 as the only voter, so that it leads at once, and node1 as a stand-by, which gets the data from it
+
+A Home is one of the directories that were read, with its node. `plan` returns a Recovery, from which the command shows
+the losses (losses.py), the `dangers` that make it refuse, and the `doubts`, which are only warnings. `carry_out` then
+writes the target (recover_directory.py).
+
+A "drill" is the recovery of a copy under new addresses while the real cluster works. It is allowed because neither
+cluster calls the other.
+"""
 
 from __future__ import annotations
 
@@ -443,7 +459,7 @@ def _choose_source(homes: Sequence[Home]) -> Home:
 
 
 def _merit(home: Home) -> tuple[bool, bool, LogPosition, bool]:
-    """What makes a directory the better source, the most important first.
+    """The sort key that makes a directory the better source, with the most important criterion first.
 
     Sound data comes before new data: no node starts from a damaged snapshot, and wrong pages would spread to all.
     """

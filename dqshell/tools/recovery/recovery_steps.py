@@ -1,4 +1,16 @@
-"""Say what is left to do after a recovery, and on which machine. No step deletes data."""
+"""Say what is left to do after a recovery, and on which machine. No step deletes data.
+
+`recover` changes one directory, and starts nothing. It then prints these steps, each with its command where one is
+known. They depend on the application, but come in this order:
+
+    1. Make sure that the lost members cannot start with their old data, or they could form a second cluster.
+    2. If the recovery was made in a copy or an archive, put its files on the node's machine.
+    3. Start the recovered node, and then the other members that were kept.
+    4. Remove the lost members from the application, and add new nodes.
+
+A "drill" is the recovery of a copy beside the working cluster. Its steps keep the two apart. PLAIN stands for a program
+that dqshell does not know.
+"""
 
 from __future__ import annotations
 
@@ -162,6 +174,7 @@ def _is_protected_by_a_move(recovery: Recovery) -> bool:
 
 
 def _growing(recovery: Recovery) -> Iterator[NextStep]:
+    """The steps that give the cluster several voters again."""
     application = recovery.application
     first, *others = recovery.kept
     if application is not PLAIN and first.address.isdecimal():  # a server that is not clustered has no real address

@@ -1,7 +1,8 @@
 """Find the data directory that a member is running on, if that is on this machine.
 
-The files in a directory do not prove whose it is, because a copy names the same node. So ask the kernel which process
-listens at the member's address, and which directory that process uses:
+Only a node's log shows whether it has caught up, so `health --write` and the commands that wait for a node need its
+directory. The files in a directory do not prove whose it is, because a copy names the same node. So ask the kernel
+which process listens at the member's address, and which directory that process uses:
 
     running_directory(view, "10.0.0.1:9001", servers)  # "/var/lib/app/dqlite", or "" on another machine
 
@@ -79,7 +80,7 @@ def _process_at(address: str) -> str:
 
 
 def _listening_sockets(host: str, port: int) -> Iterator[str]:
-    """Their names among the open files of a process."""
+    """Yield the sockets that listen at this address, named as in /proc/PID/fd."""
     wanted = {ip_address(endpoint[0]) for *_, endpoint in socket.getaddrinfo(host, port)}
     for table in "/proc/thread-self/net/tcp", "/proc/thread-self/net/tcp6":
         with suppress(FileNotFoundError), open(table, encoding="ascii") as lines:
@@ -91,13 +92,13 @@ def _listening_sockets(host: str, port: int) -> Iterator[str]:
 
 
 def _decode_ip(digits: str) -> IPv4Address | IPv6Address:
-    """The kernel prints each four bytes as a number."""
+    """Decode an address in /proc/net/tcp, where the kernel prints each four bytes as one number."""
     words = [int(digits[start : start + 8], 16) for start in range(0, len(digits), 8)]
     return ip_address(b"".join(word.to_bytes(4, sys.byteorder) for word in words))
 
 
 def _open_files(process: str) -> dict[str, str]:
-    """The name of each, by the path of its descriptor. Only root can see those of other users."""
+    """The open files of a process, by the path of their descriptors. Only root can see those of other users."""
     files = {}
     with suppress(OSError), os.scandir(f"{process}/fd") as descriptors:
         for descriptor in descriptors:

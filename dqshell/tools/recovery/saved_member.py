@@ -1,7 +1,14 @@
 """Read and write member.tar.gz, in which an archive keeps the files that make up a member.
 
+A log alone does not bring a member back on a new machine. The application also needs files of its own, such as LXD's
+server.crt, server.key and local.db. `dqshell archive` saves them here, and `recover` tells the user how to put them
+back (see new_machine.py).
+
 It is an ordinary tar file, so owners and modes survive any tool that copies the archive, and tar puts the files back.
 Its comment, which tar ignores, has the other fields of `SavedMember` as JSON, and the number of the format.
+
+A file is "withheld" if the member has it, but the archive does not, as with secrets. It is "absent" if the member
+itself lacked it, and "vital" if the member cannot come back without it.
 """
 
 from __future__ import annotations

@@ -1,8 +1,11 @@
 """Decide what a check by this machine's SQLite means: a database is sound, damaged, or in part not checked here.
 
-Pages, rows and ordinary indexes are the same for every version of SQLite, so a complaint about them is damage. What
-depends on SQL is not: the server may know more syntax, functions, collations and modules, and it may compute another
-result, as for round(2.675, 2). So these count as not checked:
+`backup`, `restore`, `inspect` and `recover` run PRAGMA integrity_check or quick_check on a copy of a database. But the
+SQLite here is not the server's, and a sound database must not be called damaged because of that.
+
+Pages, rows and ordinary indexes are the same for every version of SQLite, so a complaint about them is damage. A
+complaint that depends on SQL is not: the server may know more syntax, functions, collations and modules, and it may
+compute another result, as for round(2.675, 2). So these count as not checked:
 
     what this SQLite does                          what is still checked
     it cannot read a view or a trigger             everything else; they have no pages

@@ -1,8 +1,14 @@
 """Recognise the directory of a node that gets no more entries, because it was made a spare, or was removed.
 
+Such a node is "left behind". Its log looks healthy, but may be months old, so `inspect`, `recover`, `history` and
+`backup --directory` warn of it.
+
 The leader does not send a node the entry that does this, so its log still calls it a voter. Only the application's own
 list of members tells: cluster.yaml, or LXD's local.db. The application rewrites that every 10 to 30 s, so for that long
 it still calls a node a spare that has just joined, or was just promoted.
+
+For example, a node is left behind if its cluster.yaml lists it as a spare, and it has received no entry since that file
+was written. If an entry came later, the file is merely out of date.
 """
 
 from __future__ import annotations

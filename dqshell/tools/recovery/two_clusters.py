@@ -1,6 +1,13 @@
 """Check whether the files of this machine's node belong to the cluster that answers.
 
-If they do not, its vote can bring a second cluster to life, and a leader of either can overwrite the other's data.
+If they do not, its vote can bring a second cluster to life, and a leader of either can overwrite the other's data. This
+happens after a recovery, if the members that it left out come back:
+
+    the files of this node, node1     after its recovery, node1 is the only voter
+    the leader that answers, node2    node1, node2 and node3 are the members
+
+Here causes.py tells the user of `health` to keep node1 stopped. If no leader is confirmed, the lists of members of all
+nodes that answer are compared with the one in the files.
 """
 
 from __future__ import annotations

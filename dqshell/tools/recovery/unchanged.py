@@ -1,4 +1,8 @@
-"""Detect that a data directory has changed while dqshell waited for the user's confirmation."""
+"""Detect that a data directory has changed while dqshell waited for the user's confirmation.
+
+`recover` reads the directories, shows its plan, and asks. If a node was started meanwhile, it may have committed
+entries that the plan would drop. So the names, sizes and times of the files are compared before and after the question.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +16,7 @@ from .recovery import Home
 
 @contextmanager
 def unchanged(homes: Sequence[Home]) -> Iterator[None]:
-    """Around a question. Raises Refused afterwards if a node has run meanwhile, or its files were replaced."""
+    """Put this around a question. Raises Refused at its end if the files of one of these directories have changed."""
     before = [(home, _files_of(home.path)) for home in homes if home.path]
     yield
     for home, files in before:

@@ -1,7 +1,12 @@
 """Open a database although this machine's SQLite cannot read all of its schema.
 
 A server's SQLite is usually newer than Python's. One definition in newer syntax makes ours refuse every statement with
-"malformed database schema".
+"malformed database schema". For example, a single view with new syntax would make all tables of a backup unreadable.
+
+`skip_unknown` makes a connection ignore such objects, so that the others can be queried. It still fails for a
+definition that no SQLite can have written, such as one with unbalanced parentheses, because that is damage. For
+soundness.py, `simplify` gives the skipped tables and indexes trivial definitions in a temporary copy, so that at least
+their pages can be checked.
 """
 
 from __future__ import annotations
