@@ -6,7 +6,9 @@
 
 Blocks are linked: a match can refer up to 64 KiB back, into earlier blocks.
 
-liblz4 does it, if it is installed: libdqlite and systemd depend on it. Otherwise, plain Python does.
+liblz4 decompresses the blocks if it is installed, which is likely, because libdqlite and systemd depend on it.
+Otherwise, the slower decoder in plain Python is used, with the checksum XXH32 at the end of this file. pages.py calls
+`decompress` for each compressed snapshot.
 """
 
 from __future__ import annotations
@@ -259,12 +261,12 @@ class XXH32:
         spread = bytearray(2 * len(data))  # each u32 becomes a u64
         for byte in range(4):
             spread[byte::8] = data[byte::4]
-        applications = int.from_bytes(spread, "little") * _P2 & _EVERY_LANE
+        products = int.from_bytes(spread, "little") * _P2 & _EVERY_LANE
         split = _SPLIT if len(data) == _CHUNK_BYTES else Struct(_SPREAD_STRIPE * (len(data) // _STRIPE_BYTES))
         registers = self._registers
         p1, lanes, twice = _P1, _LANES, _DUPLICATING_FACTOR
         order: Iterator[Literal["little"]] = repeat("little")
-        for words in map(int.from_bytes, split.unpack(applications.to_bytes(len(spread), "little")), order):
+        for words in map(int.from_bytes, split.unpack(products.to_bytes(len(spread), "little")), order):
             registers = (registers * p1 + words & lanes) * twice >> 19 & lanes
         self._registers = registers
 
@@ -278,10 +280,8 @@ class XXH32:
         rest = self._rest
         words = len(rest) - len(rest) % 4
         for offset in range(0, words, 4):
-            result = (
-                _rotate_left(result + int.from_bytes(rest[offset : offset + 4], "little") * _P3 & _MASK_32_BITS, 17)
-                * _P4
-            )
+            word = int.from_bytes(rest[offset : offset + 4], "little")
+            result = _rotate_left(result + word * _P3 & _MASK_32_BITS, 17) * _P4
         for byte in rest[words:]:
             result = _rotate_left(result + byte * _P5 & _MASK_32_BITS, 11) * _P1
         result &= _MASK_32_BITS

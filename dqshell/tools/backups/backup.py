@@ -1,6 +1,14 @@
 """Make and verify backups: a file that sqlite3 can open, and a manifest beside it.
 
-A backup comes from a node, whose WAL is merged into the main file, or from a data directory, without asking its node.
+`dqshell backup shop shop.db` leaves two files:
+
+    shop.db         the database as one SQLite file, without a WAL
+    shop.db.json    the manifest: the node, the time, the size and the SHA-256, which `verify` compares later
+
+`back_up` gets the database from a node (see dump.py), and merges its WAL into the main file. `extract` rebuilds it from
+a data directory, without asking its node. Both write under a temporary name, and let SQLite check the copy, so a file
+with the final name is always complete. A damaged copy is kept, because it may be all that is left, but gets no
+manifest.
 """
 
 from __future__ import annotations
@@ -110,20 +118,20 @@ def check_copy(
     If it is damaged, it gets its name but no manifest, and Error is raised with this advice.
     """
     try:
-        verdict = check()
+        integrity = check()
     except MachineError as error:
         notice(f"{main.path} was not checked: {error.message}")
         notice(f"to check it later, run:\n  {shell_command('dqshell', 'backup', '--verify', '--', main.path)}")
         return
-    _log.debug("checked the copy of %s: %d flaws", database, len(verdict.flaws))
-    if verdict.flaws:
+    _log.debug("checked the copy of %s: %d flaws", database, len(integrity.flaws))
+    if integrity.flaws:
         main.publish()  # what is left of the database may be all that the user has
         salvage = shell_command("sqlite3", "--", main.path, ".recover")
         raise Error(
-            f"{main.path} has a damaged copy of {database}: {'; '.join(verdict.flaws)}",
+            f"{main.path} has a damaged copy of {database}: {'; '.join(integrity.flaws)}",
             advice=f"{advice} This prints the rows that are left as SQL:\n  {salvage}",
         )
-    for line in verdict.notices(main.path):
+    for line in integrity.notices(main.path):
         notice(line)
 
 
@@ -300,9 +308,9 @@ def verify(path: str, progress: ReportProgress, notice: Notice = ignore, plain: 
     """Compare a backup with its manifest, and let SQLite check it. Returns the manifest. Raises Error if anything is
     wrong. `plain`: the path of its content, if it is compressed."""
     manifest = compare_with_manifest(path, progress)
-    verdict = check_file(plain or path, progress)
-    verdict.refuse_damage(path)
-    for line in verdict.notices(path):
+    integrity = check_file(plain or path, progress)
+    integrity.refuse_damage(path)
+    for line in integrity.notices(path):
         notice(line)
     return manifest
 

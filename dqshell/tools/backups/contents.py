@@ -1,7 +1,15 @@
 """Read the rows of a file in a form that a server stores with the same types and bytes.
 
-The protocol ends a text at a NUL, and has only UTF-8. So in a column where that would change a value, texts travel as
-blobs. A first byte tells them from real blobs, and the INSERT takes it off again.
+A restore sends the values as parameters of INSERTs. But the protocol ends a text at a NUL, and has only UTF-8. So in a
+column where that would change a value, texts travel as blobs, or are "packed". A first byte tells them from real blobs,
+and the INSERT takes it off again:
+
+    in the file           sent as           stored as
+    the text a, NUL, b    x'74610062'       the text a, NUL, b
+    the blob x'0102'      x'620102'         the blob x'0102'
+    the integer 7         7                 the integer 7
+
+filling.py gets both the INSERT and its parameters from FileValues.
 """
 
 from __future__ import annotations
@@ -53,7 +61,7 @@ class FileValues:
         for table in source.tables:
             if table.count:
                 progress(f"looking at {table.name}")
-                self._look_at(table)
+                self._scan_table(table)
 
     def setting(self, name: str) -> Value:
         """The value of a PRAGMA."""
@@ -66,21 +74,20 @@ class FileValues:
     def _first_row(self, table: str, columns: Sequence[str]) -> Sequence[Any]:
         return next(self._source.rows(table, columns, 1))[0]
 
-    def _look_at(self, table: FileTable) -> None:
+    def _scan_table(self, table: FileTable) -> None:
         counts = self._first_row(table.name, [_COUNT_NUL.format(column) for column in table.columns])
-        self._with_nul[table.name] = {
-            column: count for column, count in zip(table.columns, counts, strict=True) if count
-        }
+        by_column = zip(table.columns, counts, strict=True)
+        self._with_nul[table.name] = {column: count for column, count in by_column if count}
         for column in self._source.schema.columns(table.name):
             if not needs_fitting(column.type.upper()):
                 continue
             if not column.is_generated:
-                self._look_at_typed(table.name, column)
+                self._scan_typed_column(table.name, column)
                 continue
             with suppress(Error):  # only the server may have the function that computes it
-                self._look_at_typed(table.name, column)
+                self._scan_typed_column(table.name, column)
 
-    def _look_at_typed(self, table: str, column: Column) -> None:
+    def _scan_typed_column(self, table: str, column: Column) -> None:
         value = quoted(column.name)
         harmful_types = "'real', 'blob'"
         if column.type.upper() == "BOOLEAN":

@@ -1,6 +1,9 @@
 """Copy a node's database to this machine: its main file and its WAL.
 
-This is the only place that asks for a user's database on servers where DUMP may crash (see driver/quirks/shrinking.py):
+`dump`, `backup` and `compare` get their copies here. The simple way is DUMP, the protocol's request for both files. But
+dqlite 1.18.3 and later crash on it if the database has shrunk, as by VACUUM, since their last checkpoint (see
+driver/quirks/shrinking.py). This is the only place that asks such a server for a user's database. It reads the size and
+history of the database, its Shape, from the leader, and then chooses:
 
     node      database                            how
     leader    below 4 MB                          its pages by SQL, in a short read transaction
@@ -74,7 +77,7 @@ _OTHER_WAYS = "On its machine, backup --directory DIR copies it without asking t
 class CopyOptions:
     """What the copies of one command share.
 
-    listener   hears what was not checked, and that the write lock will be taken
+    listener   is told what was not checked, and that the write lock will be taken
     readonly   the write lock must not be taken
     databases  the names that need no check, for which some nodes would make a second copy
     preparing  the seconds that a node has for its first byte, if not the usual ones
@@ -173,10 +176,10 @@ def _confirm_leader(connection: Connection, cluster: Target, progress: ReportPro
     Voters may need a moment to answer. Raises NotLeader after `cluster.wait` seconds, or when the leadership is lost.
     """
     deadline = Deadline(cluster.wait)
-    while doubt := _why_not_leader(connection, cluster):
+    while reason := _why_not_leader(connection, cluster):
         if connection.closed or deadline.has_passed:
-            raise _not_leading(connection, doubt)
-        progress(f"waiting for a majority to confirm the leader: {doubt}")
+            raise _not_leading(connection, reason)
+        progress(f"waiting for a majority to confirm the leader: {reason}")
         clock.sleep(_VOTER_POLL_SECONDS)
 
 
@@ -194,9 +197,9 @@ def _why_not_leader(connection: Connection, cluster: Target) -> str:
         return voters.ask().doubt()
 
 
-def _not_leading(connection: Connection, doubt: str) -> NotLeader:
+def _not_leading(connection: Connection, reason: str) -> NotLeader:
     return NotLeader(
-        f"a copy might lack the latest changes, so none was made: {doubt}",
+        f"a copy might lack the latest changes, so none was made: {reason}",
         node=connection.address,
         advice="Run it again, or name the node to copy from:\n  "
         + shell_command("dqshell", "backup", "DATABASE", "FILE", "--node", "NODE"),
@@ -206,7 +209,7 @@ def _not_leading(connection: Connection, doubt: str) -> NotLeader:
 class DumpUnsafe(EndangersServer):
     """DUMP may crash the node, so it was not sent."""
 
-    is_passing = False  # whether that is so only for this node, and only for now
+    is_passing = False  # whether the danger is temporary, and limited to this node
 
 
 class DumpUnsafeNow(DumpUnsafe):
@@ -245,8 +248,8 @@ class _Copy:
     def run(self, must_lead: bool, unsafe: bool, rows_to: str, has_it: bool) -> tuple[int, int]:
         """Make the copy, and return the sizes of both files.
 
-        With `must_lead`, a node that runs no query is refused. That its log has everything is not enough: its database
-        must have it, too. For the other arguments, see `fetch`.
+        With `must_lead`, a node that runs no query is refused: a complete log is not enough, because the node must also
+        have applied it. For the other arguments, see `fetch`.
         """
         connection = self._connection
         database = self._database
@@ -370,7 +373,7 @@ class _Copy:
             with _before_the_copy():
                 has_pages = sends_pages(leader)
             if has_pages and shape.pages >= CHECKPOINT_PAGES:
-                if copy_pages_if_idle(leader, main, self._tell):
+                if copy_pages_if_idle(leader, main, self._report_progress):
                     return self._sizes_after_sql()
                 shape = Shape.of(leader)  # that commit may have been a VACUUM
             if shape.is_large or not (has_pages or (shape.danger and rows_to)):
@@ -382,7 +385,7 @@ class _Copy:
                 leader.timeout = self._preparing
             _log.debug("copying the %s of %s with SQL", "pages" if has_pages else "rows", self._database)
             if has_pages:
-                copy_pages(leader, main, self._tell, with_lock=with_lock)
+                copy_pages(leader, main, self._report_progress, with_lock=with_lock)
             else:
                 copy_rows(leader, rows_to, self._progress, with_lock=with_lock)
         if with_lock:
@@ -390,7 +393,7 @@ class _Copy:
         return self._sizes_after_sql()
 
     def _announce_lock(self, shape: Shape) -> None:
-        """Raises DumpUnsafe if it must not be taken."""
+        """Warn that the copy will take the write lock. Raises DumpUnsafe if the options forbid that."""
         if not self._options.may_lock:
             self._refuse_if_unsafe(shape)
         why = f"{self._database!r} has auto_vacuum, so this server can copy it safely only under the write lock"
@@ -421,7 +424,7 @@ class _Copy:
                     done += file.write(event)
                 except OSError as error:
                     raise cannot("write", str(file.name), error) from None
-                self._tell(done, sizes[-1])
+                self._report_progress(done, sizes[-1])
             elif hasattr(event, "size"):  # the next file begins
                 if len(sizes) == len(files):
                     raise Error(f"{connection.address} sent more files than a database has")
@@ -438,7 +441,7 @@ class _Copy:
             raise Error(f"{connection.address} sent {len(sizes)} files, where a database has {len(files)}")
         return sizes[0], sizes[1]
 
-    def _tell(self, done: int, size: int) -> None:
+    def _report_progress(self, done: int, size: int) -> None:
         """Report the progress, but not too often."""
         self._connection.timeout = self._silence
         if self._throttle.is_due():

@@ -1,4 +1,13 @@
-"""Read an SQLite file on this machine, in order to restore it."""
+"""Read an SQLite file on this machine, in order to restore it.
+
+SqliteFile is the `source` of every restore. It checks the file when it opens it, so a damaged one is refused before the
+cluster is changed. Then it lists what must be created, and yields the rows.
+
+Not everything in the file is restored. SQLite makes its internal objects again by itself. dqshell's own tables are left
+out, too: that of the commit tokens, and the "staged" ones of a restore that was running when the backup was made (see
+unfinished.py). A virtual table, such as a full-text index, has no rows of its own. They are in ordinary "shadow"
+tables, which are copied.
+"""
 
 from __future__ import annotations
 
@@ -75,9 +84,9 @@ class SqliteFile:
         self.may_miss_its_wal = _lacks_wal(path) and (self.is_piped or os.stat(path).st_nlink > 1)
         try:
             self._read("BEGIN")
-            verdict = check(self._connection, name, progress)
-            verdict.refuse_damage(name)
-            self.unchecked = verdict.notices(name)
+            integrity = check(self._connection, name, progress)
+            integrity.refuse_damage(name)
+            self.unchecked = integrity.notices(name)
             self._read_schema()
             if not self.tables and _lacks_wal(path):
                 wal = "a WAL" if piped_from else beside(path, "-wal")
@@ -129,9 +138,8 @@ class SqliteFile:
         except sqlite3.IntegrityError as error:
             raise EditRejected(str(error)) from None
         except sqlite3.Error as error:
-            raise Error(
-                f"cannot change a temporary copy of {self.name}: {error}", advice="Nothing was restored."
-            ) from None
+            problem = f"cannot change a temporary copy of {self.name}: {error}"
+            raise Error(problem, advice="Nothing was restored.") from None
         finally:
             original.close()
         self._read_schema()

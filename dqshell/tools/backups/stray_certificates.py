@@ -1,7 +1,12 @@
 """Find what looks like the members' certificates in a release whose tables we do not know.
 
-We cannot put such certificates into a backup. But we can tell a backup of the same members, which has them already,
-from one of other members, which would lock the present ones out.
+The members of LXD and Incus let each other in only if their database has the other's certificate. A later release may
+keep these in a new table. So this module guesses: a text counts if its column has a name such as "certificate" or
+"fingerprint", and its row belongs to a member. An example is the row ('node2', '-----BEGIN ...') in a table peers(name,
+certificate).
+
+We cannot put such "stray" certificates into a backup. But member_readback.py can tell a backup of the same members,
+which has them already, from one of other members, which would lock the present ones out.
 """
 
 from __future__ import annotations
@@ -41,10 +46,8 @@ def find_strays(
     schema = SchemaReader(query)
     ids = ", ".join(str(member.row) for member in members)
     names = ", ".join(text_literal(str(name)) for name in [*(member.name for member in members), *fingerprints])
-    references = {
-        (members_table, "id"),
-        *((key.table, key.columns[0]) for key in schema.foreign_keys_to(members_table)),
-    }
+    references = {(key.table, key.columns[0]) for key in schema.foreign_keys_to(members_table)}
+    references.add((members_table, "id"))
     strays = []
     for table in schema.stored_tables():
         columns = [column.name for column in table.writable_columns]
@@ -56,9 +59,8 @@ def find_strays(
             f"+{quoted(column)} IN ({ids if (table.name, column) in references else names})" for column in columns
         )
         for row in query(f"SELECT {selected} FROM {quoted(table.name)} WHERE {belongs}", []):
-            texts = {
-                column: value for column, value in zip(wanted, row, strict=True) if value and isinstance(value, str)
-            }
+            by_column = zip(wanted, row, strict=True)
+            texts = {column: value for column, value in by_column if value and isinstance(value, str)}
             if texts:
                 strays.append(StrayCertificates(table.name, texts))
     return strays

@@ -1,4 +1,16 @@
-"""Inspect the data directories of nodes, and find the newest. Nothing is ever written there."""
+"""Inspect the data directories of nodes, and find the newest. Nothing is ever written there.
+
+This is the work of `dqshell inspect`. The function `inspect` reads one directory, lets SQLite check copies of its
+databases, and explains each finding (see diagnosis.py). `compare` then ranks several directories as an election would,
+by the term of the last entry and then by its index:
+
+    node1    entry 200 of term 7    the newest
+    node2    entry 195 of term 7    merely behind
+    node3    entry 203 of term 6    older, despite its index; the entries that only it has are noted in `alone`
+
+That order holds only within one cluster. After a recovery, the old members may have gone on as a second cluster. The
+logs have then "parted" (see parting.py), and each "side" has its own newest directory.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +38,7 @@ from .data_owner import Owner, application_of, owner_of, steady, why_running
 from .data_places import DataPlace
 from .database_copies import DatabaseCopies
 from .deleted_databases import check_deletions
-from .diagnosis import ODD_ENTRY, UNCHECKED, WRONG_PAGES, Diagnosis, Diagnostician, odd_entry, remark
+from .diagnosis import ODD_ENTRY, UNCHECKED, WRONG_PAGES, Diagnosis, Diagnostician, explain_note, odd_entry
 from .disk import space_needed
 from .parting import Parting, describe_own_part, find_parting
 from .spares import why_left_behind
@@ -91,7 +103,7 @@ def inspect(
     directory.files = place.files  # those of `steady` are closed now
     damage += check_app_files(directory, member, place.shown, application)
     damage += _check_start(application, place.files)
-    notes = [remark(finding, directory) for finding in [*directory.notes, *unknown_files(directory)]]
+    notes = [explain_note(finding, directory) for finding in [*directory.notes, *unknown_files(directory)]]
     notes += check_both_missing(directory, owner, member)
     notes += _note_if_left_behind(left_behind)
     by_release: list[tuple[Diagnosis, bool]] = []
@@ -127,9 +139,8 @@ def _check_start(application: Application, files: Folder) -> Iterator[Diagnosis]
     fault, cure = application.start_obstacle(files)
     if fault:
         remedy, *to_type = map(str.strip, cure.splitlines())
-        yield Diagnosis(
-            FileFinding(application.beside, "contradiction", fault), "That has cost no data.", remedy, to_type
-        )
+        finding = FileFinding(application.beside, "contradiction", fault)
+        yield Diagnosis(finding, "That has cost no data.", remedy, to_type)
 
 
 def check_format(snapshot: Snapshot, version: str, compresses: bool) -> Iterator[tuple[Diagnosis, bool]]:
@@ -160,22 +171,22 @@ def read_and_check(
     """
     directory = read_directory(files, copies, to_start=to_start)
     if _has_only_open_segments(directory) and not directory.damage:
-        directory.damage.append(
-            FileFinding(directory.segments[0].file, "gap", "all closed segments and snapshots are missing")
-        )
+        what = "all closed segments and snapshots are missing"
+        directory.damage.append(FileFinding(directory.segments[0].file, "gap", what))
     if not (directory.has_all_pages and directory.last.index):  # there is no whole database to check
         return directory
-    for name, verdict in copies.check(progress).items():
-        if verdict.flaws:
-            flaw = verdict.flaws[0].removeprefix("*** in database main ***\n").partition("\n")[0]
+    for name, integrity in copies.check(progress).items():
+        if integrity.flaws:
+            flaw = integrity.flaws[0].removeprefix("*** in database main ***\n").partition("\n")[0]
             directory.damage.append(FileFinding(f"database {name}", WRONG_PAGES, f"SQLite says: {flaw}"))
         else:
-            directory.notes += [FileFinding(f"database {name}", UNCHECKED, reason) for reason in verdict.unchecked]
+            directory.notes += [FileFinding(f"database {name}", UNCHECKED, reason) for reason in integrity.unchecked]
     if failure := copies.failure:
         what = f"SQLite did not check all databases: {failure.message}. {failure.advice}"
         directory.notes.append(FileFinding("", UNCHECKED, what.rstrip(". ")))
-    holed = {f"database {name}" for name in directory.holed} - {finding.file for finding in directory.damage}
-    directory.damage += [FileFinding(file, WRONG_PAGES, "the log lacks some of its pages") for file in sorted(holed)]
+    incomplete = {f"database {name}" for name in directory.incomplete} - {finding.file for finding in directory.damage}
+    for file in sorted(incomplete):
+        directory.damage.append(FileFinding(file, WRONG_PAGES, "the log lacks some of its pages"))
     return directory
 
 
@@ -195,7 +206,7 @@ def own_member(directory: DataDirectory, owner: Owner) -> StoredMember | None:
 
 
 def has_several_voters(directory: DataDirectory) -> bool:
-    """Whether a majority may lack the last entries. Nothing in a directory tells."""
+    """Whether the cluster has several voters. If so, the directory does not show if its last entries are committed."""
     return sum(member.role == VOTER for member in directory.members) > 1
 
 
@@ -220,9 +231,8 @@ def compare(inspections: Sequence[Inspection]) -> Inspection:
         _compare_sides(inspection, inspections)
     # The log of another cluster differs anyway, and must not outvote the others.
     same_cluster = [inspection for inspection in inspections if not inspection.strange]
-    for inspection, odd in zip(
-        same_cluster, find_odd_entries([inspection.directory for inspection in same_cluster]), strict=True
-    ):
+    odd_entries = find_odd_entries([inspection.directory for inspection in same_cluster])
+    for inspection, odd in zip(same_cluster, odd_entries, strict=True):
         if odd and inspection.parting:
             means = "Nodes take such entries for equal, and would mix the data of two clusters."
             inspection.damage.append(Diagnosis(odd, means, "Never let the nodes of both run at the same time."))
@@ -252,7 +262,7 @@ def newest_of(inspections: Sequence[Inspection]) -> Inspection:
 
 
 def age(directory: DataDirectory) -> LogPosition:
-    """The position that nodes compare in an election: the greater term wins, then the greater index.
+    """The position that nodes compare in an election. The greater one is the newer log: by term, then by index.
 
     dqlite's own recovery (raft_recover) ends the log with an entry of term 1. Then the terms before it count.
     """

@@ -1,4 +1,20 @@
-"""Plan a recovery: source and target directory, the new members, possible losses, and dangers."""
+"""Plan and carry out a recovery: which log is used, who the new members are, what is lost, and what forbids it.
+
+If a majority of the voters is lost for good, no change can be committed, not even their removal. A recovery appends the
+new list of members to a log while the nodes are stopped. With `--keep` for node1 and node2 of five members, and both of
+their directories:
+
+    source     the directory with the newest log among those with sound databases, say node2's
+    target     the directory that is replaced: the source if possible, or else that of another kept node
+    after      node2 as the only voter, so that it leads at once, and node1 as a stand-by, which gets the data from it
+
+A Home is one of the directories that were read, with its node. `plan` returns a Recovery, from which the command shows
+the losses (losses.py), the `dangers` that make it refuse, and the `doubts`, which are only warnings. `carry_out` then
+writes the target (recover_directory.py).
+
+A "drill" is the recovery of a copy under new addresses while the real cluster works. It is allowed because neither
+cluster calls the other.
+"""
 
 from __future__ import annotations
 
@@ -226,9 +242,8 @@ class Recovery:
             ]
         doubts = list(self.answers.doubts(self._read_addresses))
         with_data = {member.id for member in self.before if member.role != SPARE}
-        if unread := [
-            one.address for one in self.kept if one.id in with_data and one.address not in self._read_addresses
-        ]:
+        read = self._read_addresses
+        if unread := [one.address for one in self.kept if one.id in with_data and one.address not in read]:
             doubts.append(
                 f"not read: the data of {', '.join(unread)}. Recover on only one machine: if that was already done "
                 "there, this makes a second cluster"
@@ -325,14 +340,9 @@ def read_home(place: DataPlace, progress: ReportProgress = ignore) -> Home:
     shown = place.shown
     if os.path.basename(shown) in (".", ".."):  # the directory is replaced, so "." would mean the old one afterwards
         shown = os.path.realpath(place.path)
-    _log.debug(
-        "read %s: node %x, last entry %d of term %d, damage: %s",
-        shown,
-        id,
-        directory.last.index,
-        directory.last.term,
-        [finding.kind for finding in directory.damage],
-    )
+    last = directory.last
+    damage = [finding.kind for finding in directory.damage]
+    _log.debug("read %s: node %x, last entry %d of term %d, damage: %s", shown, id, last.index, last.term, damage)
     home = Home(place.path, shown, directory, owner, id, names, tables, by_tables, archived)
     if archived:
         try:
@@ -449,7 +459,7 @@ def _choose_source(homes: Sequence[Home]) -> Home:
 
 
 def _merit(home: Home) -> tuple[bool, bool, LogPosition, bool]:
-    """What makes a directory the better source, the most important first.
+    """The sort key that makes a directory the better source, with the most important criterion first.
 
     Sound data comes before new data: no node starts from a damaged snapshot, and wrong pages would spread to all.
     """
@@ -543,7 +553,7 @@ def carry_out(recovery: Recovery) -> str:
     """Carry out the recovery. Returns the path of the target's old directory. Raises as `recover_directory.replace`
     does.
 
-    The new directory has the mark UNREPORTED, with the index of its last entry. Remove it after the next steps.
+    The new directory has the marker file UNREPORTED, with the index of its last entry. Remove it after the next steps.
     """
     members = [member.address for member in recovery.after]
     _log.info("recovering %s from %s, with the members %s", recovery.target.shown, recovery.source.shown, members)

@@ -1,4 +1,16 @@
-"""Say what is left to do after a recovery, and on which machine. No step deletes data."""
+"""Say what is left to do after a recovery, and on which machine. No step deletes data.
+
+`recover` changes one directory, and starts nothing. It then prints these steps, each with its command where one is
+known. They depend on the application, but come in this order:
+
+    1. Make sure that the lost members cannot start with their old data, or they could form a second cluster.
+    2. If the recovery was made in a copy or an archive, put its files on the node's machine.
+    3. Start the recovered node, and then the other members that were kept.
+    4. Remove the lost members from the application, and add new nodes.
+
+A "drill" is the recovery of a copy beside the working cluster. Its steps keep the two apart. PLAIN stands for a program
+that dqshell does not know.
+"""
 
 from __future__ import annotations
 
@@ -43,9 +55,8 @@ def _steps_of_a_drill(recovery: Recovery) -> Iterator[NextStep]:
         "the copy only where it cannot reach them"
     )
     if recovery.machine and recovery.machine.files:
-        yield NextStep(
-            f"If it needs the member's other files, unpack {os.path.join(recovery.target.shown, MEMBER)} there"
-        )
+        packed = os.path.join(recovery.target.shown, MEMBER)
+        yield NextStep(f"If it needs the member's other files, unpack {packed} there")
     yield from _starting(recovery, Service())
     yield NextStep("After the drill, stop what you have started. Never add it to the other cluster")
 
@@ -79,9 +90,9 @@ def _before_the_start(recovery: Recovery) -> Iterator[NextStep]:
                 f"Copy {target.shown} to a machine with the address of {recovered.named(first)}, and go on there"
             )
         yield from machine.steps(target.shown)
-        yield from _own_copies(recovery, machine.root or target.shown)
+        yield from _about_lacking_files(recovery, machine.root or target.shown)
         return
-    yield from _own_copies(recovery, "the application's directory")
+    yield from _about_lacking_files(recovery, "the application's directory")
     # An application that keeps the role in a file of its own has a step that puts both back.
     if len(recovery.homes) > 1 and not is_of_this_machine(first.address) and not application.keeps_role:
         yield NextStep(
@@ -92,7 +103,7 @@ def _before_the_start(recovery: Recovery) -> Iterator[NextStep]:
     yield from application.steps_before_start(recovered, recovery.corrected is not None and not machine)
 
 
-def _own_copies(recovery: Recovery, root: str) -> Iterator[NextStep]:
+def _about_lacking_files(recovery: Recovery, root: str) -> Iterator[NextStep]:
     if recovery.machine and recovery.lacks:
         yield NextStep(f"Make sure that {root} has the member's former {listed(recovery.lacks)}")
 
@@ -163,6 +174,7 @@ def _is_protected_by_a_move(recovery: Recovery) -> bool:
 
 
 def _growing(recovery: Recovery) -> Iterator[NextStep]:
+    """The steps that give the cluster several voters again."""
     application = recovery.application
     first, *others = recovery.kept
     if application is not PLAIN and first.address.isdecimal():  # a server that is not clustered has no real address

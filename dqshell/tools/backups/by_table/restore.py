@@ -1,4 +1,16 @@
-"""Plan the restore of some tables, and tell the user what it will do."""
+"""Plan the restore of some tables of a file, and tell the user what it will do.
+
+`dqshell restore --table books --force shop.db shop` replaces the rows of books, and leaves all other tables alone.
+TableRestore narrows the file to the chosen tables, and then works like the Restore of a whole file (../restore.py). Its
+constructor makes the checks, and changes nothing in the database:
+
+    1. Can each table get the file's rows (application.py, choice.py), and do they fit its constraints (rehearsal.py)?
+    2. Can the old rows stay until the new ones are complete? Unlike a whole restore, this one never drops them first.
+    3. Would a foreign key refer to a missing row (references.py)?
+
+If the last check fails, the advice has the command that restores the related tables too, and says how many newer rows
+that would cost.
+"""
 
 from __future__ import annotations
 
@@ -60,10 +72,7 @@ class TableRestore(restore.Restore):
         contents = FileValues(source, is_backup, progress)
         super().__init__(source, contents, session, [table.name for table in existing], force=False)
         if self.no_swap:
-            raise refusal(
-                f"{named(*self.replaces)} cannot be replaced in one step: {self.no_swap}",
-                WHOLE_INSTEAD,
-            )
+            raise refusal(f"{named(*self.replaces)} cannot be replaced in one step: {self.no_swap}", WHOLE_INSTEAD)
         if not self.in_batches:
             self.unfinished = []  # it needs no room, so it need not disturb another restore
         progress("checking the foreign keys")
@@ -127,9 +136,8 @@ class TableRestore(restore.Restore):
             others += further
             if obstacle := next(filter(None, map(self._obstacle_to, further)), ""):
                 raise Refused(f"You cannot restore {named(*others)} too, because {obstacle}")
-            dangling = ReferenceCheck(
-                self.source.query, self._live, self._names + others, self._is_all_utf8
-            ).would_dangle()
+            references = ReferenceCheck(self.source.query, self._live, self._names + others, self._is_all_utf8)
+            dangling = references.would_dangle()
             wanted = []
         return others
 
@@ -143,6 +151,7 @@ class TableRestore(restore.Restore):
         return f"The following command restores {called} too, {cost}:\n  {command}"
 
     def _spelled(self, folded: str) -> str:
+        """The name of a table as the file spells it, for its name in lower case."""
         return self._in_file[folded].name if folded in self._in_file else folded
 
     def _obstacle_to(self, name: str) -> str:
