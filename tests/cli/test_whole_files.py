@@ -15,7 +15,7 @@ import pytest
 from dqshell.driver import Session
 from dqshell.tools.backups import restore
 from dqshell.tools.backups.sqlite_file import SqliteFile
-from dqshell.tools.import_export.importing.first_record import doubt_about_names
+from dqshell.tools.import_export.importing.first_record import header_warning
 from tests.cli.program import command, surroundings, within
 from tests.facts import Facts
 
@@ -51,7 +51,7 @@ def records(text: str) -> list:
     ],
 )
 def test_a_first_record_that_looks_like_a_row_is_noticed(text: str) -> None:
-    assert "looks like a row" in doubt_about_names(records(text))
+    assert "looks like a row" in header_warning(records(text))
 
 
 @pytest.mark.parametrize(
@@ -80,7 +80,7 @@ def test_a_first_record_that_looks_like_a_row_is_noticed(text: str) -> None:
     ],
 )
 def test_names_are_recognized(text: str) -> None:
-    assert doubt_about_names(records(text)) == ""
+    assert header_warning(records(text)) == ""
 
 
 @pytest.mark.parametrize(

@@ -28,7 +28,7 @@ NOT_OPTIONS_OF_COMMANDS = (
     "config.sandbox.sandbox_command",  # of the sandbox's command that it writes
     "tools.kube.verdict._clear_text",  # of kubectl
     "tools.kube.verdict._compaction",  # of k8s-dqlite
-    "tools.kube.verdict._crowds",  # of kubectl and the API server
+    "tools.kube.verdict._too_many_objects",  # of kubectl and the API server
     "applications.",  # of their own commands
     "tools.recovery.placing.",  # of mv and tar
     "render.settings.",  # of .mode and -f

@@ -30,7 +30,7 @@ def renewal(name: str, value: bytes, old_value: bytes) -> float | None:
     return new if new != old else None
 
 
-def nearest_tick(kine: Kine, revision: int, step: int) -> RevisionTime | None:
+def nearest_renewal(kine: Kine, revision: int, step: int) -> RevisionTime | None:
     """The first renewal from a revision on, going up (`step` is 1) or down (-1). Raises Error."""
     for _ in range(MAX_TRIED_LEASE_ROWS):
         row = kine.nearest(LEASES.prefix, revision, revision + step * LEASE_SEARCH_REVISIONS)
@@ -57,11 +57,11 @@ class RevisionClock:
         `own` is the time that the object itself claims, in whole seconds.
         """
         if revision not in self._known:
-            self._find_ticks_around(revision)
+            self._find_renewals_around(revision)
         before, after = self._before, self._after
-        for tick in (before, after):
-            if tick and tick.revision == revision:
-                return tick.time
+        for known in (before, after):
+            if known and known.revision == revision:
+                return known.time
         if before and after and after.time - before.time <= MAX_RENEWAL_GAP_SECONDS:
             # The object's time is cut to whole seconds, so it may be up to a second before the earlier renewal.
             if own is not None and before.time - 1 <= own <= after.time:
@@ -72,8 +72,8 @@ class RevisionClock:
             return before.time  # the next renewal is not due yet
         return own
 
-    def _find_ticks_around(self, revision: int) -> None:
-        self._before, self._after = (nearest_tick(self._kine, revision, step) for step in (-1, 1))
+    def _find_renewals_around(self, revision: int) -> None:
+        self._before, self._after = (nearest_renewal(self._kine, revision, step) for step in (-1, 1))
         # Where no renewal is in reach, the search is not repeated for the nearest revisions either.
         first, last = revision - LEASE_SEARCH_REVISIONS // 10, revision + LEASE_SEARCH_REVISIONS // 10
         if self._before:

@@ -69,8 +69,8 @@ def compaction_of(query: Query) -> Compaction:
     """Measure the state of compaction with a single query. Raises Error."""
     # UNION ALL promises no order. The row with the revision and the mark is the one without a name.
     [(revision, mark, *_), *leases] = sorted(query(_SQL), key=lambda row: row[2] is not None)
-    ticks = sorted((id, time) for id, _, *row in leases if (time := renewal(*row)) is not None)
-    times = [time for _, time in ticks]
+    renewals = sorted((id, time) for id, _, *row in leases if (time := renewal(*row)) is not None)
+    times = [time for _, time in renewals]
     if times and times[-1] > times[0]:
         return Compaction(revision, mark, waiting=times[-1] - times[0])
     return Compaction(revision, mark, waiting=None)

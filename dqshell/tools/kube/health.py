@@ -12,7 +12,7 @@ from ...system.shell_command import shell_command
 from ...wording import counted
 from .compaction import compaction_of
 from .ending_claims import ending_claims, rescues
-from .stall import NO_MANAGER, Query, pulse_of, stall_of
+from .stall import NO_MANAGER, Query, lease_activity, stall_of
 
 
 def health_findings(query: Query, view: View) -> HealthFindings:
@@ -25,17 +25,17 @@ def health_findings(query: Query, view: View) -> HealthFindings:
     if claims.unreadable:
         unreadable = counted(claims.unreadable, "claim")
         found.unchecked.append(f"whether volumes are about to be erased: {unreadable} cannot be decoded")
-    pulse = pulse_of(query)
-    if pulse.time is not None:
+    leases = lease_activity(query)
+    if leases.time is not None:
         if stall := stall_of(query, view.application):
             advice = stall.advice
             if stall.restarts_nodes:  # the table does not tell on which of them the watch has stalled
                 advice = advise_restart(view, None, advice, is_fault_seen=False)
             found.problems.append(Finding(stall.what, advice))
         # Only a warning: dqlite is well, and the API servers may have been stopped on purpose.
-        if silence := pulse.silence(time()):
+        if silence := leases.silence(time()):
             found.warnings.append(Finding(silence.what, silence.advice))
-        if not pulse.has_manager:
+        if not leases.has_manager:
             found.unchecked.append(NO_MANAGER)
     compaction = compaction_of(query)
     if compaction.is_behind:

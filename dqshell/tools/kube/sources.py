@@ -74,16 +74,16 @@ def moment(text: str) -> float:
 
 
 @contextmanager
-def open_source(path: str, database: str, at: str | None, past: HistoryLimits | None = None) -> Iterator[KineSource]:
+def open_source(path: str, database: str, at: str | None, limits: HistoryLimits | None = None) -> Iterator[KineSource]:
     """Open the table at a path, as it was at the entry or time `at`, or else in its newest state. Raises Error.
 
-    With `past`, the rows that compaction has removed are added, as far as a raft log has them.
+    With `limits`, the rows that compaction has removed are added, as far as a raft log has them.
     """
     with ExitStack() as stack:
         check_head(path, path)
         is_file = is_sqlite_file(path)
         if not (is_file or dbctl.is_dbctl_backup(path)):
-            yield _from_log(stack, path, database, at, past)
+            yield _from_log(stack, path, database, at, limits)
             return
         if at is not None:
             raise ConfigurationError(f"--at needs a node's data directory or an archive, and {path} is a backup")
@@ -112,8 +112,8 @@ def _from_dbctl(stack: ExitStack, path: str) -> FileNode:
     return FileNode(connection, "file", file, path)
 
 
-def _from_log(stack: ExitStack, path: str, database: str, at: str | None, past: HistoryLimits | None) -> KineSource:
-    places = _parts_to_read(stack.enter_context(find_data([path])), at, past)
+def _from_log(stack: ExitStack, path: str, database: str, at: str | None, limits: HistoryLimits | None) -> KineSource:
+    places = _parts_to_read(stack.enter_context(find_data([path])), at, limits)
     log = stack.enter_context(open_newest(places))
     index = log.last
     notices = []
@@ -127,7 +127,7 @@ def _from_log(stack: ExitStack, path: str, database: str, at: str | None, past: 
     if log.loss and at is None:
         source.is_damaged = True
         source.notices.append(f"lost because of damage: {log.loss.described(database)}")
-    if past:
+    if limits:
         source.has_earlier = isinstance(log.files, PackedFolder) and log.files.has_before(log.first)
         try:
             _add_compacted(source, node.connection, log, database, index)
@@ -138,17 +138,17 @@ def _from_log(stack: ExitStack, path: str, database: str, at: str | None, past: 
     return source
 
 
-def _parts_to_read(places: Sequence[DataPlace], at: str | None, past: HistoryLimits | None) -> Sequence[DataPlace]:
+def _parts_to_read(places: Sequence[DataPlace], at: str | None, limits: HistoryLimits | None) -> Sequence[DataPlace]:
     """Return the same places, but of archives only the part that must be read."""
     first = last = at
     if at is not None and not at.isdecimal():
         first, last = (
             f"@{max(moment(at) + margin, 0):.0f}" for margin in (-_TIME_MARGIN_SECONDS, _TIME_MARGIN_SECONDS)
         )
-    if past and past.since is not None:
-        return during(places, f"@{max(past.since - _TIME_MARGIN_SECONDS, 0):.0f}", last)
-    if past:
-        entries = past.entries if first == last else None  # a time is no entry to count from
+    if limits and limits.since is not None:
+        return during(places, f"@{max(limits.since - _TIME_MARGIN_SECONDS, 0):.0f}", last)
+    if limits:
+        entries = limits.entries if first == last else None  # a time is no entry to count from
         return during(places, None, last, entries)
     if at is None:
         return places

@@ -95,7 +95,7 @@ class LeaseActivity:
         )
 
 
-def pulse_of(query: Query) -> LeaseActivity:
+def lease_activity(query: Query) -> LeaseActivity:
     """Read the newest leases, with a single query. Raises Error."""
     leases = _rows(query, _NEWEST_LEASES)
     times = [time for time in map(_renewed, leases) if time is not None]

@@ -13,7 +13,7 @@ from time import time
 from ...system import clock
 from ...system.deadline import Deadline
 from .changes import writer
-from .clock import nearest_tick
+from .clock import nearest_renewal
 from .compaction import Compaction, compaction_of
 from .contents import CurrentKeys
 from .kine import Kine, NewestRow, Row
@@ -117,19 +117,19 @@ def _count_keys(usage: Usage, heads: list[NewestRow]) -> None:
     ranked = []
     for _, neighbours in groupby(heads, _folder):  # splitting each key would be slow
         group = list(neighbours)
-        share = SpaceUsed(0, sum(head.rows for head in group), sum(head.bytes for head in group))
+        space = SpaceUsed(0, sum(head.rows for head in group), sum(head.bytes for head in group))
         if key := split(group[0].name):
             living = [head for head in group if not head.deleted]
-            share.objects = len(living)
+            space.objects = len(living)
             usage.current += sum(head.size for head in living)
             usage.keys.add(living)
-            usage.resources[key.resource.name].add(share)
+            usage.resources[key.resource.name].add(space)
             if key.namespace:
-                usage.namespaces[key.namespace].add(share)
+                usage.namespaces[key.namespace].add(space)
             ranked += group
         else:  # their rows count, but they are no objects
             usage.gap_rows += sum(head.rows for head in group if head.name.startswith("gap-"))
-        usage.total.add(share)
+        usage.total.add(space)
     usage.busiest = heapq.nlargest(MAX_SHOWN_KEYS, usage.busiest + ranked, key=attrgetter("rows", "bytes"))
     usage.largest = heapq.nlargest(MAX_SHOWN_KEYS, usage.largest + ranked, key=attrgetter("bytes"))
 
@@ -152,10 +152,12 @@ def newest(kine: Kine, after: int) -> Iterator[tuple[int, int]]:
 
 def _rate_by_leases(kine: Kine, revision: int, is_running: bool) -> float | None:
     """Revisions are numbered without gaps, so two renewals tell the rate between them, even after a compaction."""
-    last = nearest_tick(kine, revision, -1)
+    last = nearest_renewal(kine, revision, -1)
     if last is None or (is_running and abs(time() - last.time) > _MAX_RENEWAL_AGE_SECONDS):
         return None
-    first = nearest_tick(kine, max(last.revision - _RATE_SPAN_REVISIONS, min(kine.mark(), last.revision - 100), 1), 1)
+    first = nearest_renewal(
+        kine, max(last.revision - _RATE_SPAN_REVISIONS, min(kine.mark(), last.revision - 100), 1), 1
+    )
     if first is None or last.time - first.time < 1:
         return None
     return (last.revision - first.revision) / (last.time - first.time)

@@ -15,7 +15,7 @@ from .ending_claims import ending_claims, rescues
 from .kine import Kine
 from .kubectl import kubectl
 from .resources import split
-from .stall import NO_MANAGER, Cause, LeaseActivity, pulse_of, stalled_watch
+from .stall import NO_MANAGER, Cause, LeaseActivity, lease_activity, stalled_watch
 from .stuck import StuckNamespaces, find_stuck
 from .usage import DELETIONS, UNNAMED, Usage
 from .values import short_size
@@ -47,30 +47,30 @@ class KubeVerdict:
 def judge(kine: Kine, usage: Usage, contents: ValueFindings, is_running: bool) -> KubeVerdict:
     """Ask the table what is still missing, and conclude. `is_running`: it is a cluster, not a file. Raises Error."""
     has_revisions = bool(usage.compaction.revision)
-    pulse = pulse_of(kine.query)
-    stalls = [pulse.silence(time()) if is_running else None, stalled_watch(kine) if has_revisions else None]
+    leases = lease_activity(kine.query)
+    stalls = [leases.silence(time()) if is_running else None, stalled_watch(kine) if has_revisions else None]
     claims = ending_claims(kine.query).found.values()
     causes = [
         # These come first, because the cure of another finding may end a claim's last pod.
         *(Cause(rescue.what, rescue.cure, rescue.command) for rescue in rescues(claims)),
         *filter(None, stalls),
         *_damage(contents),
-        *_stuck(find_stuck(kine, pulse.time or time())),
+        *_stuck(find_stuck(kine, leases.time or time())),
         *_clear_text(contents),
-        *_crowds(usage, contents),
+        *_too_many_objects(usage, contents),
         *_compaction(usage),
         *_load(usage),
         *_size(usage),
     ]
-    return KubeVerdict(causes, *_scope(usage, contents, pulse))
+    return KubeVerdict(causes, *_scope(usage, contents, leases))
 
 
-def _scope(usage: Usage, contents: ValueFindings, pulse: LeaseActivity) -> tuple[list[str], list[str]]:
+def _scope(usage: Usage, contents: ValueFindings, leases: LeaseActivity) -> tuple[list[str], list[str]]:
     """What was checked, and what was not."""
     checked, unchecked = ["the size", "the numbers of objects"], []
     if not usage.compaction.revision:
         unchecked.append("compaction, and whether Kubernetes reacts to changes: this backup has no revisions")
-    elif pulse.has_manager:
+    elif leases.has_manager:
         checked += ["compaction", "the reaction of controllers to changes"]
     else:
         checked.append("compaction")
@@ -161,7 +161,7 @@ def _clear_text(contents: ValueFindings) -> Iterator[Cause]:
             yield Cause(finding, f"Compaction removes it from the table within minutes. {elsewhere}")
 
 
-def _crowds(usage: Usage, contents: ValueFindings) -> Iterator[Cause]:
+def _too_many_objects(usage: Usage, contents: ValueFindings) -> Iterator[Cause]:
     """Objects that do harm by their number, even if they are small: each list reads them all, and may time out."""
     finished, events = contents.finished, contents.events
     if finished.total() >= _NOTABLE_FINISHED_PODS:
@@ -186,10 +186,10 @@ def _crowds(usage: Usage, contents: ValueFindings) -> Iterator[Cause]:
         )
     if usage.total.bytes >= _LARGE_DATABASE_BYTES:
         return  # `_size` names the resource
-    for name, share in usage.resources.items():
+    for name, space in usage.resources.items():
         is_explained = name == "events" or (name == "pods" and finished.total() >= _NOTABLE_FINISHED_PODS)
-        if share.objects >= _NOTABLE_OBJECTS_PER_RESOURCE and not is_explained:
-            yield _too_much(f"There are {share.objects:,} {name}. Every list of them reads them all.", name)
+        if space.objects >= _NOTABLE_OBJECTS_PER_RESOURCE and not is_explained:
+            yield _too_much(f"There are {space.objects:,} {name}. Every list of them reads them all.", name)
 
 
 def _where(by_namespace: Counter[str]) -> tuple[list[str], str]:
@@ -251,10 +251,10 @@ def _size(usage: Usage) -> Iterator[Cause]:
             "Stop the API servers first. dqshell refuses it on releases before 1.18.2.",
         )
     if usage.total.bytes >= _LARGE_DATABASE_BYTES and usage.resources:
-        name, share = max(usage.resources.items(), key=lambda item: item[1].bytes)
+        name, space = max(usage.resources.items(), key=lambda item: item[1].bytes)
         finding = (
-            f"The database is large: {name} take {share.bytes / usage.total.bytes:.0%} of "
-            f"{short_size(usage.total.bytes)}, with {counted(share.objects, 'object')} in {counted(share.rows, 'row')}."
+            f"The database is large: {name} take {space.bytes / usage.total.bytes:.0%} of "
+            f"{short_size(usage.total.bytes)}, with {counted(space.objects, 'object')} in {counted(space.rows, 'row')}."
         )
         if usage.current * 4 < usage.total.bytes:
             yield Cause(

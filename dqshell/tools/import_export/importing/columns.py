@@ -36,7 +36,7 @@ from .source import ImportSource
 from .table import (
     ColumnTypes,
     TargetTable,
-    check_number,
+    check_column_count,
     column_names,
     column_types,
     create_table,
@@ -67,12 +67,12 @@ class ColumnChoice:
     In its methods, `known` has the columns of the table, or is None if the table is missing.
     """
 
-    def __init__(self, plan: ImportPlan, table: TargetTable, loading: FileLoader, console: Console) -> None:
+    def __init__(self, plan: ImportPlan, table: TargetTable, loader: FileLoader, console: Console) -> None:
         self.has_created_table = False  # the table was missing, and exists now
         self.has_found_header = False  # the first record names the columns, although the user has not said so
         self._plan = plan
         self._table = table
-        self._loading = loading
+        self._loader = loader
         self._console = console
         # Opening a file notes in its form what was detected. To find the types, it is opened again from the start.
         self._form_as_given = copy(plan.form)
@@ -97,8 +97,8 @@ class ColumnChoice:
         if self._plan.header:
             return self._columns_named(known, names, source), []
         columns = self._create(names, source, by_record=True)
-        if self._plan.form.doubt:
-            self._console.tell("warning", self._plan.form.doubt, shown=True)
+        if self._plan.form.header_warning:
+            self._console.tell("warning", self._plan.form.header_warning, shown=True)
             self._console.tell("hint", _IF_IT_IS_A_ROW, shown=True)
         else:
             self._console.caveat(f"line {first[0]} was taken as the header and not imported, as with -H")
@@ -165,12 +165,12 @@ class ColumnChoice:
 
     def _create(self, names: Sequence[str], source: ImportSource, by_record: bool = False) -> Columns:
         """Create the table. With `by_record`, the names come from a record, which the next run must skip."""
-        check_number(len(names))
+        check_column_count(len(names))
         names, _ = column_names(names)
         types, obstacles = self._types(names, source, by_record or self._plan.header)
         statement = create_table(self._table.sql, names, types)
         if by_record:
-            self._loading.create_table(statement)
+            self._loader.create_table(statement)
         else:
             self._table.session.run(statement)
         self.has_created_table = True
@@ -182,7 +182,7 @@ class ColumnChoice:
         if obstacles:
             self._explain_texts({names[place]: value for place, value in sorted(obstacles.items())})
         elif is_detected and not set(types) <= {"TEXT", ""}:
-            how = "use" if self._loading.resuming else "use the import subcommand with"
+            how = "use" if self._loader.resuming else "use the import subcommand with"
             self._console.notice(f"the types are guessed; to keep digits as texts, {how} `--types text`")
         return list(zip(names, types, strict=True))
 
@@ -203,7 +203,7 @@ class ColumnChoice:
             notice += ". To store such a value as a number, write it like 1234.5, drop the table and import again"
         if numeric := {name: "numeric" for name, value in obstacles.items() if is_quantity(value)}:
             types = ",".join(f"{name}={kind}" for name, kind in (self._plan.named_types | numeric).items())
-            again = "import again" if self._loading.resuming else "use the import subcommand"
+            again = "import again" if self._loader.resuming else "use the import subcommand"
             notice += f". As TEXT, '9' is greater than '10'. For numbers, drop the table and {again} with:\n"
             notice += f"  {shell_command('--types', types)}"
         self._console.notice(notice)
@@ -267,7 +267,7 @@ class ColumnChoice:
             raise InterfaceError(
                 f"there is no table {self._table.shown}, and the first object names no columns", advice=_NAME_THEM
             )
-        self._loading.added = lambda name: self._console.notice(f"the column {name} was added to {self._table.shown}")
+        self._loader.added = lambda name: self._console.notice(f"the column {name} was added to {self._table.shown}")
         return self._create(list(names.values()), source)
 
 

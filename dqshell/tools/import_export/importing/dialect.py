@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from ....driver import Listener
 from ....errors import InterfaceError
 from .delimited import Separators
-from .first_record import doubt_about_names
+from .first_record import header_warning
 
 Numbered = tuple[int, Sequence[object]]  # the line of a record, and its fields
 
@@ -40,7 +40,7 @@ class FileForm:
     has_gaps: bool = False  # its writer may not tell an empty text from a missing value
     is_like_list: bool = False  # it has vertical bars, as the format list, which writes an empty text like NULL
     is_assumed_cp1252: bool = False  # it is not UTF-8, and the user has named no encoding
-    doubt: str = ""  # why the first record, which names the columns, may be a row instead
+    header_warning: str = ""  # why the first record, which names the columns, may be a row instead
     skip_lines: int = 0  # lines above the table
     margin: int = 0  # blank columns left of the table
     sheet: str = ""  # its name or number; in JSON, the key of the records
@@ -207,7 +207,7 @@ def _have_quotes(records: Sequence[Numbered], quote: str) -> bool:
 def check_header(records: Sequence[Numbered], form: FileForm, listener: Listener) -> None:
     """Refuse a title above the table, and note in `form` if the header looks like a row. Raises InterfaceError."""
     _check_title(records, listener)
-    form.doubt = doubt_about_names(records)
+    form.header_warning = header_warning(records)
 
 
 def _check_title(records: Sequence[Numbered], listener: Listener) -> None:

@@ -25,7 +25,7 @@ _KINDS = {
 }
 
 
-def doubt_about_names(records: Sequence[tuple[int, Sequence[object]]]) -> str:
+def header_warning(records: Sequence[tuple[int, Sequence[object]]]) -> str:
     """A warning if the first record looks like the others; otherwise "". Each record comes with its line."""
     rows = [field_texts(fields) for _, fields in records[:_SAMPLE_ROWS]]
     if not rows or not _is_like_a_row(rows[0], rows[1:]):

@@ -35,13 +35,13 @@ class IndexPages:
             if self._rows < _MIN_ROWS_FOR_ESTIMATE:
                 return 0
             rows = self._rows
-            self._indexes = self._look()
+            self._indexes = self._inspect_table()
         # The rows of a batch share the pages of a small index. In a large one, each has a page to itself.
         pages_for_a_row = min(self._rows / _ENTRIES_PER_PAGE / MAX_BATCH_ROWS, 1.0)
         updated_pages_for_a_row = min(self._old_pages / MAX_BATCH_ROWS, 1.0)
         return rows * (self._indexes * pages_for_a_row + updated_pages_for_a_row) * CHANGED_PAGE_BYTES
 
-    def _look(self) -> int:
+    def _inspect_table(self) -> int:
         """Return the number of indexes, and add the rows that the table has."""
         session, name = self._table.session, self._table.name
         query = partial(ask, session)

@@ -56,10 +56,10 @@ class JsonValues(Records):
         self._offset = 0  # in the buffer
         self._line = 1  # of that offset in the file
         self._ended = False
-        mark = self._next_mark()
-        if mark == "{":
+        character = self._next_character()
+        if character == "{":
             self._records = self._enter(columns, listener, key)
-        elif mark == "[":
+        elif character == "[":
             self._records = self._items()
         else:
             self._records = self._values()
@@ -69,25 +69,25 @@ class JsonValues(Records):
 
     def _values(self) -> Iterator[Record]:
         """The values up to the end of the file."""
-        while self._next_mark():
+        while self._next_character():
             yield self._read_record()
 
     def _items(self, is_inside: bool = False) -> Iterator[Record]:
         """Yield the items of the array that begins here. If it `is_inside` an object, the rest of that is ignored."""
         self._offset += 1
-        while (mark := self._next_mark()) != "]":
-            if not mark:
+        while (character := self._next_character()) != "]":
+            if not character:
                 raise self._malformed("the file ends inside the array")
             yield self._read_record()
-            if (mark := self._next_mark()) == ",":
+            if (character := self._next_character()) == ",":
                 self._offset += 1
-            elif mark not in ("", "]"):
-                raise self._malformed(f"a comma or ] was expected, not {mark!r}")
+            elif character not in ("", "]"):
+                raise self._malformed(f"a comma or ] was expected, not {character!r}")
         if is_inside:
             self._offset = len(self._buffer)  # `_enter` has parsed the whole object, so its rest is valid
         else:
             self._offset += 1
-        if after := self._next_mark():
+        if after := self._next_character():
             raise self._malformed(f"there is something after the array: {after!r}")
 
     def _read_record(self) -> Record:
@@ -99,7 +99,7 @@ class JsonValues(Records):
         """Read the first object. If it is the only value, and holds the records, go to their array."""
         line = self._line
         value, text = self._read_value()
-        if self._next_mark() or not (path := _path_to_records(value, columns, listener, wanted)):
+        if self._next_character() or not (path := _path_to_records(value, columns, listener, wanted)):
             return chain([(line, _with_digits(value, text))], self._values())
         # Read the object once more, so that each record gets its own line and text.
         self._buffer, self._offset, self._line = text, 0, line
@@ -111,23 +111,23 @@ class JsonValues(Records):
         """Go to the value of a key in the object that begins here, and is in memory as a whole."""
         while True:
             self._offset += 1  # behind a brace or comma
-            self._next_mark()
+            self._next_character()
             key, self._offset = self._parse(self._buffer, self._offset)
-            self._next_mark()
+            self._next_character()
             self._offset += 1  # behind a colon
-            self._next_mark()
+            self._next_character()
             if key == wanted:
                 return
             _, end = self._parse(self._buffer, self._offset)
             self._line += self._buffer.count("\n", self._offset, end)
             self._offset = end
-            self._next_mark()
+            self._next_character()
 
     def at_hand(self) -> int:
         """Whether the next value seems to be in memory."""
         return self._buffer.find("}", self._offset) >= 0
 
-    def _next_mark(self) -> str:
+    def _next_character(self) -> str:
         """The next character that is not blank; "" at the end."""
         while True:
             begin = self._offset

@@ -27,7 +27,7 @@ from .reading import JSON_RECORDS
 from .records import Readable, Record, Records
 from .rows import RowMaker
 from .source import ImportSource
-from .table import TargetTable, check_number, column_names, create_table
+from .table import TargetTable, check_column_count, column_names, create_table
 
 
 def end_rows_with_newline(settings: Settings) -> None:
@@ -66,7 +66,7 @@ class DotImport:
         else:
             self._separators = _separators_of_mode(console.settings)
         self._failed = 0
-        self._loading = FileLoader(self._table, self._skip, self._reject)
+        self._loader = FileLoader(self._table, self._skip, self._reject)
         self._file = ""  # its name in messages
         self._is_in_transaction = session.transaction.in_progress
 
@@ -131,34 +131,34 @@ class DotImport:
         if changed:
             renames = ",\n".join(f"{quoted(before)} to {quoted(after)}" for before, after in changed)
             self._tell(f"Columns renamed during .import {self._file} due to duplicates:\n{renames}")
-        check_number(len(names))
+        check_column_count(len(names))
         statement = create_table(self._table.sql, names)
         if self._verbose:
             self._console.line(statement.replace(f"{quoted('main')}.", "", 1) + "\n")
-        self._loading.create_table(statement)
+        self._loader.create_table(statement)
         return names
 
     def _load(self, rows: RowMaker, source: ImportSource) -> None:
         if self._verbose >= 2:
             values = ",".join("?" * rows.width)
             self._console.line(f"Insert using: INSERT INTO {quoted(self._table.name)} VALUES({values})")
-        loading = self._loading
-        loading.run(rows, source, self._console, width=rows.width)
-        loading.settle()
+        loader = self._loader
+        loader.run(rows, source, self._console, width=rows.width)
+        loader.settle()
         inserted, failed = self._inserted, self._failed
         if self._verbose:
-            self._console.line(f"Added {inserted} rows with {failed} errors using {loading.last_line} lines of input")
+            self._console.line(f"Added {inserted} rows with {failed} errors using {loader.last_line} lines of input")
         if failed:
             raise Error(f"{failed} rows of {self._file} were not inserted, {inserted} were")
 
     @property
     def _inserted(self) -> int:
         """The number of inserted rows, once the loading is complete."""
-        return self._loading.read - self._loading.skipped - self._failed
+        return self._loader.read - self._loader.skipped - self._failed
 
     def interrupted(self, error: Interrupted | None = None) -> Interrupted:
         """The error for an interrupt, also for one outside of a statement, or after the end."""
-        if self._is_in_transaction or not self._loading.is_complete:
+        if self._is_in_transaction or not self._loader.is_complete:
             return self._with_progress(error or Interrupted("interrupted"))
         too_late = interrupted_behind(".import")
         if not self._failed:
@@ -171,11 +171,11 @@ class DotImport:
 
     def _with_progress(self, error: AnyError) -> AnyError:
         """The error, with how far the import came if it has committed a part by itself."""
-        loading = self._loading
-        has_begun = loading.bulk is not None or loading.skipped != self._skip  # creating the table skips a record
-        if self._is_in_transaction or not has_begun or loading.is_complete:
+        loader = self._loader
+        has_begun = loader.bulk is not None or loader.skipped != self._skip  # creating the table skips a record
+        if self._is_in_transaction or not has_begun or loader.is_complete:
             return error
-        return loading.with_progress(error)
+        return loader.with_progress(error)
 
     def _reject(self, rejected: RejectedRow) -> None:
         self._failed += 1

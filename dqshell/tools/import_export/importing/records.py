@@ -21,7 +21,7 @@ class Readable(Protocol):
 
 
 _READ_BYTES = 1 << 18
-_MARK = b"\xef\xbb\xbf"  # a byte order mark in UTF-8
+_BOM = b"\xef\xbb\xbf"  # a byte order mark in UTF-8
 MAX_RECORD_BYTES = 128 << 20  # a longer record has a quote that was never closed
 
 
@@ -148,19 +148,19 @@ def _blocks(file: Readable, separator: bytes) -> Iterator[tuple[bytes, bool]]:
     """The file in pieces of whole lines. Each comes without its last separator, and with whether there was one."""
     parts: list[bytes] = []  # of an incomplete line
     size = 0
-    mark = _MARK  # removed only from the first block
+    bom = _BOM  # removed only from the first block
     while data := file.read(_READ_BYTES):
         block, ends, data = data.rpartition(separator)
         if ends:
-            yield b"".join([*parts, block]).removeprefix(mark), True
+            yield b"".join([*parts, block]).removeprefix(bom), True
             parts = []
             size = 0
-            mark = b""
+            bom = b""
         parts.append(data)
         size += len(data)
         if size > MAX_RECORD_BYTES:
             raise InterfaceError(f"a record of more than {MAX_RECORD_BYTES >> 20} MiB cannot be imported")
-    if data := b"".join(parts).removeprefix(mark):
+    if data := b"".join(parts).removeprefix(bom):
         yield data, False
 
 

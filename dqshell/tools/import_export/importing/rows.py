@@ -60,8 +60,8 @@ class RowMaker:
         again: Sequence[Record] = (),
         defaults: Collection[int] = (),
     ) -> None:
-        self.odd = 0  # texts in numeric columns that are not numbers
-        self.example = ""  # the first of them
+        self.non_numbers = 0  # texts in numeric columns that are not numbers
+        self.first_non_number = ""  # the first of them
         self.rounded = 0  # integers in numeric columns that have more than 64 bits
         self.emptied: set[str] = set()  # numeric columns in which an empty text became NULL
         self.hex_texts: set[str] = set()  # columns in which a field stayed a text, although it is written like a blob
@@ -137,11 +137,11 @@ class RowMaker:
         return self._chunk(len(records), records.__getitem__, lambda: self.pack_records(records))
 
     def _chunk(self, count: int, record: Callable[[int], Any], convert: Callable[[], Pack]) -> Chunk:
-        before = self.odd, self.rounded
+        before = self.non_numbers, self.rounded
         try:
             return Chunk(convert(), count, record)
         except DataError:  # some are bad, and all will be converted and counted again, one by one
-            self.odd, self.rounded = before
+            self.non_numbers, self.rounded = before
             return Chunk(None, count, record)
 
     def pack_records(self, records: Sequence[Record]) -> Pack:
@@ -268,9 +268,9 @@ class RowMaker:
             return float(value)
         if is_hex_blob(value):  # it becomes a blob, or gets a warning of its own
             return value
-        if not self.odd:
-            self.example = f"{value!r:.60} in {name}"
-        self.odd += 1
+        if not self.non_numbers:
+            self.first_non_number = f"{value!r:.60} in {name}"
+        self.non_numbers += 1
         return value
 
 

@@ -47,9 +47,9 @@ class Import:
         self._plan = plan
         self._table = TargetTable(session, plan.table)
         reject = None if plan.stops else self._reject
-        self._loading = FileLoader(self._table, plan.skip, reject)
-        self._loading.resuming = resuming
-        self._choice = ColumnChoice(plan, self._table, self._loading, console)
+        self._loader = FileLoader(self._table, plan.skip, reject)
+        self._loader.resuming = resuming
+        self._choice = ColumnChoice(plan, self._table, self._loader, console)
         self._conflicts: Conflicts | None = None
         self._rows: RowMaker | None = None
         self._is_in_transaction = session.transaction.in_progress  # that of the user, who commits it
@@ -68,7 +68,7 @@ class Import:
                 self._conclude(self._console.clock() - begun)
             except (Error, Cancelled) as error:
                 # After the last commit, an interrupt is no failure: whoever ran it again would have all rows twice.
-                is_too_late = self._loading.is_complete and isinstance(error, (Cancelled, Interrupted))
+                is_too_late = self._loader.is_complete and isinstance(error, (Cancelled, Interrupted))
                 if not is_too_late:
                     self._report_surprises()
                     raise self._with_progress(error) from None
@@ -106,7 +106,7 @@ class Import:
         merge = None
         if self._conflicts:
             merge = self._conflicts.merge([name for name, _ in columns], number_places)
-            self._loading.updates = bool(merge.updated)
+            self._loader.updates = bool(merge.updated)
         required: frozenset[str] = frozenset()
         if plan.form.format == "csv" and plan.null is None:  # only then does an empty field mean NULL
             required = self._table.required
@@ -124,7 +124,7 @@ class Import:
             rows.number_places = number_places
         self._skip_records(rows)
         selected = [quoted(name) for name, _ in columns]
-        self._loading.run(
+        self._loader.run(
             rows,
             source,
             self._console,
@@ -154,32 +154,32 @@ class Import:
         # Without -H, the header is one of the records to skip, and it is already read.
         header = 1 if self._choice.has_found_header else 0
         skipped = header + rows.skip(max(self._plan.skip - header, 0))
-        self._loading.skipped += skipped - self._plan.skip
+        self._loader.skipped += skipped - self._plan.skip
 
     def _reject(self, rejected: RejectedRow) -> None:
         """Handle a row that could not be inserted."""
         self._rejected += 1
-        self._may_be_out_of_order |= self._loading.may_be_out_of_order(rejected.error)
+        self._may_be_out_of_order |= self._loader.may_be_out_of_order(rejected.error)
         if self._rejected <= _MAX_SHOWN_RECORDS and not self._plan.reject:
             self._console.caveat(f"line {rejected.line} is skipped: {rejected.error.message}")
         self._rejects.add(rejected)
 
     def _conclude(self, seconds: float) -> None:
         """Report an import that has reached the end of its file."""
-        bulk, rows = self._loading.bulk, self._rows
+        bulk, rows = self._loader.bulk, self._rows
         if bulk is None or rows is None:
             self._console.notice(f"{self._plan.file} has no records: nothing was imported")
             return
-        self._loading.settle()
+        self._loader.settle()
         self._report_surprises()
         self._report_oddities(rows)
         speed = f"in {seconds:.1f} s"
         if seconds >= 1:
             speed += f" ({(bulk.applied + bulk.not_new) / seconds:,.0f} a second)"
-        summary = f"{counted(self._loading.imported, 'row')} imported into {self._table.shown} {speed}"
+        summary = f"{counted(self._loader.imported, 'row')} imported into {self._table.shown} {speed}"
         if self._conflicts:
             # To tell these two apart would make the leader do about 15 % more work.
-            fate = "updated or unchanged" if self._loading.updates else "already there"
+            fate = "updated or unchanged" if self._loader.updates else "already there"
             summary += f": {bulk.applied:,} new, {bulk.not_new:,} {fate}"
             if self._conflicts.has_ignoring_trigger and bulk.not_new:
                 summary += " or ignored by a trigger"
@@ -196,7 +196,7 @@ class Import:
     def _report_surprises(self) -> None:
         """Say what was stored in another way than the user expects. That also holds for an import that ends early."""
         rows, table = self._rows, self._table.shown
-        if rows is None or self._loading.bulk is None or not self._loading.imported:
+        if rows is None or self._loader.bulk is None or not self._loader.imported:
             return
         blobs, numbers = rows.hex_texts, rows.number_texts
         if self._conflicts:
@@ -225,11 +225,11 @@ class Import:
     def _report_oddities(self, rows: RowMaker) -> None:
         """Point out what was imported, but may not be what the user wanted."""
         caveat = self._console.caveat
-        for line in self._loading.stray_records.suspicious_lines(rows.records):
+        for line in self._loader.stray_records.suspicious_lines(rows.records):
             caveat(f"line {line} is unlike its neighbours, but was imported; check that it is not a total or a note")
-        if rows.odd:
-            texts = f"{counted(rows.odd, 'text')} {plural(rows.odd, 'is', 'are')}"
-            caveat(f"{texts} in a numeric column, but not a number; the first is {rows.example}")
+        if rows.non_numbers:
+            texts = f"{counted(rows.non_numbers, 'text')} {plural(rows.non_numbers, 'is', 'are')}"
+            caveat(f"{texts} in a numeric column, but not a number; the first is {rows.first_non_number}")
         if rows.rounded:
             caveat(
                 f"{rows.rounded:,} integers of more than 64 bits were rounded; to keep all digits, use a TEXT column"
@@ -248,13 +248,13 @@ class Import:
     def _with_progress(self, cause: Error | Cancelled) -> Error:
         """The error to report: it also says how far the import came, and how to resume it."""
         error = Interrupted("interrupted") if isinstance(cause, Cancelled) else cause
-        bulk = self._loading.bulk  # None if the loading has not begun
+        bulk = self._loader.bulk  # None if the loading has not begun
         if bulk is not None:
             with suppress(Error):  # a failure to report rejected records must not hide the first error
-                self._loading.settle()
+                self._loader.settle()
             error = _error_about_file(error, bulk)
         if self._is_in_transaction:
-            if self._loading.may_be_out_of_order(error):
+            if self._loader.may_be_out_of_order(error):
                 error = error.amended(advice=ORDER_ADVICE)
             if bulk is not None and self._session.transaction.is_open:
                 rows = f"{counted(bulk.applied, 'row')} before it {plural(bulk.applied, 'belongs', 'belong')}"
@@ -264,13 +264,13 @@ class Import:
         if self._choice.has_created_table and is_empty:
             return self._without_table(error)
         if bulk is not None:
-            error = self._loading.with_progress(error)
+            error = self._loader.with_progress(error)
         if isinstance(error, UnknownKeys) and not (self._plan.columns or self._table.is_view):
             # Only a table that this import has created gets new columns by itself.
             adding = "; ".join(f"ALTER TABLE {self._table.sql} ADD COLUMN {quoted(key)}" for key in error.keys)
             error = error.amended(advice=f"{error.advice} To import that line, first run:\n  {adding}".lstrip())
         if error.reason.startswith(_DUPLICATE) and not (self._conflicts or self._table.is_view):
-            how = "add" if self._loading.resuming else "use the import subcommand with"
+            how = "add" if self._loader.resuming else "use the import subcommand with"
             advice = f"To update or keep rows that exist, {how} `--on-conflict update` or `--on-conflict ignore`."
             error = error.amended(advice=f"{error.advice} {advice}".lstrip())
         if line := self._rejects.first_missing:
@@ -289,7 +289,7 @@ class Import:
                     detail=f"nothing was imported, and the table {table} may still exist",
                     advice="If it exists, drop it. Then run the import again from the beginning.",
                 )
-        return self._loading.with_progress(error)
+        return self._loader.with_progress(error)
 
 
 def _turning_into_blobs(table: str, column: str) -> str:

@@ -33,7 +33,7 @@ _MAX_NAMED_COLUMNS = 5
 _SAMPLE_VALUES = 100_000  # of a table, among which numbers are looked for
 
 
-def check_number(columns: int) -> None:
+def check_column_count(columns: int) -> None:
     """Refuse more columns than a new table can have. Raises InterfaceError."""
     if columns > MAX_COLUMNS:
         raise InterfaceError(

@@ -31,13 +31,13 @@ class _Use(Enum):
 def policy_advice(kine: Kine, volumes: Iterable[RetainedVolume]) -> list[str]:
     """Return sentences and commands. Raises Error."""
     now = Draft(kine)
-    reach = AffectedClaims(now)
+    affected = AffectedClaims(now)
     groups: dict[tuple[str, _Use], list[str]] = defaultdict(list)
     for key, policy, planned in volumes:
         volume = now.present(key.resource.key("", key.name))
         if volume is None or policy_of(volume) != RETAIN:
             continue
-        fate = reach.fate(volume)
+        fate = affected.fate(volume)
         if planned is ClaimFate.KEEPS_CLAIM and fate is ClaimFate.KEEPS_CLAIM:
             use = _Use.BOUND
         elif planned is not ClaimFate.LOSES_CLAIM or fate is ClaimFate.CLAIM_ENDS:

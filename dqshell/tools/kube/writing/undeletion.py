@@ -83,7 +83,7 @@ def undeletion(
     _bring_back_claims_of_sets(draft, source)
     _bring_back_volumes(draft, source)
     draft.warnings += omissions(draft, source, [*_expected(draft, source, former), *earlier])
-    draft.warnings += _doubts(draft, name, vanished)
+    draft.warnings += _missing_tombstone_warnings(draft, name, vanished)
     return draft
 
 
@@ -153,7 +153,7 @@ def _vanished(source: Kine, removals: Mapping[int, Removal]) -> dict[str, Remova
     return {head.name: removals[head.id] for head in source.heads(ROOT) if not head.deleted and head.id in removals}
 
 
-def _doubts(draft: Draft, name: str, vanished: Mapping[str, Removal]) -> Iterator[str]:
+def _missing_tombstone_warnings(draft: Draft, name: str, vanished: Mapping[str, Removal]) -> Iterator[str]:
     """Yield warnings about what comes back without a tombstone, unless one DELETE took it with the object `name`."""
     own = vanished.get(name)
     if own and own.is_compaction:

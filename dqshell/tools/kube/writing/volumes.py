@@ -58,11 +58,11 @@ def protection(draft: Draft, may_erase: bool) -> VolumeProtection:
     written = {name: volume for name, volume in draft.written.items() if volume.key.path == VOLUMES.path}
     if not may_erase:
         _refuse_encrypted(draft, present, written)
-    reach = AffectedClaims(draft)
+    affected = AffectedClaims(draft)
     for name, volume in (present | written).items():
-        if not volume.object or not (name in draft.to_retain or reach.concerns(volume)):
+        if not volume.object or not (name in draft.to_retain or affected.concerns(volume)):
             continue
-        fate = reach.fate(volume)
+        fate = affected.fate(volume)
         policy = policy_of(volume)
         if may_erase and fate is not ClaimFate.KEEPS_CLAIM and policy != RETAIN and name not in draft.steps:
             result.erased.append(volume.key.name)
