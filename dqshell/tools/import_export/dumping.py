@@ -93,9 +93,8 @@ class SqlDump:
                 self._write("ROLLBACK; -- the dump is incomplete\n")
             raise
         if self._markers:
-            self._console.caveat(
-                f"{self._session.database} has the tables of an unfinished restore, which are left out"
-            )
+            database = self._session.database
+            self._console.caveat(f"{database} has the tables of an unfinished restore, which are left out")
 
     def _plan(self, reader: Queryable) -> list[Subquery]:
         """Note the parts of the dump, and return the queries for its rows."""

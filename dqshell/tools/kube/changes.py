@@ -117,9 +117,8 @@ def writer(old: Object, new: Object) -> str:
         return manager
     # A second write within the same second leaves the entries as they are. Then ask who owns the changed fields.
     paths = [difference.path for difference in islice(differences(old, new), 50)]
-    owners = {
-        dig(entry, "manager", of=str) for entry in entries for path in paths if _owns(entry.get("fieldsV1"), path)
-    }
+    owning = [entry for entry in entries for path in paths if _owns(entry.get("fieldsV1"), path)]
+    owners = {dig(entry, "manager", of=str) for entry in owning}
     if len(owners) == 1:
         return str(owners.pop())
     return ""

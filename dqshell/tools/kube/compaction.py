@@ -6,15 +6,11 @@ It logs a failure only at the trace level.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Any
 
 from .clock import LEASE_SEARCH_REVISIONS, MAX_TRIED_LEASE_ROWS, renewal
-from .kine import MARK_KEY
+from .kine import MARK_KEY, Query
 from .resources import LEASES
-
-Query = Callable[[str], Sequence[Sequence[Any]]]
 
 _KEPT_REVISIONS = 100
 _OVERDUE_SECONDS = 15 * 60  # three runs

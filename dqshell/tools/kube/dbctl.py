@@ -70,9 +70,8 @@ def _files(path: str) -> Iterator[tuple[int, str, bytes]]:
 
     def check_size(name: str, size: int) -> None:
         if size > MAX_VALUE_BYTES:
-            raise Error(
-                f"{name} in {path} has {readable_size(size)}, and the limit is {readable_size(MAX_VALUE_BYTES)}"
-            )
+            limit = readable_size(MAX_VALUE_BYTES)
+            raise Error(f"{name} in {path} has {readable_size(size)}, and the limit is {limit}")
 
     if os.path.isdir(path):
         for entry in list(os.scandir(path)):

@@ -11,10 +11,9 @@ from typing import NamedTuple
 
 from ...system.shell_command import shell_command
 from ...wording import listed, plural
-from .kine import END
+from .kine import END, Query
 from .protobuf import Object
 from .resources import BUILT_IN, NAMESPACES, ObjectKey, Resource, split
-from .stall import Query
 from .values import MAX_VALUE_BYTES, ValueDecoder, dig, is_being_deleted, records
 
 _MAX_NAMED_CLAIMS = 10

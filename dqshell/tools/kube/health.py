@@ -12,7 +12,8 @@ from ...system.shell_command import shell_command
 from ...wording import counted
 from .compaction import compaction_of
 from .ending_claims import ending_claims, rescues
-from .stall import NO_MANAGER, Query, lease_activity, stall_of
+from .kine import Query
+from .stall import NO_MANAGER, lease_activity, stall_of
 
 
 def health_findings(query: Query, view: View) -> HealthFindings:

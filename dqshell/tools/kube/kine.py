@@ -5,7 +5,7 @@ No transaction spans the queries. On a running cluster, each key is as it was at
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple, TypeVar
 
 from ...driver import Session, Value
@@ -22,6 +22,7 @@ _FETCHED_ROWS, _FETCHED_BYTES = 250, 2_000_000  # rows and bytes in one result; 
 _HIGHEST_ID = 2**63 - 1
 END = "\U0010ffff"  # after the last key with any prefix
 
+Query = Callable[..., Sequence[Sequence[Any]]]  # takes SQL and its parameters, as `Kine.query` does
 _Item = TypeVar("_Item")
 
 
@@ -58,9 +59,8 @@ _HEAD = f"name, max(id), ifnull(deleted, 0), ifnull(lease, 0), ifnull(length(val
 def _value_sql(column: str) -> str:
     """Return SQL that reads a value. Of a value beyond the limit, it reads just enough to tell that."""
     blob = f"CAST(ifnull({column}, '') AS BLOB)"
-    return (
-        f"CASE WHEN length({column}) > {MAX_VALUE_BYTES} THEN substr({blob}, 1, {MAX_VALUE_BYTES + 1}) ELSE {blob} END"
-    )
+    beginning = f"substr({blob}, 1, {MAX_VALUE_BYTES + 1})"
+    return f"CASE WHEN length({column}) > {MAX_VALUE_BYTES} THEN {beginning} ELSE {blob} END"
 
 
 _ROW = (
@@ -131,9 +131,8 @@ class Kine:
             beyond = self.query(f"SELECT name {among} ORDER BY name LIMIT 1 OFFSET {_ROWS_PER_QUERY}", after, end)
             edge = beyond[0][0] if beyond else end
             self._check_order(not beyond or edge > after or comparison == ">=")
-            yield from map(
-                NewestRow._make, self.query(f"SELECT {_HEAD} {among} GROUP BY name ORDER BY name", after, edge)
-            )
+            page = self.query(f"SELECT {_HEAD} {among} GROUP BY name ORDER BY name", after, edge)
+            yield from map(NewestRow._make, page)
             if not beyond:
                 return
             if head := self.head(edge):  # it may have any number of rows

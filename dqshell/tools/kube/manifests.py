@@ -76,9 +76,8 @@ def why_left_out(key: ObjectKey, obj: Object, selecting: set[tuple[str, str]]) -
         return "objects that are being deleted"
     if is_kept_by_control_plane(key, obj) or is_default(key, obj):
         return "objects that are built into Kubernetes"
-    if is_controlled and key.path not in _WITH_DATA:
-        return "objects that a controller creates, such as the pods of a Deployment"
-    if key.path == "services/endpoints" and (key.namespace, key.name) in selecting:
+    follows_selector = key.path == "services/endpoints" and (key.namespace, key.name) in selecting
+    if follows_selector or (is_controlled and key.path not in _WITH_DATA):
         return "objects that a controller creates, such as the pods of a Deployment"
     if key.path == "jobs" and _has_finished(obj):
         return "finished jobs, which would run again"

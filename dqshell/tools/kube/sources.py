@@ -91,9 +91,8 @@ def open_source(path: str, database: str, at: str | None, limits: HistoryLimits 
             node = stack.enter_context(open_file(path, "file"))
         else:
             node = _from_dbctl(stack, path)
-        yield KineSource(
-            _table(stack, node, database, path), node, has_revisions=is_file, caveats=node.damage_caveats()
-        )
+        kine = _table(stack, node, database, path)
+        yield KineSource(kine, node, has_revisions=is_file, caveats=node.damage_caveats())
 
 
 def _table(stack: ExitStack, node: FileNode, database: str, path: str) -> Kine:
@@ -142,9 +141,8 @@ def _parts_to_read(places: Sequence[DataPlace], at: str | None, limits: HistoryL
     """Return the same places, but of archives only the part that must be read."""
     first = last = at
     if at is not None and not at.isdecimal():
-        first, last = (
-            f"@{max(moment(at) + margin, 0):.0f}" for margin in (-_TIME_MARGIN_SECONDS, _TIME_MARGIN_SECONDS)
-        )
+        first = f"@{max(moment(at) - _TIME_MARGIN_SECONDS, 0):.0f}"
+        last = f"@{max(moment(at) + _TIME_MARGIN_SECONDS, 0):.0f}"
     if limits and limits.since is not None:
         return during(places, f"@{max(limits.since - _TIME_MARGIN_SECONDS, 0):.0f}", last)
     if limits:
@@ -216,9 +214,8 @@ def _add_compacted(source: KineSource, connection: sqlite3.Connection, log: Log,
         [(revision,)] = connection.execute("SELECT ifnull(max(seq), 0) FROM sqlite_sequence WHERE name = 'kine'")
     connection.execute("BEGIN")
     connection.execute("DROP INDEX IF EXISTS kine_name_prev_revision_uindex")  # only true of rows that coexist
-    insert = (
-        f"INSERT OR IGNORE INTO kine({', '.join(COLUMNS)}) VALUES ({', '.join(f':{column}' for column in COLUMNS)})"
-    )
+    parameters = ", ".join(f":{column}" for column in COLUMNS)
+    insert = f"INSERT OR IGNORE INTO kine({', '.join(COLUMNS)}) VALUES ({parameters})"
     for step in history(log, log.first, last, database):
         mark = _advanced_mark(step.changes)
         for change in step.changes:

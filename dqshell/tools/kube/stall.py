@@ -11,20 +11,17 @@ clock, so that a backup is judged as of the moment when it was made.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Any
 
 from ...applications import Application
 from ...applications.kubernetes import Kubernetes
 from ...wording import duration, listed
 from .clock import LEASE_SEARCH_REVISIONS
-from .kine import END, Kine, Row
+from .kine import END, Kine, Query, Row
 from .protobuf import Object
 from .resources import BUILT_IN, LEASES, split
 from .values import ValueDecoder, dig, is_being_deleted, peek, records, seconds
-
-Query = Callable[..., Sequence[Sequence[Any]]]  # takes SQL and its parameters
 
 NO_MANAGER = "whether Kubernetes' controllers react to changes: the controller manager has no lease"
 

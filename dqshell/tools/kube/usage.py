@@ -155,9 +155,8 @@ def _rate_by_leases(kine: Kine, revision: int, is_running: bool) -> float | None
     last = nearest_renewal(kine, revision, -1)
     if last is None or (is_running and abs(time() - last.time) > _MAX_RENEWAL_AGE_SECONDS):
         return None
-    first = nearest_renewal(
-        kine, max(last.revision - _RATE_SPAN_REVISIONS, min(kine.mark(), last.revision - 100), 1), 1
-    )
+    start = max(last.revision - _RATE_SPAN_REVISIONS, min(kine.mark(), last.revision - 100), 1)
+    first = nearest_renewal(kine, start, 1)
     if first is None or last.time - first.time < 1:
         return None
     return (last.revision - first.revision) / (last.time - first.time)

@@ -118,16 +118,11 @@ def _unavailable_api(stuck: StuckNamespaces) -> Cause:
     apis, namespaces = stuck.apis, stuck.undiscovered
     finding = "An APIService was unavailable when Kubernetes last tried it"
     if apis:
-        finding = (
-            f"The {plural(len(apis), 'APIService')} {listed(apis, MAX_SINGLE_FINDINGS)} "
-            f"{plural(len(apis), 'is', 'are')} "
-        )
-        finding += "unavailable"
+        names = listed(apis, MAX_SINGLE_FINDINGS)
+        finding = f"The {plural(len(apis), 'APIService')} {names} {plural(len(apis), 'is', 'are')} unavailable"
     if namespaces:
-        finding += (
-            f", so the {plural(len(namespaces), 'namespace')} {listed(namespaces, MAX_SINGLE_FINDINGS)} "
-            "cannot be deleted. "
-        )
+        names = listed(namespaces, MAX_SINGLE_FINDINGS)
+        finding += f", so the {plural(len(namespaces), 'namespace')} {names} cannot be deleted. "
         finding += "Kubernetes must ask every API for objects before it removes a namespace."
     else:
         finding += ", so a namespace that is deleted would stay Terminating."
@@ -257,8 +252,7 @@ def _size(usage: Usage) -> Iterator[Cause]:
             f"{short_size(usage.total.bytes)}, with {counted(space.objects, 'object')} in {counted(space.rows, 'row')}."
         )
         if usage.current * 4 < usage.total.bytes:
-            yield Cause(
-                finding, f"Current values are only {short_size(usage.current)}; compaction removes most others."
-            )
+            cure = f"Current values are only {short_size(usage.current)}; compaction removes most others."
+            yield Cause(finding, cure)
         else:
             yield _too_much(finding, name)

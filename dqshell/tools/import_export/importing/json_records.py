@@ -148,9 +148,8 @@ class JsonValues(Records):
             except ValueError as error:
                 error_offset = getattr(error, "pos", 0)
                 # The value may only be incomplete, because the buffer ends in the middle of it.
-                is_cut = error_offset >= len(self._buffer) - _NEAR_END_CHARACTERS or str(error).startswith(
-                    "Unterminated string"
-                )
+                is_near_end = error_offset >= len(self._buffer) - _NEAR_END_CHARACTERS
+                is_cut = is_near_end or str(error).startswith("Unterminated string")
                 if is_cut and self._read_more():
                     continue
                 self._line += self._buffer.count("\n", self._offset, error_offset)

@@ -124,9 +124,8 @@ def _open_tsv(text: DecodedText, form: FileForm, names_columns: bool, column: st
     if names_columns:
         first_lines = text.head.decode("utf-8", "replace").split("\n")[form.skip_lines :][:20]
         numbered = enumerate([line.rstrip("\r").split(column) for line in first_lines], form.skip_lines + 1)
-        dialect.check_header(
-            [(line, fields) for line, fields in numbered if any(map(str.strip, fields))], form, listener
-        )
+        not_blank = [(line, fields) for line, fields in numbered if any(map(str.strip, fields))]
+        dialect.check_header(not_blank, form, listener)
     form.has_gaps = True
     empty_field = rb"(?m)\t\t|^\t|\t\r?$"
     if form.has_nulls and rb"\N" not in text.head and re.search(empty_field, text.head):
@@ -159,9 +158,8 @@ def _has_tabs(head: bytes) -> bool:
 def _is_drawn(head: bytes) -> bool:
     """Whether one of the first lines consists of the borders of several columns."""
     lines = [line.replace(b" ", b"") for line in head.split(b"\n", 3)[:3]]
-    return any(
-        re.fullmatch(rb"[+|]?:?--+:?(?:[+|]:?--+:?)*[+|]?\r?", line) and re.search(rb"[+|]", line) for line in lines
-    )
+    border = rb"[+|]?:?--+:?(?:[+|]:?--+:?)*[+|]?\r?"
+    return any(re.fullmatch(border, line) and re.search(rb"[+|]", line) for line in lines)
 
 
 def _is_one_value(head: bytes) -> bool:

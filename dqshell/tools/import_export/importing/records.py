@@ -5,6 +5,7 @@ Text is read in large blocks. Its lines are taken one by one, or many at once, w
 
 from __future__ import annotations
 
+from codecs import BOM_UTF8
 from collections.abc import Iterator, Sequence
 from typing import Any, Protocol
 
@@ -21,7 +22,6 @@ class Readable(Protocol):
 
 
 _READ_BYTES = 1 << 18
-_BOM = b"\xef\xbb\xbf"  # a byte order mark in UTF-8
 MAX_RECORD_BYTES = 128 << 20  # a longer record has a quote that was never closed
 
 
@@ -148,7 +148,7 @@ def _blocks(file: Readable, separator: bytes) -> Iterator[tuple[bytes, bool]]:
     """The file in pieces of whole lines. Each comes without its last separator, and with whether there was one."""
     parts: list[bytes] = []  # of an incomplete line
     size = 0
-    bom = _BOM  # removed only from the first block
+    bom = BOM_UTF8  # removed only from the first block
     while data := file.read(_READ_BYTES):
         block, ends, data = data.rpartition(separator)
         if ends:

@@ -165,9 +165,8 @@ def create_table(table: str, names: Sequence[str], types: Sequence[str] = ()) ->
     """The CREATE statement in sqlite3's layout. `table` and `types` are SQL; by default, all columns are TEXT."""
     pairs = zip(names, types or ["TEXT"] * len(names), strict=True)
     columns = [f"{quoted(name)} {declared}".rstrip() for name, declared in pairs]
-    lines = [
-        ", ".join(columns[begin : begin + _COLUMNS_PER_LINE]) for begin in range(0, len(columns), _COLUMNS_PER_LINE)
-    ]
+    begins = range(0, len(columns), _COLUMNS_PER_LINE)
+    lines = [", ".join(columns[begin : begin + _COLUMNS_PER_LINE]) for begin in begins]
     body = ",\n ".join(lines)
     return f"CREATE TABLE {table}(\n{body})"
 

@@ -126,10 +126,9 @@ def _only_member(source: ImportSource) -> BufferedIOBase:
         raise InterfaceError(f"{name} is a damaged zip archive: {error}") from None
     except OSError as error:
         raise InterfaceError(f"cannot read the zip archive {name}: {reason_of(error)}") from None
+    files = [member for member in archive.infolist() if not member.is_dir()]
     # macOS adds a folder with the attributes of the files.
-    members = [
-        member for member in archive.infolist() if not (member.is_dir() or member.filename.startswith("__MACOSX/"))
-    ]
+    members = [member for member in files if not member.filename.startswith("__MACOSX/")]
     if len(members) != 1:
         kind = "a zip archive"
         # OpenDocument files, such as .ods, are zip archives with a member of this name.

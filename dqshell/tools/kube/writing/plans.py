@@ -54,9 +54,8 @@ def plan(draft: Draft, may_erase: bool) -> WritePlan:
 
 def remainder(first: WritePlan, draft: Draft) -> WritePlan:
     """Plan what is left after a plan that has raced a deletion. It only brings back, so it needs no second consent."""
-    draft.steps = {
-        name: step for name, step in draft.steps.items() if step.action in (WriteAction.CREATE, WriteAction.CANCEL)
-    }
+    bringing_back = (WriteAction.CREATE, WriteAction.CANCEL)
+    draft.steps = {name: step for name, step in draft.steps.items() if step.action in bringing_back}
     draft.written = {name: state for name, state in draft.written.items() if name in draft.steps}
     for step in first.steps:
         if step.action is WriteAction.CANCEL and step.key.path == NAMESPACES.path:

@@ -33,9 +33,8 @@ def second_look(kine: Kine, done: Sequence[WrittenStep]) -> SecondLook:
     last_steps = {one.step.name: one for one in done}
     rows = kine.outline(after=min(one.revision for one in done))
     rewritten = {name for id, name, _ in rows if name in last_steps and id > last_steps[name].revision}
-    look = SecondLook(
-        [one.step for one in done if one.step.action is WriteAction.RETAIN and one != last_steps[one.step.name]]
-    )
+    protections = [one for one in done if one.step.action is WriteAction.RETAIN]
+    look = SecondLook(standing=[one.step for one in protections if one != last_steps[one.step.name]])
     for name, one in last_steps.items():
         if name not in rewritten:
             look.standing.append(one.step)

@@ -274,9 +274,8 @@ def _bring_back(draft: Draft, former: ObjectState) -> None:
     if present is None:
         if former.is_terminating:
             former = replace(former, value=without_deletion(former.value))
-            draft.warnings.append(
-                f"{former.key} was found only as it was during its deletion, so it may lack finalizers"
-            )
+            warning = f"{former.key} was found only as it was during its deletion, so it may lack finalizers"
+            draft.warnings.append(warning)
         draft.create(former)
     elif present.uid != former.uid:
         if not present.is_terminating:

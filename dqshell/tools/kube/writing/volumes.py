@@ -86,9 +86,8 @@ def _still_ending(draft: Draft, protected: set[str]) -> Iterator[EndingClaim]:
 
 def _retaining(volume: ObjectState) -> WriteStep:
     size, is_shown = 2 * len(volume.value), policy_of(volume) != RETAIN
-    return WriteStep(
-        WriteAction.RETAIN, volume.name, volume.key, references_of(volume), size, volume.lease, is_shown=is_shown
-    )
+    references = references_of(volume)
+    return WriteStep(WriteAction.RETAIN, volume.name, volume.key, references, size, volume.lease, is_shown=is_shown)
 
 
 class AffectedClaims:
