@@ -1,4 +1,15 @@
-"""Tell from the declared type of a column, in capitals, what it does with a field (sqlite.org/datatype3.html)."""
+"""Tell from the declared type of a column how an import treats its fields.
+
+A field such as 007 is a text for one column and a number for another. SQLite decides that by words in the declared type
+(sqlite.org/datatype3.html). An import follows these rules, and an export uses them to predict what an import would do.
+`kind` is always the declared type, in capitals:
+
+    kind            is_for_texts   is_for_numbers   converts_nothing   takes_blobs
+    VARCHAR(20)     yes
+    DECIMAL(8,2)                   yes
+    BLOB                                            yes                yes
+    (no type)                                       yes                only from JSON
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,8 @@
-"""Read whole tables as of one moment, at no cost to the application's writers.
+"""Read whole tables as of one moment, for `dqshell export` and `.dump`, without endangering the leader.
 
-From 1.18.2 on, a node aborts if others write too much while a read is open (see releases.DIES_OF_READERS). A transfer
-may take any time, and its client may be stopped or killed. So the first line that fits decides:
+A read transaction is the usual way. But from dqlite 1.18.2 on, a node crashes if others write too much while a read is
+open (see releases.DIES_OF_READERS). An export may take any time, and its client may be stopped or killed. So the first
+line of this table that fits decides:
 
     the server survives readers, or the user has a transaction  read in a transaction
     the tables are small                                        the same, but write the output only after its end
@@ -54,9 +55,10 @@ Plan = Callable[[Queryable], Sequence[Subquery]]
 def read_consistently(
     session: Session, console: Console, plan: Plan, work: Callable[[Queryable, Write], object], write: Write
 ) -> None:
-    """Call `work` with the reader on which `plan` was called last. Its output reaches `write`. Raises Error.
+    """Choose between the session and a copy, and let `work` read from it and write to `write`. Raises Error.
 
-    If the leader is lost before there is any output, all of it begins again, unless it may have stopped that node.
+    `plan` may be called several times, and its last call gets the same reader as `work`. If the leader is lost before
+    there is any output, the reading begins again, unless one of its queries may have crashed that node.
     """
     may_begin_again = not session.transaction.in_progress
 
@@ -107,7 +109,7 @@ def _read(
 
 @contextmanager
 def _routine() -> Iterator[None]:
-    """Around queries that read none of the user's rows."""
+    """Wrap queries that read none of the user's rows. If the leader dies during them, another one may be asked."""
     try:
         yield
     except TransactionLost as error:

@@ -1,7 +1,17 @@
 """Write a database as SQL, as `.dump` does in sqlite3, as of one moment.
 
-The table of commit tokens is included only if it is named, because its rows have no meaning in another database, or
-later. The same holds for the tables that an unfinished restore has staged.
+A dump is first planned from the schema, as a list of texts and of queries for rows. consistent_read.py then chooses
+where those queries run. The output has this form, with indexes, triggers and views after the tables:
+
+    PRAGMA foreign_keys=OFF;
+    BEGIN TRANSACTION;
+    CREATE TABLE books(id INTEGER PRIMARY KEY, title TEXT);
+    INSERT INTO books VALUES(1,'Emma');
+    COMMIT;
+
+dqshell's own tables are included only if they are named, because their rows have no meaning in another database, or
+later. These are the table of commit tokens, by which a session finds out whether a COMMIT was applied, and the tables
+that an unfinished restore has staged: filled under temporary names, which begin with the name of a marker table.
 """
 
 from __future__ import annotations
@@ -78,7 +88,7 @@ class SqlDump:
         self._indexed_by_rowid: set[str] = set()  # the folded names of tables that must keep their rowids
         self._planned: list[_Part] = []
         self._markers: list[str] = []  # of the restores whose tables are left out
-        self._damage = ""  # what has shown it
+        self._damage = ""  # the first sign of damage, as a message
         self._saved: dict[str, int] = {}  # how many rows of each damaged table were written
 
     def run(self) -> None:
@@ -111,7 +121,7 @@ class SqlDump:
                 write(part)
 
     def _queries(self, reader: Queryable, rows: _Rows) -> list[WholeTexts]:
-        """The query for the rows of a table. If that is damaged, those for the rows that can be read."""
+        """Return the query for the rows of a table; for a damaged table, the queries for its readable rows."""
         names = ["_"] * len(rows.columns)
         table = self._schema.table(rows.table) if self._may_be_damaged else None
         if table is None:
@@ -155,7 +165,7 @@ class SqlDump:
                 self._console.caveat(f"nothing matches {pattern!r}, so the dump does not contain it")
 
     def _parts(self) -> Iterator[_Part]:
-        """Yield the dump, as far as the schema tells it."""
+        """Yield the statements that follow from the schema, with a placeholder for the rows of each table."""
         self._writable_schema = False
         if not self._data_only:
             yield "PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n"
@@ -216,7 +226,7 @@ class SqlDump:
         if not columns:
             advice = "A newer SQLite has written it, or it is damaged. To dump other tables, name them after .dump."
             raise Error(f"SQLite cannot read the definition of the table {name!r}", advice=advice)
-        # Every page repeats the names, so make them short.
+        # Every message of a result repeats the names, so make them short.
         selected = [f"{quoted(column)} AS _" for column in columns]
         rowid = ""
         if "preserve_rowids" in self._options or fold(name) in self._indexed_by_rowid:

@@ -1,6 +1,11 @@
 """Write a table, or the result of a query, to a file for `dqshell export`.
 
-The file gets its name only when it is complete.
+The ending of the file's name tells the format, as in books.csv or books.jsonl, and a renderer of render/ writes it.
+`TableExport` and `export_query` produce the text. `export_to_file` puts it into a file, which gets its name only when
+it is complete.
+
+Not every format can hold every value. So an export tells the user what could not be read back, such as a text that is
+not UTF-8, or one that contains a NUL character (see nul_texts.py and lossy_values.py).
 """
 
 from __future__ import annotations
@@ -90,7 +95,7 @@ class TableExport:
         self._query = Subquery(f"SELECT {selected} FROM {quoted(name)} AS t", len(columns))
 
     def run(self, write: Write) -> None:
-        """Raises Error."""
+        """Write the rows. Raises Error."""
         if self._is_view:  # its values are computed, and another version of SQLite may compute others
             whole = WholeTexts(self._session, self._query.sql, self._names)
             _write_rows(whole, self._settings, write, self._console.caveat)
@@ -126,7 +131,7 @@ def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Calla
                 renderer.text(page)
             else:
                 renderer.rows(page)
-                # The compiled module leaves each page with such a text to Python.
+                # A page that the compiled module has rendered, and that arrives as a text, is all UTF-8.
                 not_utf_8.update(columns[place] for place in _not_utf_8(page))
     except Cancelled:
         raise Interrupted("interrupted") from None

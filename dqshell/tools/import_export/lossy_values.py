@@ -1,6 +1,14 @@
-"""Find the values of an export that an import into a table of the same definition would not give back.
+r"""Find the values of an export that an import into a table of the same definition would not give back.
 
-The conditions mirror what importing/rows.py does with a field. tests/cli/test_value_pairs.py holds the two together.
+Most formats write some different values alike. An import must choose one of them, and goes by the type of the column:
+
+    column       value              in csv    comes back as
+    TEXT         the blob x'41'     \x41      the text '\x41'
+    BLOB         the text '\x41'    \x41      the blob x'41'
+    (no type)    the number 7       7         the text '7'
+
+`lossy_values` returns SQL conditions for such values, nul_texts.py searches the table with them, and `report` tells the
+user. The conditions mirror what importing/rows.py does with a field; tests/cli/test_value_pairs.py checks that.
 """
 
 from __future__ import annotations
@@ -32,7 +40,7 @@ _CHANGES_IN_A_SHEET = f"""CASE typeof({{0}}) WHEN 'integer' THEN abs({{0}} * 1.0
 
 
 def lossy_values(kind: str, is_required: bool, settings: Settings) -> Conditions:
-    """The conditions for such values in a column of this declared type, which may be NOT NULL."""
+    """The conditions for such values in a column of the declared type `kind`. `is_required`: it is NOT NULL."""
     mode = settings.mode
     if mode not in _IMPORTED_MODES:
         return Conditions()

@@ -3,8 +3,8 @@
     headerless  it has no header, although its first row may look just like one
     exact       an empty field of tsv is an empty text, because NULL would have been written as \\N
 
-A mark is an extended attribute, so the content stays as it is. It holds the file's size, and an edit makes it void.
-Most copies lack it, and some file systems keep none. Then the import has to guess, and says so.
+Each fact is one attribute, called a mark, so the content stays as it is. A mark holds the file's size, and is void once
+that has changed. Most copies lack it, and some file systems keep none. Then the import has to guess, and says so.
 """
 
 from __future__ import annotations

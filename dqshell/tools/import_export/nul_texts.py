@@ -1,6 +1,10 @@
-"""Read texts that contain a NUL. Servers cut them off there, so a second query finds them and fetches them whole.
+"""Read texts that contain a NUL character, for `dqshell export` and `.dump`.
 
-That query reads all rows, so it also looks for other values that the caller asks about.
+A server cuts a text off at its first NUL, so 'a' || char(0) || 'b' arrives as 'a', without an error. Therefore a first
+query searches all rows for such texts. If a column has one, the real query asks for all texts of that column as hex
+digits, here 610062, and they are turned back into texts when they arrive.
+
+The search reads all rows anyway, so it also looks for other values that the caller asks about (see lossy_values.py).
 """
 
 from __future__ import annotations
@@ -77,7 +81,7 @@ class WholeTexts:
         return [{found for found in ColumnFindings if found in flags} for flags in seen]
 
     def _search(self) -> str:
-        """A query with a flag for each column. All that is found in the column is its flag in at least one row."""
+        """A query with the same columns, whose rows have each of a column's ColumnFindings at least once."""
         tests = list(map(Conditions.test, self._conditions, self._places))
         flags = ", ".join(f"{test} AS _" for test in tests)  # each message repeats the names
         any_flag = joined(" OR ", tests)

@@ -1,4 +1,4 @@
-"""Find the rows of a damaged table that can still be read.
+"""Find the rows of a damaged table that can still be read, for a `.dump` of a database in files.
 
 A query fails as a whole at the first damaged page. The rows before that page can be read with a LIMIT, and those after
 the last damaged page in reverse order. If the page with the rows 300 to 399 of 1,000 is damaged, the queries are:

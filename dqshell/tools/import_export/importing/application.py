@@ -1,4 +1,8 @@
-"""Warn of an import that the application of the database would overlook."""
+"""Warn of an import that the application of the database would overlook.
+
+An application may keep a table in memory, as LXD does with `config`, and then notices imported rows only after a
+restart. loading.py gets the warning before an import, and shows it afterwards if rows may have been written.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,16 @@
-r"""Find out what the backslashes in a text file are.
+r"""Find out whether the backslashes in an imported text file are escapes or data, and choose its reader accordingly.
 
-They may be escapes, as PostgreSQL's COPY, MySQL and `export` write them, or data, as in C:\Users. The beginning of the
-file is searched for signs of either. If the two readings would differ and nothing decides, the user must.
+PostgreSQL's COPY, MySQL and `dqshell export` write escapes, such as \N for NULL and \t for a tab. In other files, a
+backslash is data, and the wrong reading would put a tab into C:\temp. So the beginning of the file, its `head`, is
+searched for signs of either. For a file with commas:
+
+    1,\N,a\,b               escapes, as MySQL writes them
+    1,"say \"hi\" now"      csv whose quotes are escaped instead of doubled
+    1,C:\temp               data
+    1,\N,C:\Users           signs of both
+
+If the two readings would differ and nothing decides, the file is refused, and the user must choose with an option.
+reading.py is the caller.
 """
 
 from __future__ import annotations

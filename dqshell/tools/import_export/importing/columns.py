@@ -1,5 +1,7 @@
 """Decide which column each field of a file is for, and create the table if it is missing.
 
+`dqshell import` does this once, before it loads the first row. Its option -H says that the first record is a header.
+
     the table   the user gives     the columns are
     exists      -H                 named by the first record
     exists      --columns          named by the option
@@ -7,7 +9,7 @@
     is missing  --columns          created as the option names them
     is missing  -H, or neither     created as the first record names them
 
-JSON has no header: its objects name their columns, and the first ones those of a new table.
+JSON has no header. The keys of each object name its columns, and a new table gets the keys of the first objects.
 """
 
 from __future__ import annotations
@@ -64,7 +66,8 @@ _MAX_EXPLAINED_COLUMNS = 5
 class ColumnChoice:
     """Chooses the columns for one import.
 
-    In its methods, `known` has the columns of the table, or is None if the table is missing.
+    In its methods, `known` has the columns of the table, or is None if the table is missing. `obstacles` has, for each
+    new column that holds mostly numbers, a value such as 'n/a' or 007 that makes it TEXT all the same.
     """
 
     def __init__(self, plan: ImportPlan, table: TargetTable, loader: FileLoader, console: Console) -> None:
@@ -227,7 +230,7 @@ class ColumnChoice:
         return ColumnTypes(types, obstacles)
 
     def _detect_types(self, width: int, source: ImportSource, has_header: bool) -> ColumnTypes:
-        """Read the file once in advance."""
+        """Find the types of a new table's columns from all values, for which the file is read once in advance."""
         plan = self._plan
         if not plan.form.has_only_texts:
             return ColumnTypes([""] * width, {})  # without a type, numbers stay numbers
@@ -281,9 +284,9 @@ def _describe_columns(names: Sequence[str], types: Sequence[str]) -> str:
 
 
 def _are_columns(names: Sequence[str], columns: Columns) -> bool:
-    """Whether each name is that of another column, in any order.
+    """Whether the names are those of different columns of the table, in any order, so that they are a header.
 
-    Some columns may be missing, because such a record cannot be a row. But a single word may be a title.
+    They need not name all columns, because a shorter record cannot be a row. But a single word may be a title.
     """
     named = set(map(fold, names))
     known = {fold(name) for name, _ in columns}

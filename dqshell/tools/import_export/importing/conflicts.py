@@ -1,10 +1,20 @@
-"""Decide what `--on-conflict` does with a record, as the steps of a Merge (see driver/bulk/merge.py).
+r"""Write the SQL by which `import --on-conflict` updates or skips a record whose row exists already.
+
+The SQL is a list of steps, which a temporary trigger runs for each record (see driver/bulk/merge.py). In outline, for a
+file with the columns id and price, where `SELECT RAISE(IGNORE)` goes on to the next record:
+
+    UPDATE products SET price = NEW.price WHERE id = NEW.id;       -- these two for each unique key
+    SELECT RAISE(IGNORE) WHERE changes();
+    INSERT INTO products (id, price) VALUES (NEW.id, NEW.price);
 
 Only the keys count for which the file has all columns. They are tried in turn, and the first that finds a row decides.
 If the record has another row's value for a second key, the update violates that key, and the record is a bad one.
+docs/guides/data.md has these rules for users.
 
-The rules are in docs/guides/data.md. A field that can be read in two ways (see lookalikes.py) leaves the present value
-alone if it is one of the two, and otherwise gets the type of that value.
+Some fields can be read in two ways, such as \x41 as a text or a blob. The reading that the import did not choose is the
+field's lookalike (see lookalikes.py). Such a field leaves the present value alone if it is one of the two, and
+otherwise gets the type of that value. If a field is stored as something else than it looks like, that is a surprise:
+a step notes a word such as "blob2", with the place (position) of the field, so that run.py can warn of it.
 """
 
 from __future__ import annotations
@@ -61,7 +71,7 @@ def _lacks_each(keys: Sequence[UniqueKey], is_missing: Callable[[str], str]) -> 
 
 
 class Conflicts:
-    """The table of an import with --on-conflict. Raises InterfaceError if it has no key."""
+    """Makes the steps for one table, and tells what they have noted. Raises InterfaceError if the table has no key."""
 
     def __init__(self, target: TargetTable, plan: ImportPlan) -> None:
         self._target = target
@@ -171,7 +181,7 @@ class Conflicts:
         return bool(ask(self._target.session, f"SELECT 1 FROM {self._target.sql} WHERE {is_keyless} LIMIT 1"))
 
     def stored_instead_of(self, kind: str) -> set[str]:
-        """The columns that have got another value from a field that looks like a BLOB, an EMPTY text or a NUMBER."""
+        """The columns in which a field looked like this kind (BLOB, EMPTY or NUMBER), but was stored otherwise."""
         return {name for place, name in enumerate(self._columns) if f"{kind}{place}" in self._notes}
 
     @property
@@ -180,6 +190,12 @@ class Conflicts:
         return _KEYLESS in self._notes
 
     def _steps(self, unused: Collection[int], ambiguous: Collection[int], odd: Collection[int]) -> list[str]:
+        """Return the statements of the trigger. Each argument has places of fields, judged by the records so far.
+
+        unused     no record has had a value there
+        ambiguous  a field has had a lookalike there
+        odd        such a lookalike was a blob or an empty text
+        """
         columns = self._columns
         given = {name: incoming_value(place) for place, name in enumerate(columns) if place not in unused}
         lookalikes = {columns[place]: incoming_lookalike(place) for place in ambiguous}
@@ -215,7 +231,7 @@ class Conflicts:
     def _refusal_of_empty_key(
         self, key: UniqueKey, keys: Sequence[UniqueKey], record: dict[str, str], changes: dict[str, str]
     ) -> str:
-        """A step that fails if only the empty texts in this key lead a record to a row that it would change."""
+        """A step that fails if a record would change a row that it finds only because both have '' in this key."""
 
         def is_empty(one: UniqueKey) -> str:
             return " AND ".join(f"{record[name]} = ''" for name in one.columns)
@@ -227,7 +243,7 @@ class Conflicts:
         return f"SELECT RAISE(ABORT, {text_literal(reason)}) FROM {self._target.sql} WHERE {' AND '.join(conditions)}"
 
     def _surprises(self, odd: Collection[int]) -> list[tuple[str, int, str]]:
-        """What to note if a field's value is stored: each word, with the place of its field and its condition."""
+        """Each possible surprise: the word to note, the place of its field, and the SQL condition for it."""
         looks = [(BLOB, place, f"typeof({incoming_lookalike(place)}) = 'blob'") for place in odd]
         looks += [(EMPTY, place, f"{incoming_lookalike(place)} = ''") for place in odd]
         looks += [(NUMBER, place, is_number_text(incoming_value(place))) for place in self._number_places]

@@ -1,6 +1,12 @@
-"""Read fields between separators. Python's csv decides what quotes mean, well placed or not.
+"""Read the records of csv, and of other text with a separator between its fields, for an import.
 
-Where there are none, many records are taken at once by splitting, which is faster.
+Python's csv decides what quotes mean, well placed or not. But it does not tell an empty field from a quoted one, which
+an import needs in order to recognise NULL. So this module finds that out by itself:
+
+    7,"Doe, Jane",,""    has the fields    '7', 'Doe, Jane', None, ''
+
+Records are read one by one, or by `take` as a Pack, which holds the fields of many rows for one INSERT. Where there are
+no quotes, `take` only splits the lines, which is faster.
 """
 
 from __future__ import annotations

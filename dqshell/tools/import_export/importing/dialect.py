@@ -1,7 +1,15 @@
-"""Detect the separator and quotes of a file from its first lines, and where its table begins.
+"""Detect the separator and quotes of an imported file from its first lines, and where its table begins.
 
-Only certain results are used. If a file can be read in two ways, it is refused before the first row, and the message
-names the option that decides.
+A file called .csv may have semicolons, tabs or vertical bars, and a title above its table. So each separator is tried,
+and the one wins that gives the most records the same number of fields. Here that is the semicolon:
+
+    name;price
+    tea;1,50
+    milk;0,99
+
+Only certain results are used. If a file can be read in two ways, or its header seems to be a title, it is refused
+before the first row, and the message names the option that decides. reading.py calls `find`. FileForm holds all that is
+known about the form of a file.
 """
 
 from __future__ import annotations
@@ -38,9 +46,9 @@ class FileForm:
     encoding: str = ""
     has_nulls: bool = True  # an empty field is NULL, unless it is quoted
     has_gaps: bool = False  # its writer may not tell an empty text from a missing value
-    is_like_list: bool = False  # it has vertical bars, as the format list, which writes an empty text like NULL
+    is_like_list: bool = False  # it has vertical bars like `-f list`, which writes '' and NULL alike
     is_assumed_cp1252: bool = False  # it is not UTF-8, and the user has named no encoding
-    header_warning: str = ""  # why the first record, which names the columns, may be a row instead
+    header_warning: str = ""  # a warning that the first record, which names the columns, looks like a row
     skip_lines: int = 0  # lines above the table
     margin: int = 0  # blank columns left of the table
     sheet: str = ""  # its name or number; in JSON, the key of the records

@@ -1,6 +1,10 @@
 """Notice a first record that looks like a row, when it is about to name the columns. This is a guess, for a warning.
 
-Each field is compared with those below it. The first line of this table that fits any field decides:
+An import that creates its table takes the first record for the header. If the file has none, and begins with `1,Ada`,
+that row would be lost without notice.
+
+So each field of the first record is compared with those below it. The first line of this table that fits any field
+decides what the record is:
 
     words above numbers, dates or the like       names
     several years or dates above numbers         names

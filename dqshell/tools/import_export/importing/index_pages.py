@@ -1,7 +1,11 @@
 """Estimate what an import writes beside its rows: the pages of the table's indexes, and of the rows that it updates.
 
-Unless the file is sorted by an index, each batch changes pages all over it. So a file of a few megabytes can be a large
-load (see driver/sessions/large_loads.py).
+From dqlite 1.18.2 on, a leader can crash if much is written while a read is open, so dqshell warns of large loads (see
+driver/sessions/large_loads.py). The size of the file is not enough to tell one. Unless the file is sorted by an index,
+each batch of rows changes pages all over that index, and each changed page is written whole. In a large index, a row of
+50 bytes may thus cost a page, so a file of a few megabytes can be a large load.
+
+loading.py adds this estimate to the size of the load as the rows arrive.
 """
 
 from __future__ import annotations
@@ -14,16 +18,16 @@ from ....sql.cost.table_sizes import table_rows
 from ....sqltext.schema import SchemaReader
 from .table import TargetTable, ask
 
-_MIN_ROWS_FOR_ESTIMATE = 2000  # rows, which are not worth a look at the table
-_ENTRIES_PER_PAGE = 60  # in a page of an index; with UUIDs as keys, 110,000 rows have ended a leader
+_MIN_ROWS_FOR_ESTIMATE = 2000  # fewer rows are not worth the queries about the table
+_ENTRIES_PER_PAGE = 60  # in a page of an index; with UUIDs as keys, 110,000 rows have crashed a leader
 
 
 class IndexPages:
-    """Follows the rows that go into one table."""
+    """Counts the rows that go into one table. `updates`: a record may also change an existing row."""
 
     def __init__(self, table: TargetTable, updates: bool = False) -> None:
         self._updates = updates
-        self._old_pages = 0  # the most that can have rows to update
+        self._old_pages = 0  # the most pages that can have rows to update
         self._table = table
         self._rows = 0  # in the table; until `_indexes` is known, only ours
         self._indexes: int | None = None

@@ -1,7 +1,13 @@
-"""Read records from JSON, and convert them to rows.
+"""Read the records of an import from JSON, and convert them to rows.
 
-A file has an object or array in each line, or values that span several lines. These may be the items of an array, also
-of one inside an object, as many web services answer.
+A record is an object or an array. A file may hold its records in three ways:
+
+    {"id": 1}                                       one in each line; JsonRecords reads these
+    [{"id": 1}, {"id": 2}]                          values that may span lines, or one array of them; JsonValues
+    {"total": 2, "items": [{"id": 1}, {"id": 2}]}   an array inside an object, as many web services answer; JsonValues
+
+ObjectConverter matches the keys to the columns. A nested value is stored as JSON text, with its numbers as they are
+written. For the columns id, tags and ok, {"ID": 7, "tags": ["a", 1.10]} becomes the row 7, '["a",1.10]', NULL.
 """
 
 from __future__ import annotations

@@ -1,4 +1,13 @@
-"""Find the unique keys of a table, and write the condition by which a record finds its row."""
+"""Find the unique keys of a table, and write the condition by which a record finds its row.
+
+`import --on-conflict` must find the row that a record would collide with (see conflicts.py). So it has to compare as
+the unique index does: with its expressions, its collations, and the WHERE of a partial index. In outline:
+
+    the key      CREATE UNIQUE INDEX by_mail ON users (lower(mail)) WHERE active
+    its match    lower(mail) = lower(NEW.mail) AND active AND NEW.active
+
+Here, a record is a mapping from each column's name to the SQL for its value, such as NEW.mail.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +33,7 @@ class UniqueKey(NamedTuple):
     condition: str = ""
 
     def fixes(self, column: str) -> bool:
-        """Whether a row that it finds has the record's value in this column already. With NOCASE, it may not."""
+        """Whether a row found by this key has exactly the record's value in this column. With NOCASE, it may differ."""
         return (quoted(column), "BINARY") in self.terms
 
 

@@ -1,8 +1,12 @@
-"""Import files as `.import` does in sqlite3: all fields are text, records of the wrong length cause warnings, bad rows
-are left out. Only quotes in wrong places are read as Python's csv reads them.
+"""Import files as `.import` does in sqlite3, so that scripts for sqlite3 get the same rows and messages.
 
-Unlike sqlite3, it commits in batches, unless a transaction is open. One transaction for everything would block all
-other writers.
+Unlike `dqshell import` (see run.py), this detects nothing: the separators come from the output mode or an option. All
+fields are text. A record of the wrong length is padded with NULL or cut, with a warning, and a row that cannot be
+inserted is left out. A missing table is created from the first record.
+
+There are two differences from sqlite3. Quotes in wrong places are read as Python's csv reads them. And the rows are
+committed in batches, unless a transaction is open, because one transaction for everything would block all other
+writers.
 """
 
 from __future__ import annotations
@@ -31,7 +35,7 @@ from .table import TargetTable, check_column_count, column_names, create_table
 
 
 def end_rows_with_newline(settings: Settings) -> None:
-    """The mode csv writes CR LF, but most files end their rows with a newline alone. The change lasts."""
+    """Change the row separator of the mode csv from CR LF to the newline of most files, also for later output."""
     if settings.mode == "csv" and settings.row_separator == "\r\n":
         settings.row_separator = "\n"
 

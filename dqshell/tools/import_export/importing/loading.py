@@ -1,7 +1,15 @@
 """Load records into a table, batch by batch, and keep track of how far that came.
 
-`dqshell import` and `.import` share this. They differ in how they read a file, handle bad records, and report. Records
-are read in advance while the servers are busy.
+Each batch is committed by itself, unless the user has a transaction. So an import that fails has written a part of its
+file, and must tell the user the value of --skip with which to resume. `dqshell import` and `.import` share this module.
+They differ in how they read a file, handle bad records, and report.
+
+Records are read in chunks, each for one INSERT, and in advance while the servers are busy. Bulk (driver/bulk/insert.py)
+sends the rows and counts them. A row is settled once it is known to be committed, left out or rejected. It is doubtful
+if its COMMIT had no answer.
+
+For example, if record 3 has too few fields, it never becomes a row. Then 4 settled rows are the records 1, 2, 4 and 5,
+and the import resumes with `--skip 5`.
 """
 
 from __future__ import annotations
@@ -186,7 +194,7 @@ class FileLoader:
                 if self._reject is None:
                     self._stop_at(RejectedRow(record, (), row), bulk)
                 rows_before = self.read - 1 - self.skipped - len(self._bad)
-                # Before the next step, because reporting it twice is better than never.
+                # Queue its report before it counts as done, because reporting it twice is better than never.
                 self._waiting.append((rows_before, RejectedRow(record, (), row)))
                 self._bad.append(self.read)
                 if len(self._waiting) >= MAX_BATCH_ROWS:
@@ -214,11 +222,11 @@ class FileLoader:
         return bool(self._references) and error.reason.startswith("FOREIGN KEY")
 
     def settle(self) -> None:
-        """Report bad records that the next run may skip."""
+        """Report the bad records that a resumed import may skip, because no row before them waits any more."""
         assert self.bulk is not None
         while self._reject and self._waiting and self._waiting[0][0] <= self.bulk.settled + self.bulk.doubtful:
             self._reject(self._waiting[0][1])
-            self._waiting.popleft()  # only now, for the same reason
+            self._waiting.popleft()  # only after the report, so that an interrupt cannot lose it
 
     @property
     def imported(self) -> int:

@@ -1,8 +1,12 @@
-r"""Recognise the value of a row in a field, although an import would store another value for that field.
+r"""Find the second value that a field may stand for, so that `import --on-conflict` leaves unedited rows as they are.
 
 `export` writes some different values alike: the blob x'41' and the text '\x41', or in csv the number 1 and the text
-'1'. An import must choose one of the two. The other is the field's lookalike. With --on-conflict, it travels beside the
-value, so that a row that has it is found by it, and keeps it. Most fields have none.
+'1'. An import must choose one of the two. The other is the field's lookalike. Most fields have none.
+
+Suppose that a column without a type holds the number 1, and its table is exported and imported again. The field becomes
+the text '1', which would overwrite the number, or as a key would find no row. So the lookalike 1 is sent beside the
+value. A row that has the lookalike is found by it, and keeps it. conflicts.py builds that SQL, with the functions at
+the end of this module.
 
 Outside of keys, 2.50 has the lookalike 2.5, too, so that it can replace a number. As a key, it finds no such row.
 """
@@ -48,7 +52,7 @@ class Lookalikes:
         self._numeric = {place for place, kind in enumerate(kinds) if is_for_numbers(kind)} - self._untyped
 
     def may_be_in(self, pack: JoinedPack, texts: Sequence[str]) -> bool:
-        """A quick test for rows that need no conversion, and have no blobs. `texts` are their fields."""
+        """Whether rows that need no conversion, and have no blobs, may have lookalikes. `texts` are their fields."""
         if self._form.is_assumed_cp1252 or (pack.has_nulls and self._form.is_like_list):
             return True
         for place in self._untyped:
@@ -110,7 +114,7 @@ def _quantity(text: str) -> int | float | None:
 
 
 def _bare(column: str) -> str:
-    """The SQL for its value without its affinity and collation. COLLATE would spread to the comparisons around it."""
+    """The SQL for a column's value without affinity and collation. COLLATE would spread to comparisons around it."""
     return f"ifnull({column}, NULL)"
 
 
@@ -128,7 +132,10 @@ def is_number_text(value: str) -> str:
 
 
 def is_garbled_to(old: str, value: str, form: FileForm) -> str:
-    """The SQL for whether `export` writes the text in a column as this other text. No field tells what it has lost."""
+    """The SQL for whether `value` is what `export` leaves of the text in the column `old`, when it loses a part.
+
+    The lost part cannot be told from the field, so such a field has no lookalike.
+    """
     if form.is_json:  # each byte that is not UTF-8 has become U+FFFD
         return f"""(instr({value}, char(65533)) AND typeof({old}) = 'text'
             AND length(CAST({old} AS BLOB)) = length(CAST(replace({value}, char(65533), '?') AS BLOB))

@@ -1,6 +1,7 @@
 """Find out which rows violate a deferred foreign key, which SQLite reports only at the COMMIT, without naming a row.
 
-After such a COMMIT, the batch is inserted again, and each of its statements is followed by a query for each key:
+An import must name the bad record, which is an orphan: a row whose parent row is missing. So after such a COMMIT, the
+batch is inserted again, and each of its statements is followed by a query for each foreign key:
 
     INSERT INTO staff (id, boss) VALUES (7, 1), (8, 999);
     -- Does the boss 1 or 999 lack a row, although a row of staff refers to it?
@@ -30,7 +31,10 @@ def has_orphan(table: TargetTable, columns: Sequence[str], pack: Pack) -> bool:
 
 
 def _query(table: str, key: ForeignKey, rows: int) -> str:
-    """The table itself is searched only for a missing parent: the record may have been skipped, or converted."""
+    """A query that takes the key's values of so many rows as parameters, and returns a row if one is an orphan.
+
+    Values without a parent are also looked up in the table, because their record may have been skipped, or converted.
+    """
     given = [f"given.column{number + 1}" for number in range(len(key.columns))]
     stored = [f"child.{quoted(name)}" for name in key.columns]
 

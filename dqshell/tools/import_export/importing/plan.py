@@ -1,4 +1,7 @@
-"""What the user has asked `dqshell import` to do."""
+"""Hold the options of one `dqshell import`, and refuse those that contradict each other.
+
+The command builds an ImportPlan before the file is read, and run.py carries it out.
+"""
 
 from __future__ import annotations
 

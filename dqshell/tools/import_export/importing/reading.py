@@ -1,4 +1,14 @@
-"""Open a file, and return its records: unpack it, convert it to UTF-8, and split it by its dialect."""
+"""Open a file for an import, and return its records: unpack it, convert it to UTF-8, and choose its reader.
+
+`form_of` takes the format from -f, or guesses it from the file's name. A name may be wrong, so `open_records` checks a
+guess against the beginning of the file, its `head`, and tells the user what it has detected. For example, a data.txt
+that begins with {"id": 1} is read as JSON.
+
+    xlsx           SheetRecords
+    json, jsonl    JsonValues, JsonRecords
+    tsv            EscapedRecords, unless the file has csv's quotes, or backslashes that are data (see backslashes.py)
+    csv            DelimitedRecords, with the separators that dialect.py finds
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,11 @@
 """Read a file as records: what the readers of all formats have in common.
 
-Text is read in large blocks. Its lines are taken one by one, or many at once, which is faster.
+A record is the part of an imported file that becomes one row, together with the number of its line for messages. In
+csv, the third line `7,Ada` is the record (3, ["7", "Ada"]). Each format has a subclass of Records, which reading.py
+chooses and rows.py reads from.
+
+Text is read in large blocks. Its lines are taken one by one, or many at once as a Pack (the values for one INSERT),
+which is faster.
 """
 
 from __future__ import annotations

@@ -1,4 +1,9 @@
-"""Collect the records that an import has skipped, for `--reject FILE`."""
+"""Collect the records that an import has skipped, for `--reject FILE`.
+
+With `--on-error skip`, an import goes on after a bad record. The file lets the user correct those records later:
+
+    {"line": 3, "reason": "expected 2 fields but found 1", "record": ["7"]}
+"""
 
 from __future__ import annotations
 

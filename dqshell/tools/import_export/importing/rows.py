@@ -1,7 +1,16 @@
-"""Convert records to rows: one value for each column, with the right type.
+r"""Convert the records of an import to rows: one value for each column, with the right type.
 
-This runs for every field of a file. So it works on the fields of many rows at once, in one flat list in which
+The fields of csv and tsv are all texts. The declared type of each column, its `kind`, decides what they become:
+
+    INTEGER   7       stays a text, which SQLite converts
+    REAL      1.5     the float 1.5
+    BLOB      \x41    the blob x'41'
+
+RowMaker also notes the values that run.py warns of afterwards, such as 'n/a' in a numeric column.
+
+This runs for every field of a file. So it works on the fields of many rows at once, in one flat list (a Pack) in which
 `values[place::width]` is a column, and tests a whole column with built-in functions before it looks at single values.
+A JoinedPack holds its fields as one string of bytes with separators, and is sent as it is if nothing needs converting.
 """
 
 from __future__ import annotations

@@ -1,4 +1,13 @@
-"""Import a file into a table for `dqshell import`, batch by batch, even if the leader changes."""
+"""Import a file into a table for `dqshell import`, batch by batch, even if the leader changes.
+
+`Import` leads through the stages. It opens the file (reading.py), matches its fields to columns and creates a missing
+table (columns.py), prepares --on-conflict (conflicts.py), and loads the rows (loading.py). Then it reports the counts,
+and the values that may be stored otherwise than the user expects, such as a text in a numeric column.
+
+If the import ends early, the batches that were committed stay. The error then says how many rows that is, and how to
+go on, as in "To resume, run the import with `--skip 4000`". A table that was created for this import and has got no row
+is dropped again.
+"""
 
 from __future__ import annotations
 

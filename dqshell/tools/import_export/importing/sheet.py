@@ -1,4 +1,16 @@
-"""Read spreadsheets (.xlsx) with openpyxl, an optional dependency."""
+"""Read spreadsheets (.xlsx) with openpyxl, an optional dependency.
+
+`dqshell import` reads one sheet, and each of its rows is a record. Cells become values that SQLite can store:
+
+    TRUE                 1
+    3.0                  3
+    a date               '2027-01-31', or with its time '2027-01-31 08:30:00'
+    a duration           '26:03:00'
+    a formula            its stored result; without one, the file is refused
+
+Blank columns left of the table, its margin, are left out, and so are blank rows. That is not done in a file that
+`dqshell export` has written (`is_ours`), where blank cells are NULLs.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""Open the source of an import: a file, standard input, or a command."""
+"""Open the source of an import: a file, standard input, or a command.
+
+This is the first stage of every import. It yields raw bytes, which text.py unpacks and decodes, and counts them for the
+progress line. Only a regular file has a `path`, by which it can be read a second time, as spreadsheets, zip archives
+and the detection of column types need. A source that ends too early is an error: a file that became shorter, or a
+command that failed.
+"""
 
 from __future__ import annotations
 

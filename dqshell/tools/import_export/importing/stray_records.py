@@ -1,4 +1,15 @@
-"""Find first and last records that do not belong to the table, such as units below the header or a final sum."""
+"""Find first and last records that do not belong to the table, such as units below the header or a final sum.
+
+Spreadsheets often have such lines, like the last one here:
+
+    id,item,price
+    1,tea,1.5
+    2,milk,0.9
+    Total,,2.4
+
+They are imported like all others, because this is only a guess. loading.py shows each chunk of records to StrayRecords,
+and run.py warns of the suspicious lines at the end.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,8 @@
 """Translate a workbook in Excel's "Strict Open XML" format into the usual one, which openpyxl reads.
 
-For cells, the formats differ in two ways: the names of their XML namespaces, and dates that are written as text.
+A workbook is a zip archive of XML files. For cells, the formats differ in two ways. The Strict one has other names for
+its XML namespaces, which are replaced here. And it writes dates as text, whose fractions of a second are rounded here
+to milliseconds: 08:29:59.99999 becomes 08:30:00.000. sheet.py then imports the translated copy.
 """
 
 from __future__ import annotations

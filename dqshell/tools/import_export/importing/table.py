@@ -1,4 +1,18 @@
-"""Describe the table that an import writes to, or a new one for a file."""
+"""Describe the table that an import writes to, and design a new one for a file if there is none.
+
+TargetTable reads what an import must know from the schema. For a new table, `column_names` makes names from the header,
+and `column_types` chooses the types. A column gets a numeric type only if each value would read back exactly as the
+file has it:
+
+    7, -12          INTEGER
+    1.5, 2.0        REAL
+    1, 1.5          NUMERIC
+    12.50, 3.25     TEXT, because 12.50 would become 12.5. It is a quantity: only its notation would change
+    01234, 10115    TEXT, because 01234 would become 1234. It is a code: it would lose digits
+
+A value that makes a column of numbers TEXT is an obstacle. columns.py names it to the user, and suggests a numeric type
+if it is a quantity.
+"""
 
 from __future__ import annotations
 
@@ -48,7 +62,7 @@ def named_columns(names: Collection[str]) -> str:
 
 
 def ask(session: Session, sql: str, params: Sequence[Value] = ()) -> list[tuple[Value, ...]]:
-    """The rows of one of our own queries. An import outlasts a leader, so it gets one more try, as its batches do."""
+    """Return the rows of one of our own queries. If the leader fails meanwhile, the query is run once more."""
     return with_one_more_leader(lambda: session.run(sql, params).fetchall())
 
 
@@ -251,7 +265,7 @@ def column_types(
 
 
 def _note_codes(obstacles: dict[int, str], fields: Sequence[str | None], width: int, null: str | None) -> None:
-    """Let a code take the place of a quantity, so that nobody is advised to make its column numeric."""
+    """Replace an obstacle that is a quantity by a code in its column, so that no numeric type is suggested."""
     for place, value in obstacles.items():
         if is_quantity(value):
             codes = (field for field in fields[place::width] if field and field != null and _is_code(field))

@@ -1,8 +1,11 @@
-"""Read any file as text in UTF-8: unpack and convert it, or say what it is instead.
+"""Read any imported file as text in UTF-8: unpack and convert it, or say what it is instead.
+
+The first bytes of a file, its `head`, decide. A file packed with gzip, bzip2, xz or zip is unpacked. A known other
+kind, such as a PDF or an SQLite database, is refused with advice. reading.py splits the resulting text into records.
 
 A byte order mark or a pattern of zeros identifies UTF-8, UTF-16 and UTF-32. Bytes that are not UTF-8 are read as
 Windows-1252, but only if no other common encoding would give a different text. Otherwise, the user must name the
-encoding.
+encoding. For example, the byte 0xE9 in "café" is accepted, but 0xE8 is è in Windows-1252 and č in Windows-1250.
 """
 
 from __future__ import annotations

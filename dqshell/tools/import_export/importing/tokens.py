@@ -1,4 +1,12 @@
-"""Use commit tokens during an import, so that no row is lost or inserted twice if a COMMIT has no answer."""
+"""Use commit tokens during an import, so that no row is lost or inserted twice if a COMMIT has no answer.
+
+A commit token is a number that each transaction writes into a small table of ours, in the user's database. After a
+failover, that number tells whether the last batch was applied (see driver/sessions/exactly_once/token.py), so the
+import can repeat the batch or go on. A restore uses this, too.
+
+The user has not asked for that table. So the session's row is deleted afterwards. The table is dropped if it was
+created for such a load, and no other session has a row in it.
+"""
 
 from __future__ import annotations
 
