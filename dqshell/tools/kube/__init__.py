@@ -1,8 +1,11 @@
-"""Read and change Kubernetes' objects in the table `kine`, as k8s-dqlite keeps them.
+"""Read and change Kubernetes' objects in the table `kine`, as k8s-dqlite keeps them. `dqshell kube` is built on this.
 
-The table is a log. Each write adds a row, whose id is the revision; a deletion adds a tombstone. The state of a key is
-its row with the highest id. Compaction removes replaced rows and tombstones up to a mark. Kubernetes notices only new
-rows, so that is all that we ever write.
+k8s-dqlite takes the place of etcd in MicroK8s, and stores each object under a key such as /registry/pods/shop/web-1.
+The table is a log. Each write adds a row, whose id is the revision; a deletion adds a row called a tombstone. The state
+of a key is its row with the highest id. Compaction removes replaced rows and tombstones up to a revision, its mark.
+Kubernetes notices only new rows, so that is all that we ever write.
+
+The commands, and the parts of `health` and the prompt that concern Kubernetes, use these modules:
 
     manifests     what `kubectl apply` takes on a new cluster
     caveats       what will be different there
@@ -12,15 +15,17 @@ rows, so that is all that we ever write.
     verdict       what `kube top` concludes, and what to do
     usage         what is large, and who writes
     contents      what all current values show
-    stuck         namespaces that do not end
+    stuck         namespaces whose deletion does not end
     health        what `health` says of the table
     changes       what happened to objects
     sources       opens a node's directory, an archive or a backup
     dbctl         reads the backups of MicroK8s
     guards        warns of SQL that Kubernetes would not notice
 
+They build on these:
+
     stall         whether the controllers still react to changes
-    ending_claims claims that are being deleted, and how to keep them
+    ending_claims PersistentVolumeClaims that are being deleted, and how to keep them
     compaction    whether it has fallen behind
     clock         the time of a revision, from leases
     catalog       the resources of one cluster, and its objects as the API serves them

@@ -1,4 +1,10 @@
-"""Recognise the objects that each cluster creates for itself, which are neither exported nor restored."""
+"""Recognise the objects that each Kubernetes cluster creates for itself.
+
+The Service default/kubernetes, for example, belongs to the control plane of its own cluster, and a copy from another
+cluster or an earlier time would be wrong. So `kube export` leaves such objects out, and `kube restore` does not write
+them. Defaults, such as the ClusterRole `admin`, are not exported either. But people may edit them, so a restore does
+set them back.
+"""
 
 from __future__ import annotations
 

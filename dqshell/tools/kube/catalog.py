@@ -1,4 +1,15 @@
-"""List the resources of one cluster, and show its objects as the API server would serve them."""
+"""List the resources of one cluster, and show its objects as the API server would serve them.
+
+The commands of `dqshell kube` read Kubernetes' table `kine` without an API server, so this module does two of its jobs.
+It finds the resource that a word such as "deploy" names, among the built-in ones and those that the table's
+CustomResourceDefinitions ("definitions") add. And it converts an object from its stored form to the served one:
+
+    metadata.resourceVersion     is not stored; it is the id of the object's row
+    a definition                 is stored as apiextensions.k8s.io/v1beta1, and served as v1
+    a custom resource            is served in its preferred version, unless the conversion needs a webhook
+
+A `head` is the newest row of a key, without its value. The last functions hide the data of Secrets from the output.
+"""
 
 from __future__ import annotations
 

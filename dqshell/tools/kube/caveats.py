@@ -1,4 +1,12 @@
-"""Tell what will be different in a new cluster that is made from exported manifests."""
+"""Tell what will be different in a new cluster that is made from exported manifests.
+
+`kube export` writes a cluster's objects as YAML (see manifests.py), but some things do not move with them. For example,
+the Service shop/db gets a new address in the new cluster, while a ConfigMap still contains its old one, 10.152.183.20.
+The data in volumes are not copied, and a Job that had not finished runs again.
+
+Caveats sees each object before and after it is made into a manifest. At the end, it gives one message for each kind of
+difference, with the objects that it concerns.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,13 @@
-"""Tell what each row did to its object, and which program wrote it."""
+"""Tell what each row of Kubernetes' table `kine` did to its object, and which program wrote it, for `kube history`.
+
+Each write to an object adds a row, whose id is the revision, and which holds the new value and the one before it.
+Comparing the two gives the fields that have changed. Items of lists are paired by their names where possible:
+
+    spec.containers[web].image    from nginx:1.26 to nginx:1.27
+
+A row records neither its time nor its author. The time is estimated by clock.py. The author is inferred from the
+object's metadata.managedFields, where the API server notes which program has set which fields, and when.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,15 @@
-"""Tell the time of a revision. Rows have none, but Kubernetes renews leases every few seconds, and notes when."""
+"""Estimate when a revision, which is a row of Kubernetes' table `kine`, was written.
+
+Rows have no time. But Kubernetes' components renew their Lease objects every few seconds, and each renewal is a row
+whose value has the time. Other rows are placed between the renewals around them:
+
+    revision 100    renews a lease at 12:00:00
+    revision 105    changes a pod, so at about 12:00:05
+    revision 110    renews a lease at 12:00:10
+
+If the object itself has a time that fits between the two, that time is used. `kube history` shows these times, and
+`kube top` derives the rate of writes from the renewals.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +21,7 @@ from .values import dig, peek, seconds
 
 LEASE_SEARCH_REVISIONS = 10_000
 MAX_TRIED_LEASE_ROWS = 5  # rows of leases, of which some may be no renewals
-# Seconds between two renewals; after more, Kubernetes did not run, or rows are compacted.
+# A longer gap between two renewals means that Kubernetes did not run, or that compaction has removed rows.
 MAX_RENEWAL_GAP_SECONDS = 120.0
 
 

@@ -1,4 +1,8 @@
-"""Sum up an object in a few words, for the table of `kube get`."""
+"""Sum up a Kubernetes object in a few words, for the columns STATUS and AGE of `kube get`.
+
+As in kubectl, the summary depends on the kind: "2/3 ready" for a Deployment, or "CrashLoopBackOff, 0/1 ready" for a
+pod. A kind without a rule of its own shows its phase, or else a condition such as "Ready".
+"""
 
 from __future__ import annotations
 

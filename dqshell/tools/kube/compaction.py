@@ -1,7 +1,16 @@
-"""Judge whether compaction has fallen behind.
+"""Judge whether the compaction of Kubernetes' table `kine` has fallen behind, for `health` and `kube top`.
 
-Every five minutes, k8s-dqlite compacts all but the last 100 revisions: on the leader, or in old releases on every node.
-It logs a failure only at the trace level.
+Each write adds a row, whose id is the revision. Compaction deletes the replaced rows up to a revision, its mark. Every
+five minutes, k8s-dqlite compacts all but the last 100 revisions: on the leader, or in old releases on every node. It
+logs a failure only at the trace level, so the table can grow unnoticed.
+
+The lag is the number of revisions after the mark. In a busy cluster, a high lag is normal. So the limit depends on how
+much time those revisions span, which the renewals of leases among them tell (see clock.py):
+
+    they span                compaction is behind with a lag above
+    more than 15 minutes     1,000
+    an unknown time          10,000
+    at most 15 minutes       30,000
 """
 
 from __future__ import annotations

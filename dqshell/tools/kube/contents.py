@@ -1,4 +1,14 @@
-"""Read every current value, and note what is wrong with it. This is the slow part of `kube top`."""
+"""Read each Kubernetes object's current value, and note what is wrong with it. This is the slow part of `kube top`.
+
+usage.py has collected the keys from the table `kine`, and verdict.py puts the findings into words. They are:
+
+    values that cannot be decoded, of which one makes every list of its resource fail
+    events and finished pods, which slow down lists if they are many
+    clear text in a resource that is encrypted, as when a Secret was written before encryption was turned on
+
+There may be hundreds of thousands of objects. So values are fetched in batches, and most are not decoded at all:
+soundness.py tells quickly that a value is undamaged, and the phase of a pod is read directly from its protobuf bytes.
+"""
 
 from __future__ import annotations
 
@@ -64,7 +74,7 @@ class CurrentKeys:
 
 @dataclass
 class ClearText:
-    """How many keys of an encrypted resource can be read all the same. Each counts once, in the first that applies."""
+    """How many keys of an encrypted resource have clear text. Each counts once, in the first field that applies."""
 
     current: int = 0  # in the value of their newest row
     previous: int = 0  # in the old_value of that row, which compaction does not remove
@@ -194,7 +204,7 @@ def _key(name: str) -> ObjectKey:
 
 
 def _clear_text(kine: Kine, resource: Resource) -> ClearText:
-    """Look at all rows of a resource. Their values stay on the node."""
+    """Count the keys of a resource that have clear text in any row. The node tests the values, and sends none."""
     places: dict[str, str] = {}  # for each key with clear text, the field of ClearText
     name, id = resource.prefix, 0
     while page := kine.query(_CLEAR_ROWS, name, resource.prefix + END, id, ENCRYPTED, _ROWS_PER_QUERY):

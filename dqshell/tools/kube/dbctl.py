@@ -1,4 +1,9 @@
-"""Read the backups of `microk8s dbctl backup`: a tar.gz of one folder with N.key and N.data for each current key."""
+"""Read the backups of `microk8s dbctl backup`: a tar.gz of one folder with N.key and N.data for each current key.
+
+For example, 0.key may hold /registry/pods/shop/web-1, and 0.data is then the stored value of that pod. sources.py loads
+these files into a temporary SQLite database with Kubernetes' table `kine`, so that the commands of `dqshell kube` can
+read them like any other backup. The ids of its rows are only the files' numbers plus one, not Kubernetes' revisions.
+"""
 
 from __future__ import annotations
 

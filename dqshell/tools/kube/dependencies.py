@@ -1,6 +1,13 @@
-"""Find what a namespace needs of the rest of its cluster, for an export of that namespace alone.
+"""Find what a Kubernetes namespace needs of the rest of its cluster, for a `kube export` of that namespace alone.
 
-References are recognized by their form, so that those in custom resources are found, too.
+Its objects would not work in a new cluster without the cluster-wide objects that they name, so those are exported, too:
+
+    the claim shop/data         has volumeName: pv-7           and so needs that PersistentVolume
+    the volume pv-7             has storageClassName: fast     and so needs that StorageClass
+    a custom resource           needs its CustomResourceDefinition
+
+References are recognized by their form, so that those in custom resources are found, too: a well-known field, or a map
+with `kind` and `name`. Objects of other namespaces are not exported, but references to them are noted for the user.
 """
 
 from __future__ import annotations

@@ -1,6 +1,11 @@
-"""Find the claims that are being deleted, and say how to keep them.
+"""Find the PersistentVolumeClaims ("claims") that are being deleted, and say how to keep them.
 
-Such a claim stays until its last pod ends, which may be weeks later. Until then, the application works as ever.
+After `kubectl delete pvc data`, the claim stays until its last pod ends, which may be weeks later. Until then, the
+application works as ever. Then Kubernetes erases the claim's volume, unless that has the reclaim policy Retain. A claim
+also ends if its namespace is being deleted.
+
+`health`, `kube top` and the commands that write objects warn of such claims. Each warning is a Rescue, with a command
+such as `dqshell kube undelete pvc data -n shop`, which cancels the deletion.
 """
 
 from __future__ import annotations
@@ -31,7 +36,7 @@ class EndingClaim:
     policy: str  # the volume's reclaim policy; "" if that cannot be read
     is_terminating: bool
     namespace_is_terminating: bool
-    gets_retain: bool = False  # a plan is about to protect the volume
+    gets_retain: bool = False  # the running command is about to set that policy to Retain
 
     @property
     def loses_data(self) -> bool:
@@ -40,7 +45,7 @@ class EndingClaim:
 
 @dataclass
 class EndingClaims:
-    """What a look at all claims has found."""
+    """The result of checking all claims."""
 
     found: dict[str, EndingClaim] = field(default_factory=dict)  # by their keys
     unreadable: int = 0  # claims that are encrypted or damaged
@@ -59,7 +64,7 @@ class Rescue(NamedTuple):
 
 
 def ending_claims(query: Query) -> EndingClaims:
-    """Takes one query if there are no claims, and reads the volumes only if a claim ends. Raises Error."""
+    """Find the claims that are being deleted. The volumes are read only if there is one. Raises Error."""
     claims = dict(_objects(query, BUILT_IN["persistentvolumeclaims"]))
     result = EndingClaims(unreadable=sum(not claim for claim in claims.values()))
     if not claims:
@@ -85,7 +90,10 @@ def _holds_lasting_data(claim: Object, volume: Object) -> bool:
 
 
 def _objects(query: Query, resource: Resource) -> Iterator[tuple[ObjectKey, Object]]:
-    """Yield the objects of a resource; {} for one that cannot be decoded. `health` has no session for a `Kine`."""
+    """Yield the objects of a resource; {} for one that cannot be decoded.
+
+    This does not use the class Kine, which needs a session, because `health` has none.
+    """
     decoder, after = ValueDecoder(), resource.prefix
     while True:
         page = query(_NEWEST, after, resource.prefix + END, _KEYS_PER_QUERY)

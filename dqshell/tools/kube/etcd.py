@@ -1,4 +1,12 @@
-"""Copy all current keys into an empty etcd, through its JSON gateway. Values stay as they are, also encrypted ones."""
+"""Copy all current keys of Kubernetes' table `kine` into an empty etcd, for `kube export --etcd`.
+
+This moves a cluster from dqlite to etcd. The API server uses the same keys and values in both, so values stay as they
+are, also encrypted ones. The requests go to etcd's JSON gateway, which needs only HTTP.
+
+The copy first checks that etcd is empty, and accepts the largest values. It then writes the keys in transactions of up
+to 100, and finally compares their number with etcd's. A key with a lifetime, such as an event, gets a lease of etcd. A
+copy that has stopped cannot be resumed: etcd needs a new data directory. A `head` is the newest row of a key.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +51,7 @@ _TOO_LARGE = ("request is too large", "message larger than max")  # as etcd says
 
 
 class _Rejected(Error):
-    """etcd has answered that it will not do it."""
+    """etcd has refused a request, so nothing of it was applied."""
 
 
 class _TooLarge(_Rejected):
@@ -240,7 +248,7 @@ def _batches(kine: Kine, heads: Sequence[NewestRow]) -> Iterator[list[tuple[Newe
 
 
 def _unfinished(error: Cancelled | Error, copied: EtcdCopy) -> Error:
-    """The error for a copy that has stopped. Its cause concerns only one request, and may be about the cluster."""
+    """Turn the error of one request, to etcd or to dqlite, into an error about the whole copy."""
     partial = Partial(done=f"{counted(copied.keys, 'key')} copied")
     stopped: Error
     if isinstance(error, OutcomeUnknown):

@@ -1,4 +1,13 @@
-"""Warn of changes to the table `kine` that would break Kubernetes without an error, and name the command to use."""
+"""Warn of changes to the table `kine` that would break Kubernetes without an error, and name the command to use.
+
+Kubernetes keeps its objects in that table as a log: each write or deletion adds a row, and its caches follow only new
+rows. So SQL that changes existing rows succeeds, but Kubernetes goes on with the old state:
+
+    DELETE FROM kine WHERE name = '/registry/pods/shop/web-1';    -- the pod stays listed, but is not found
+
+The prompt and scripts warn of such statements, `restore` warns before it replaces the table, and --undo is refused.
+Each Danger has the text for one of these cases.
+"""
 
 from __future__ import annotations
 

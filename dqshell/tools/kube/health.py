@@ -1,4 +1,11 @@
-"""Gather what `health` says about a database that has Kubernetes' table."""
+"""Gather what `health` says about a database that has Kubernetes' table.
+
+dqlite can be healthy while Kubernetes is not. So `health` also reads the table `kine`, and reports:
+
+    a volume that is about to be erased, because its claim is being deleted     ending_claims.py
+    controllers that do not react to changes, or leases that nobody renews      stall.py
+    replaced rows that pile up, because compaction has fallen behind            compaction.py
+"""
 
 from __future__ import annotations
 
@@ -17,7 +24,7 @@ from .stall import NO_MANAGER, lease_activity, stall_of
 
 
 def health_findings(query: Query, view: View) -> HealthFindings:
-    """Takes a few short queries if all is well. Raises Error."""
+    """Check the table, which takes only a few short queries if all is well. Raises Error."""
     found = HealthFindings()
     claims = ending_claims(query)
     for rescue in rescues(claims.found.values()):

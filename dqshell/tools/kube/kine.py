@@ -1,6 +1,17 @@
-"""Query the table `kine`. Each query reads a bounded number of rows, so that none holds up the leader.
+"""Query the table `kine`, in which k8s-dqlite stores Kubernetes' objects, for the commands of `dqshell kube`.
 
-No transaction spans the queries. On a running cluster, each key is as it was at some moment of the reading.
+The table is a log. Each write adds a row, whose id is the revision, and whose name is the object's key:
+
+    id    name                          created   deleted   prev_revision
+    41    /registry/pods/shop/web-1     1         0         0
+    57    /registry/pods/shop/web-1     0         0         41
+    63    /registry/pods/shop/web-1     0         1         57               a tombstone: the pod is deleted
+
+The newest row of a key, its head, is the present state. Compaction removes replaced rows and tombstones up to a
+revision, the mark, which is stored under the key MARK_KEY.
+
+Each query reads a bounded number of rows, so that none holds up the leader. No transaction spans the queries. On a
+running cluster, each key is as it was at some moment of the reading.
 """
 
 from __future__ import annotations
@@ -122,7 +133,7 @@ class Kine:
         return name
 
     def heads(self, prefix: str = "") -> Iterator[NewestRow]:
-        """Yield each key with this prefix, in order, also the deleted ones."""
+        """Yield the newest row of each key with this prefix, in the order of the keys, also for deleted ones."""
         after, comparison = prefix, ">="
         end = prefix + END
         while True:

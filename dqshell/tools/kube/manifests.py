@@ -1,4 +1,13 @@
-"""Turn objects into manifests that `kubectl apply` takes on a new cluster."""
+"""Turn Kubernetes' objects into manifests that `kubectl apply` takes on a new cluster, for `kube export`.
+
+The stored objects cannot be applied as they are. Three things are done to them:
+
+    why_left_out    drops what the new cluster makes by itself, such as the pods of a Deployment
+    make_portable   removes what the old cluster has added, such as the uid, the status, or the node of a pod
+    _file_name      sorts them into numbered files, so that 2-namespaces.yaml is applied before 4-shop_deployments.yaml
+
+caveats.py collects what will be different in the new cluster all the same.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Write objects as YAML or JSON, the way kubectl does."""
+"""Write Kubernetes' objects as YAML or JSON, the way kubectl does, for the output and the exports of `dqshell kube`.
+
+kubectl must read back the same values, and PyYAML's defaults do not ensure that. For example, PyYAML writes the texts
+"n" and "1e3" without quotes, and Go's reader takes them for false and a number.
+"""
 
 from __future__ import annotations
 

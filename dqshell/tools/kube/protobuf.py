@@ -1,6 +1,10 @@
-"""Decode Kubernetes' protobuf messages to what their JSON would be.
+"""Decode Kubernetes' protobuf messages to what their JSON would be. values.py uses this for built-in objects.
 
-types.json.gz has the fields of each type by number, as in {"core.v1.Pod": {"2": ["spec", "core.v1.PodSpec",
+A protobuf message has only numbered fields, without names. As an ObjectMeta, the bytes
+
+    0a 03 "web" 1a 04 "shop"    (field 1 and field 3, each with its length)    are {"name": "web", "namespace": "shop"}
+
+So types.json.gz has the fields of each type by number, as in {"core.v1.Pod": {"2": ["spec", "core.v1.PodSpec",
 "omitempty"]}}. A field without a name is inline: its fields belong to the parent. Types begin with * for a pointer, []
 for a list, and {} for a map. The third item is the option of Go's JSON encoder that leaves a field out.
 

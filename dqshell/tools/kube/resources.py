@@ -1,7 +1,13 @@
-"""Name resources as kubectl does, and find their keys.
+"""Name Kubernetes' resources as kubectl does, and find the keys under which the table `kine` stores their objects.
 
 A key is /registry/PATH/NAMESPACE/NAME, or without the namespace. PATH is the plural of most built-in resources, and
-GROUP/PLURAL for custom ones, whose group always has a dot.
+GROUP/PLURAL for custom ones, whose group always has a dot:
+
+    /registry/pods/shop/web-1                    pods shop/web-1
+    /registry/minions/node-1                     nodes node-1; a few resources have another path than their plural
+    /registry/cert-manager.io/issuers/shop/ca    issuers.cert-manager.io shop/ca
+
+This module knows the built-in resources. catalog.py adds the custom ones of a cluster.
 """
 
 from __future__ import annotations
@@ -162,7 +168,7 @@ class ObjectKey(NamedTuple):
 
 
 def split(key: str) -> ObjectKey | None:
-    """The parts of an object's key; None for other rows, such as the mark of compaction."""
+    """The parts of an object's key; None for other rows, such as the one in which compaction notes its progress."""
     if not key.startswith(ROOT):
         return None
     path, _, rest = key[len(ROOT) :].partition("/")

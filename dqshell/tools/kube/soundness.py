@@ -1,7 +1,14 @@
 """Check quickly that a protobuf value is undamaged, without decoding it. `kube top` checks every object in this way.
 
-The answer is one-sided: yes means that `values.decode` would succeed, and know every field. After a no, call that
-function to find out.
+The answer is one-sided: yes, or "sound", means that `values.decode` would succeed, and know every field. After a no,
+call that function to find out.
+
+A value is an envelope with the kind and the message of a Kubernetes object. The check walks over the fields of that
+message, and tests only that each tag is known and each length fits. Two caches save most of the walk:
+
+    parts     a nested message that has passed before, such as the same container in 1,000 pods, is not walked again
+    shapes    the pods web-1 and web-2 may differ only inside their texts and numbers. A shape is a bit mask that hides
+              those. A value that equals a sound one under the mask is sound, too, once its embedded JSON has passed
 
 On the tables of `./dev bench kube`, decoding every value makes `kube top` take 3.5 times the CPU time with 10,000 small
 Pods, and 8.5 times with 20,000 large ones. With 200,000 Pods, it takes 1.9 times as much just to do without the shapes.
@@ -26,7 +33,7 @@ _ENDINGS = (b"", b"\x1a\0\x22\0")  # after the object: an empty encoding and con
 _TIMES = ("meta.v1.Time", "meta.v1.MicroTime")
 _EMBEDDED_JSON = ("meta.v1.FieldsV1", "pkg.runtime.RawExtension")  # both are read in the same way
 _MAX_SHAPES_PER_LENGTH = 3
-# Values of one length that fit no shape; finding one takes several walks, and may be in vain.
+# A shape is made only after so many values of one length fitted none: that takes several walks, and may be in vain.
 _MIN_MISFITS_FOR_SHAPE = 64
 
 
@@ -49,8 +56,8 @@ class _Shape:
     """
 
     layout: Struct  # cuts a value into protobuf and embedded JSON, in turn; JSON of any shape may be malformed
-    mask: int  # the bits of the protobuf that are not free
-    fixed: int  # what they are
+    mask: int  # the bits of the protobuf that must be the same, such as those of tags and sizes
+    fixed: int  # the values of those bits
 
 
 class Soundness:
@@ -80,7 +87,7 @@ class Soundness:
             return False
 
     def _fits_a_shape(self, value: bytes) -> bool:
-        """Raises Undecodable."""
+        """Whether the value has the shape of a sound one. Raises Undecodable if its embedded JSON is malformed."""
         for shape in self._shapes.get(len(value), ()):
             pieces = shape.layout.unpack(value)
             if _as_number(pieces) & shape.mask == shape.fixed:
@@ -91,7 +98,7 @@ class Soundness:
         return False
 
     def _is_sound_throughout(self, value: bytes) -> bool:
-        """Raises ValueError or LookupError."""
+        """Walk over the whole value, and at times remember its shape. Raises ValueError or LookupError."""
         # After the magic bytes come a tag, a length of one byte, and that many bytes.
         header = value[: len(PROTOBUF) + 2 + value[len(PROTOBUF) + 1]]  # with apiVersion and kind
         if header not in self._kinds:
@@ -103,7 +110,7 @@ class Soundness:
         self._walk(self._kinds[header], value[start:end])
         self._misfits[len(value)] += 1
         misfits = self._misfits[len(value)]
-        # Ever more seldom, so that objects which all differ lose little time by it.
+        # Only at powers of two, so that objects which all differ lose little time by it.
         if misfits >= _MIN_MISFITS_FOR_SHAPE and misfits.bit_count() == 1:
             shape = _shape_of(self._kinds[header], value, start, end)
             self._shapes[len(value)] = [shape, *self._shapes.get(len(value), ())][:_MAX_SHAPES_PER_LENGTH]

@@ -1,4 +1,15 @@
-"""Open the table without a cluster: in a node's directory, an archive, a backup, or a file of `microk8s dbctl`."""
+"""Open Kubernetes' table `kine` from files, so that the commands of `dqshell kube` work without a running cluster.
+
+    an SQLite file, such as a backup              is opened as it is
+    a file of `microk8s dbctl backup`             is loaded into a temporary database (see dbctl.py)
+    a node's data directory, or an archive of it  is rebuilt from the raft log, also as of an earlier moment (--at)
+
+Each write of Kubernetes adds a row to the table, whose id is the revision; a deletion adds a tombstone. Within minutes,
+compaction deletes the replaced rows. But the raft log still has the transactions that wrote them. So for `kube history`
+and `kube undelete`, those rows are put back into the temporary copy, and a pod that was deleted an hour ago is found.
+
+For `--at 02:10`, the entry of the log is found by Kubernetes' Lease objects, each renewal of which records its time.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +55,7 @@ class Removal(NamedTuple):
     """
 
     entry: int  # the last one of the raft log that shows the row
-    is_compaction: bool  # so a later row had replaced it. After a DELETE by hand, it may have been the newest
+    is_compaction: bool  # then a later row had replaced it; a DELETE by hand may also remove the newest row
 
 
 @dataclass
@@ -58,8 +69,8 @@ class KineSource:
     is_damaged: bool = False  # the newest entries are lost
     has_earlier: bool = False  # an archive reaches further back than it was read
     notices: list[str] = field(default_factory=list)  # what the user should know of it
-    caveats: list[str] = field(default_factory=list)  # that it may lack transactions
-    warning: str = ""  # that it may be later than the time that was asked for
+    caveats: list[str] = field(default_factory=list)  # messages that it may lack transactions
+    warning: str = ""  # a message that it may be later than the time that was asked for
     entries: dict[int, int] = field(default_factory=dict)  # the entry of the raft log that wrote each revision
     removals: dict[int, Removal] = field(default_factory=dict)  # of the revisions that only the log has
 

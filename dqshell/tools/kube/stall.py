@@ -1,12 +1,17 @@
-"""Tell from the table that parts of Kubernetes do not react to changes, and why.
+"""Tell from the table `kine` that parts of Kubernetes do not react to changes, and why.
 
-Each k8s-dqlite passes new rows on to its API server, and that to the controllers, the scheduler and the kubelets. This
-watch can stall after a node has failed, on one node or on all. Reading and writing single objects goes on, so all
-leases are renewed, and everything looks healthy.
+Each write to an object adds a row to that table. Each k8s-dqlite passes new rows on to its API server, and that to the
+controllers, the scheduler and the kubelets. This watch can stall after a node has failed, on one node or on all.
+Reading and writing single objects goes on, so these programs still renew their leases, and everything looks healthy.
 
 Each of those programs answers a change within seconds, by writing the object's status. So the sign is a change that
-has had no answer for long, while the program renews its lease. Times come from the leases in the table, never from our
-clock, so that a backup is judged as of the moment when it was made.
+has had no answer for 90 seconds, while the program renews its lease:
+
+    12:00:00   a Deployment is scaled, which raises its generation to 5
+    12:02:00   the controller manager renews its lease, but the Deployment's status still has observedGeneration 4
+
+Times come from the leases in the table, never from our clock, so that a backup is judged as of the moment when it was
+made. `health`, `kube top` and the commands that write objects report the resulting Cause.
 """
 
 from __future__ import annotations
@@ -105,7 +110,7 @@ def stalled_watch(kine: Kine) -> Cause | None:
 
 
 def stall_of(query: Query, application: Application | None) -> Cause | None:
-    """The same for a caller that has no session."""
+    """Do what `stalled_watch` does, for a caller that has no session."""
     leases = _rows(query, _NEWEST_LEASES)
     if not leases:
         return None
@@ -131,7 +136,7 @@ def _stalled(program: str, waiting: list[Row], waited: float, application: Appli
 
 
 def _stopped(query: Query, manager: Row, newest: Row, answer: Row | None) -> Cause | None:
-    """The stall, if another lease has been renewed for long since that of the controller manager."""
+    """Report a controller manager whose last renewal is long before that of the `newest` lease."""
     renewed, now = _renewed(manager), _renewed(newest)
     if renewed is None or now is None or now - renewed < _MAX_REACTION_SECONDS:
         return None
@@ -250,7 +255,7 @@ def _waited(query: Query, change: Row, lease: Row) -> float:
 
 
 def _written_by(query: Query, row: Row, lease: Row, own: float | None) -> float | None:
-    """A time at which a row had been written, by the next renewal of a lease; None if there is none yet.
+    """The latest time at which a row can have been written: that of the lease's next renewal, or None without one.
 
     `own` is the time that the object claims. That of a restored object is far too early, so it counts only if
     compaction has removed the renewals before the row.

@@ -1,4 +1,12 @@
-"""Find namespaces whose deletion does not end, and the APIServices that most often are the cause."""
+"""Find namespaces whose deletion does not end, and the APIServices that most often are the cause.
+
+Before Kubernetes removes a namespace, it asks every API for objects in it. So if an APIService such as
+v1beta1.metrics.k8s.io does not answer, every deleted namespace stays Terminating. The namespace then has a condition
+that says that the discovery has failed, and counts as `undiscovered` here.
+
+Any other namespace counts as stuck once its deletion has taken ten minutes. verdict.py puts the result into words for
+`kube top`.
+"""
 
 from __future__ import annotations
 

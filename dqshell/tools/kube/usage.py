@@ -1,4 +1,12 @@
-"""Measure what takes the space in the table, and who writes to it."""
+"""Measure what takes the space in Kubernetes' table `kine`, and who writes to it, for `kube top`.
+
+Each write to an object adds a row, whose id is the revision, and replaced rows stay until compaction removes them. So
+the table can be large because of many objects, or because a program rewrites a few objects all the time.
+
+To tell these apart, rows and bytes are summed by resource and by namespace. That needs only each key's `head`: its
+newest row without the value, with the totals of all its rows. Values are decoded only for a sample of the newest rows,
+which shows the programs that write. The rate of writes comes from the times in Lease objects (see clock.py).
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,15 @@
-"""Turn a stored value into an object, whether it is protobuf, JSON or CBOR."""
+r"""Turn a value in Kubernetes' table `kine` into an object, which is a dict of the same form as its JSON.
+
+The first bytes of a value tell how the API server has stored it:
+
+    k8s\0       protobuf, for built-in resources: an envelope with apiVersion, kind and the object (see protobuf.py)
+    {           JSON, as for custom resources
+    d9 d9 f7    CBOR (see cbor.py)
+    k8s:enc:    encrypted, so that only the API server can read it
+
+A value may be damaged, and an object may have any form. So the rest of this package reads fields with `dig`, which
+never fails: dig(pod, "spec", "nodeName", of=str) is "" if the pod has no such text.
+"""
 
 from __future__ import annotations
 
@@ -79,7 +90,7 @@ def decode(value: bytes, seen: dict[tuple[str, bytes], Any] | None = None) -> De
 
 
 class ValueDecoder:
-    """Decodes many values for a look at them. Objects share equal parts, so they must not be changed."""
+    """Decodes many values quickly, for reading only. The objects share their equal parts, and must not be changed."""
 
     def __init__(self) -> None:
         self._seen: dict[tuple[str, bytes], Any] = {}
@@ -119,10 +130,11 @@ def _envelope(value: bytes) -> tuple[str, str, bytes]:
 
 
 def stand_in(key: ObjectKey, damaged: bytes) -> bytes | None:
-    """Return an object with only a name, for the `old_value` after a damaged value. None if that has lost its type.
+    """Return a value with only the kind and name of a damaged one; None if not even the kind can be read.
 
-    An API server's cache stands still if it cannot decode a deleted object. For us, the stand-in counts as damaged, so
-    that it is never undeleted.
+    The row that deletes or replaces an object repeats it in `old_value`, and an API server's cache stops following the
+    table if it cannot decode that. So the stand-in is written there instead. For `decode`, it still counts as damaged,
+    so that it is never undeleted.
     """
     if not damaged.startswith(PROTOBUF):
         return None

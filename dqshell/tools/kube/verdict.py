@@ -1,4 +1,15 @@
-"""Say in words why Kubernetes is stuck, or its database large or busy, and what to do."""
+"""Say in words why Kubernetes is stuck, or its database large or busy, and what to do.
+
+This is the conclusion of `kube top`. usage.py has measured Kubernetes' table `kine`, and contents.py has checked its
+values. `judge` compares their numbers with the thresholds below, and adds the checks of stall.py, stuck.py and
+ending_claims.py. Each problem becomes a Cause, which has a finding, a cure, and perhaps a command:
+
+    pods shop/web-1 cannot be decoded: it is cut off. One damaged value makes every list of pods fail.
+    If kubectl cannot read it either:
+      dqshell kube delete pods web-1 -n shop
+
+The verdict also lists what was checked and what could not be, so that "no problems" claims no more than is known.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +56,7 @@ class KubeVerdict:
 
 
 def judge(kine: Kine, usage: Usage, contents: ValueFindings, is_running: bool) -> KubeVerdict:
-    """Ask the table what is still missing, and conclude. `is_running`: it is a cluster, not a file. Raises Error."""
+    """Run the remaining checks, and list the causes. `is_running`: it is a cluster, not a file. Raises Error."""
     has_revisions = bool(usage.compaction.revision)
     leases = lease_activity(kine.query)
     stalls = [leases.silence(time()) if is_running else None, stalled_watch(kine) if has_revisions else None]

@@ -1,11 +1,15 @@
 """Delete Kubernetes' objects, bring them back, or return to a backup, while its controllers run.
 
+`kube delete`, `kube undelete` and `kube restore` bypass the API server, and insert rows into the table `kine`. Each
+command chooses steps, such as "create the claim shop/data", and collects them in a draft. The draft becomes a plan,
+which the user confirms. The plan is then written, and its objects are read once more.
+
 Controllers act within a second on whatever state lies between two of our statements. So a plan protects volumes first,
 follows the references between objects, and leaves to the controllers what they derive.
 
     deletion, undeletion, restoration   choose the steps of a command
     omissions    names what an undeletion leaves out
-    plans        completes and sorts them
+    plans        completes and sorts the steps
     obstacles    warns of what admission would have refused
     ownership    keeps the garbage collector from deleting objects again
     old_policies says how to set the policies of volumes back
@@ -14,7 +18,7 @@ follows the references between objects, and leaves to the controllers what they 
     draft        collects the steps
     order        sorts steps by their references
     statements   writes the steps as new rows
-    second_look  finds out what Kubernetes has made of them
+    second_look  finds out how Kubernetes has reacted to them
     steps        one step, and the rows that it needs
     references   what an object refers to
     declared     tells what people declare from what Kubernetes derives

@@ -1,4 +1,19 @@
-"""Tell the objects and fields that users declare from those that controllers derive. We write only the former."""
+"""Tell the Kubernetes objects and fields that users declare from those that controllers derive.
+
+`kube restore` and `kube undelete` write only what is declared, and leave the rest to the controllers:
+
+    declared                               derived
+    a Deployment                           its ReplicaSets and pods
+    a Service with a selector              its Endpoints
+    the spec and labels of an object       its status, and the annotations in which controllers keep notes
+
+`is_derived` decides this for a whole object. The fingerprint of an ObjectState is a digest of its declared fields. So
+two states that differ only in their status have the same fingerprint, and a controller's update does not count as a
+difference from a backup, or as a change since the user confirmed a plan.
+
+A `head` is the newest row of a key in the table `kine`. CLAIMS and VOLUMES are PersistentVolumeClaims and
+PersistentVolumes.
+"""
 
 from __future__ import annotations
 

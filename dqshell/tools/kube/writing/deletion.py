@@ -1,4 +1,9 @@
-"""Choose the step that deletes one key."""
+"""Plan `kube delete`, which removes one Kubernetes object directly from the table `kine`.
+
+The only step is a tombstone: a new row that marks the object's key as deleted. That also works for an object which the
+API server cannot decode. But no finalizers run, so the draft warns of what stays behind, such as the objects in a
+deleted namespace. plans.py then completes the draft.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +17,7 @@ from .draft import Draft
 
 
 def deletion(kine: Kine, name: str) -> Draft:
-    """Raises Error."""
+    """Return a draft that deletes the key `name`. Raises Error."""
     draft = Draft(kine)
     present = draft.present(name)
     if present is None:

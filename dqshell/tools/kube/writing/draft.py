@@ -1,4 +1,16 @@
-"""Collect the steps of a plan, and predict the cluster's state after them. Nothing here writes."""
+"""Collect the steps of a plan, and predict the cluster's state after them. Nothing here writes.
+
+`kube delete`, `kube undelete` and `kube restore` each fill a Draft with steps on Kubernetes' objects: create, change,
+delete, or cancel a deletion that has begun. plans.py then checks and sorts them. A `name` is always a key in the table
+`kine`. For example, after `draft.create(claim)` for a deleted PersistentVolumeClaim:
+
+    draft.present(claim.name)       None, which is what the table has now
+    draft.afterwards(claim.name)    the claim, as it will be after the plan
+
+Each step notes a fingerprint of the present object, so that it is skipped if somebody changes the object before it is
+written. The draft leaves damaged values out, and gives each volume that it writes the reclaim policy Retain, under
+which Kubernetes never erases its data.
+"""
 
 from __future__ import annotations
 
@@ -95,7 +107,10 @@ class Draft:
             self.advise_restart(f"{present.key} is so damaged that the API servers may miss its deletion. Afterwards")
 
     def advise_restart(self, lead: str) -> None:
-        """An API server that cannot decode a tombstone passes on no changes for a while, and may keep the object."""
+        """Add a warning that begins with `lead`, and advises restarting the API servers.
+
+        One that cannot decode the row of a deletion passes on no changes for a while, and may keep the object.
+        """
         advice = f"{lead}, restart the API server on each node of the control plane, one at a time"
         application = self.kine.session.network.application
         if isinstance(application, Kubernetes):
@@ -154,7 +169,7 @@ class Draft:
         name = self.owner_name(namespace, owner)
         if not name:
             return True  # the garbage collector leaves alone what it cannot look up
-        uids = (owner.get("uid"), "")  # of an encrypted owner, the name must do
+        uids = (owner.get("uid"), "")  # an encrypted owner shows no uid, so its name must be enough
         if step := self.steps.get(name):
             return step.action is not WriteAction.DELETE and step.references.uid in uids
         present = self.present(name)

@@ -1,5 +1,12 @@
 """Change single fields of a stored value, and keep all others, also those that our table of types does not know.
 
+`kube undelete` and `kube restore` must edit Kubernetes' objects, for example to protect a volume:
+
+    with_field(value, ("spec", "persistentVolumeReclaimPolicy"), "Retain")
+
+Decoding a protobuf value and encoding it again would lose the fields that a newer Kubernetes has added. So only the
+messages along the path are taken apart, and the contents of all other fields are copied as they are.
+
 Each function raises Undecodable for a value that it cannot decode. A value in CBOR becomes JSON, because the API server
 reads both.
 """

@@ -1,4 +1,14 @@
-"""Warn of steps that Kubernetes' admission control would have refused, and of how controllers will react to a plan."""
+"""Warn of steps that Kubernetes' admission control would have refused, and of how controllers will react to a plan.
+
+A plan is the list of steps that `kube delete`, `kube undelete` or `kube restore` writes directly into Kubernetes'
+table, so no API server checks it. plans.py shows these warnings before the user confirms. None stops the plan.
+For example:
+
+    an object comes back without its owner         the garbage collector will delete it again
+    a claim's volume is bound to another claim     the claim will be Lost
+    a Job comes back unfinished                    it will run again
+    a Service comes back                           another Service may have its address or node port by now
+"""
 
 from __future__ import annotations
 

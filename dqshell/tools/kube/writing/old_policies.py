@@ -1,5 +1,14 @@
 """Say how to set the old reclaim policies of volumes again, but only where that cannot erase data that are in use.
 
+Before `kube delete`, `kube undelete` or `kube restore` touches a PersistentVolumeClaim, it sets the claim's volume to
+the policy Retain (see volumes.py). Under the old policy, usually Delete, Kubernetes erases a volume as soon as it has
+no claim. So the advice at the end of the command depends on the claim:
+
+    the claim stays                                a kubectl command that sets the old policy
+    it is being deleted, or is not back            no command: undelete the claim first
+    the plan has removed it, but pods may use it   no command
+    the plan has removed it, and no pod uses it    a kubectl command that lets Kubernetes erase the data
+
 The advice follows the table as it is after the writing, because a plan may have been written only in part. Each command
 also tests the phase of its volume, because it may be typed much later.
 """

@@ -1,4 +1,12 @@
-"""Name the objects that an undeletion leaves out, although the user may expect them. Failures raise Error."""
+"""Name the objects that `kube undelete` leaves out, although the user may expect them. Failures raise Error.
+
+An undeletion brings back only what was deleted because of the named object. Suppose that somebody deletes the Secret
+shop/key, and a minute later the namespace shop. Undeleting the namespace does not bring the Secret back, so the user
+gets a warning with the command that does.
+
+undeletion.py supplies the candidates: what a namespace or a CustomResourceDefinition lost in the ten minutes before its
+deletion, and the claims that returning workloads use. `source` is the table `kine` from which the objects come back.
+"""
 
 from __future__ import annotations
 
@@ -52,4 +60,5 @@ def omissions(draft: Draft, source: Kine, names: Iterable[str]) -> Iterator[str]
 
 
 def _can_stay(draft: Draft, state: ObjectState) -> bool:
+    """Whether the garbage collector would keep the object: it has no owners, or one of them exists after the plan."""
     return not state.owners or any(draft.has_owner_afterwards(state.key.namespace, owner) for owner in state.owners)

@@ -1,4 +1,18 @@
-"""Sort the steps of a plan by their references, so that every state on the way is safe for the controllers."""
+"""Sort the steps of a plan by their references, so that every state on the way is safe for the controllers.
+
+`kube restore` and `kube undelete` write Kubernetes' objects in several statements, and controllers react in between. If
+a StatefulSet came back before its PersistentVolumeClaims, for example, it would make empty ones. Two rules prevent such
+states:
+
+    A parent comes before its children, and in the same group. The parents of an object are its owners and its partner:
+    the claim of a volume, or the account of a token. statements.py writes a group in one statement, if it fits.
+
+    What an object uses comes before it, such as its namespace, its Secrets and its claims. For deletions, the user of
+    a Secret or a claim goes first.
+
+So a plan may have the groups [namespace], [claim, volume], [StatefulSet, its revisions], in this order. A claim stem is
+the key of a StatefulSet's claims without the number at their end.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +28,7 @@ from .steps import WriteAction, WriteStep
 
 
 class OrderedStep(NamedTuple):
-    """A step in its place."""
+    """A step of a sorted plan, with the steps that it depends on."""
 
     step: WriteStep
     needs: tuple[str, ...]  # if the step for one of these keys is not written, this one must not be
@@ -58,7 +72,8 @@ def _groups(steps: list[WriteStep], names_by_uid: Mapping[str, str]) -> list[Gro
 def _parents(step: WriteStep, names_by_uid: Mapping[str, str]) -> list[str]:
     """Return the keys of the owners and the partner.
 
-    They come first. Without them, the object would be given up at once; after its deletion, they would make it again.
+    They are created first, because Kubernetes at once deletes or releases an object that lacks them. They are also
+    deleted first, because they would make a deleted object again.
     """
     references = step.references
     parents = [names_by_uid[uid] for uid in references.owner_uids if uid in names_by_uid]

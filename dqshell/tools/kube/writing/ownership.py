@@ -1,16 +1,18 @@
 """Keep Kubernetes' garbage collector from deleting restored objects again.
 
-The collector remembers the uid of a deleted owner as absent, even after that owner is back. This does no harm until it
-examines one of the owner's objects, and it does that when it sees a reference to an object before the object itself.
-Each resource has its own watch, so the order of our rows does not prevent that. For example:
+The collector deletes an object whose owners are gone. It remembers the uid of a deleted owner as absent, even after
+`kube undelete` or `kube restore` has brought that owner back. This does no harm until it examines an object of that
+owner, which it does if it sees a reference to the object before the object itself. Each resource has its own watch, so
+the order of our rows does not prevent that. Suppose that these three come back, each owned by the one above it:
 
     a custom resource    is remembered as absent
     its Deployment       is examined, and deleted, if the collector sees the ReplicaSet first
-    its ReplicaSet
+    its ReplicaSet       refers to the Deployment
 
-So nothing may refer to the object in the middle until the collector has seen it. Its revisions are left out, because
-its controller makes the current one at once. Its other objects, such as claims, must be there from the start. They are
-written without their owners, and get them back some seconds later.
+So the Deployment is fragile: nothing may refer to it until the collector has seen it. `defer_owners` leaves out the
+revisions (ReplicaSets, ControllerRevisions) of a fragile object, because its controller makes the current one at once.
+Its other objects, such as claims, must be there from the start. They are written without their owners, and `adoption`
+gives those back some seconds later.
 
 The same goes for the objects of a custom resource that comes back with its definition. Until the API server serves that
 definition, the collector would not find their owner.
@@ -67,7 +69,7 @@ def adoption(kine: Kine, written: Iterable[WriteStep]) -> list[Group]:
     for step in written:
         present = draft.present(step.name)
         if present is None or present.is_terminating or present.uid != step.references.uid:
-            continue  # the second look reports it
+            continue  # second_look.py reports it
         if any(draft.has_owner_afterwards(step.key.namespace, owner) for owner in step.references.owners):
             edit = partial(with_field_of, path=OWNERS, other=step.new_value(present.value))
             draft.change(present, replace(present, value=edit(present.value)), edit)

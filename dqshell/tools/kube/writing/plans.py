@@ -1,4 +1,13 @@
-"""Turn a draft into a plan that is safe to write."""
+"""Turn a draft into a plan that is safe to write, for `kube delete`, `kube undelete` and `kube restore`.
+
+A draft has the steps on Kubernetes' objects that the command asks for. `plan` adds what the running controllers make
+necessary. It postpones references to owners (ownership.py), keeps volumes from being erased (volumes.py), sorts the
+steps (order.py), and collects warnings (obstacles.py). The user confirms the result, and statements.py writes it.
+
+One case takes a second plan. If the first one cancels the deletion of the namespace shop, Kubernetes goes on deleting
+objects in shop until it has seen that. So the command waits, makes a new draft, and `remainder` plans to bring back
+what was lost in the meantime. The same holds for a CustomResourceDefinition and its objects.
+"""
 
 from __future__ import annotations
 

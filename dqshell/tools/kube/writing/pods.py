@@ -1,4 +1,14 @@
-"""Find the pods that use a claim, and those that the user must delete after a plan. Failures raise Error."""
+"""Find the pods that use a PersistentVolumeClaim, and those that the user must delete after a plan.
+
+A plan, the steps that `kube restore` or `kube undelete` writes, leaves pods to their controllers. In two cases that is
+not enough, so the plan gets a warning that names the pods to delete:
+
+    a claim is replaced by one with another volume     running pods keep the old volume
+    a StatefulSet is set back to an earlier spec       it does not replace a pod that is not ready
+
+If such a pod is all that keeps a deleted claim and its data, the warning says so, and gives no command.
+Failures raise Error.
+"""
 
 from __future__ import annotations
 
@@ -52,7 +62,7 @@ def _is_stuck(pod: ObjectState, wanted_revision: str) -> bool:
 
 
 def _deleting(draft: Draft, pods: list[ObjectState]) -> str:
-    """Say how to delete pods. The plan may never be written, so there is no command that is safe only after it."""
+    """Say how to delete pods. The user may decline the plan, so the command is given only if it is safe without it."""
     names = [pod.key.name for pod in pods]
     used = {name for pod in pods for name in references_of(pod).uses}
     if held := [claim.key.name for name, claim in draft.ending_claims.items() if name in used and claim.loses_data]:

@@ -1,4 +1,15 @@
-"""Find the other objects that an object refers to."""
+"""Find the other objects that a Kubernetes object refers to, for the plans of `kube restore` and `kube undelete`.
+
+There are four kinds of references, which differ in what happens if the other object is missing:
+
+    owners         ReplicaSet to Deployment    the garbage collector deletes the ReplicaSet
+    partner        volume to its claim         Kubernetes releases the volume, and may erase it
+    uses           pod to a Secret             the pod waits
+    claim_stems    StatefulSet to its claims   the StatefulSet makes empty claims
+
+A claim is a PersistentVolumeClaim. Those of the StatefulSet db with the template data are called data-db-0, data-db-1
+and so on. Their stem is their key in the table `kine` without that number.
+"""
 
 from __future__ import annotations
 
@@ -32,11 +43,11 @@ _RESOURCE_OF = {field: BUILT_IN[path] for path, fields in _FIELDS.items() for fi
 
 @dataclass(frozen=True)
 class ObjectReferences:
-    """What a plan remembers of an object. All but `owners` and `claim_stems` are keys."""
+    """What a plan remembers of an object. `partner` and `uses` have keys in the table."""
 
     uid: str
-    owners: tuple[Object, ...]  # without one of them, the garbage collector deletes the object
-    partner: str  # a volume's claim, or a token's account; without it, a controller gives the object up
+    owners: tuple[Object, ...]  # if none of them exists, the garbage collector deletes the object
+    partner: str  # a volume's claim, or a token's account; without it, the object is released or deleted
     uses: tuple[str, ...]  # it waits for them, or makes empty ones in their place
     claim_stems: tuple[str, ...]  # of a StatefulSet: the keys of its claims, without the number at their end
     deletes_claims: bool  # of a StatefulSet: its controller deletes the claims that it does not need any more

@@ -1,4 +1,17 @@
-"""Choose the steps that make the declared objects as they are in a backup."""
+"""Choose the steps of `kube restore`, which makes Kubernetes' objects as they are in a backup, while Kubernetes runs.
+
+The keys of both tables are compared side by side. `present` is an object in the cluster, and `wanted` in the backup:
+
+    the object is                        the step
+    only in the backup                   creates it
+    only in the cluster                  deletes it
+    in both, with the same uid           sets it back, but keeps its present status
+    in both, with different uids         replaces it
+
+Only what users declare is restored. Derived objects, such as the pods of a Deployment, are left to their controllers
+(see declared.py). Revisions, such as ReplicaSets, come back only with their owner. Nodes are neither added nor removed,
+and a volume that may hold data is not deleted. The steps are collected in a Draft, which plans.py completes.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +35,7 @@ from .references import claim_of
 from .steps import RETAIN, policy_of
 
 _AUTOSCALERS = BUILT_IN["horizontalpodautoscalers"]
-_OWN_NAMESPACE = "kube-system"  # its uid stands for the cluster
+_OWN_NAMESPACE = "kube-system"  # its uid identifies the cluster
 _LABELS, _GENERATION = ("metadata", "labels"), ("metadata", "generation")
 _MAX_NAMED_OBJECTS = 10
 
@@ -156,7 +169,7 @@ class _Restoration:
             self._draft.change(present, replace(wanted, value=edit(present.value)), edit, kept)
 
     def _restored_fields(self, present: ObjectState, wanted: ObjectState) -> tuple[Path, ...]:
-        """Claims, volumes and nodes describe real things, whose size and place a backup cannot change."""
+        """The fields to restore in a claim, a volume or a node, whose real size and place a backup cannot change."""
         uids = [dig(state.object, "spec", "claimRef", "uid", of=str) for state in (present, wanted)]
         if uids[1] and uids[0] != uids[1]:  # a volume returns to its old claim
             return _LABELS, ("spec", "claimRef")
@@ -165,7 +178,7 @@ class _Restoration:
         return (_LABELS,)
 
     def _kept_fields(self, present: ObjectState) -> tuple[Path, ...]:
-        """Return the fields that Kubernetes has set, apart from the status."""
+        """Return the fields that keep their present value because Kubernetes has set them, apart from the status."""
         if is_default(present.key, present.object):
             return (("metadata", "uid"),)
         if present.key.path == PODS.path:

@@ -1,4 +1,12 @@
-"""Read the objects again after a write, to see how Kubernetes' controllers have reacted."""
+"""Read the objects again after a write, to see how Kubernetes' controllers have reacted.
+
+`kube delete`, `kube undelete` and `kube restore` write their steps directly into the table `kine`, and a controller may
+undo a step at once. For example, the garbage collector deletes an undeleted pod again if its owner is gone. So the
+command waits for REACTION_WAIT_SECONDS, and then reads each key that has got a newer row than its own.
+
+A step is then either undone, or standing, which means still in effect. A standing step gets a remark if its object
+differs from what was written, as when a controller has created a deleted object anew.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +33,7 @@ class SecondLook:
 
     standing: list[WriteStep] = field(default_factory=list)
     undone: list[str] = field(default_factory=list)  # a sentence for each of the other steps
-    remarks: list[str] = field(default_factory=list)  # about steps that stand
+    remarks: list[str] = field(default_factory=list)  # about steps that are still in effect
 
 
 def second_look(kine: Kine, done: Sequence[WrittenStep]) -> SecondLook:
@@ -51,7 +59,7 @@ def second_look(kine: Kine, done: Sequence[WrittenStep]) -> SecondLook:
 
 
 def _reversal(done: WrittenStep, present: ObjectState | None) -> str:
-    """Say how the step was undone; "" if it stands."""
+    """Say how the step was undone; "" if it is still in effect."""
     step = done.step
     if step.action is WriteAction.DELETE:
         return ""

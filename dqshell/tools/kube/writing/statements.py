@@ -1,7 +1,15 @@
-"""Change keys as k8s-dqlite does, by new rows, so that the API server's cache and all watchers notice.
+"""Write the steps of a plan into the table `kine` as k8s-dqlite would, by new rows, so that Kubernetes notices them.
 
-Each statement tests and inserts, and commits by itself. So the write lock is never held across a round trip. It inserts
-all its rows, or none if one of their keys has been written since we read it. Then we read them again.
+A step creates, changes or deletes one object for `kube delete`, `kube undelete` or `kube restore`. Kubernetes keeps
+writing meanwhile, and its writes fail if they wait long for the write lock. So each INSERT tests and inserts, and
+commits by itself, and the lock is never held across a round trip:
+
+    we read       the newest row of /registry/secrets/shop/key, which has the id 57 (`seen`)
+    we insert     the new row, but only if 57 is still the highest id of that key
+
+A statement has the rows of several steps. It inserts all of them, or none if one of their keys has been written since
+we read it. Then we read them again. A step is skipped if its object is no longer as the plan has found it, and the
+steps that need it are held back. The groups come from order.py: their steps share a statement if they fit.
 """
 
 from __future__ import annotations
@@ -99,7 +107,7 @@ def write(kine: Kine, groups: Sequence[Group], written: WriteResult, progress: C
                 limit = max(limit // 2, _MIN_STATEMENT_BYTES)
             progress(f"written {len(written.done):,} of {total:,}")
             if waiting:
-                clock.sleep(min(took, 1.0))  # Kubernetes' turn
+                clock.sleep(min(took, 1.0))  # leave the write lock to Kubernetes for as long as we had it
     except Cancelled as cancelled:
         raise _error_for_plan(cancelled.doubt or interrupted(""), written, total) from None
     except Error as error:

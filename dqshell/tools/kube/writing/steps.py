@@ -1,4 +1,16 @@
-"""Define one step of a plan, and the rows that it inserts. Those depend on the key's state when the step is written."""
+"""Define one step of a plan, which changes one Kubernetes object, and the rows that it inserts into the table `kine`.
+
+`kube delete`, `kube undelete` and `kube restore` plan their steps, ask the user, and only then write them (see
+statements.py). Kubernetes runs meanwhile, so the rows depend on the key's state when the step is written. For a step
+that changes a Deployment:
+
+    by then, the Deployment                     the step
+    is the same, or has only another status     inserts a "change" row
+    has another spec, or is deleted             raises Conflict, and is skipped
+
+A fingerprint tells these apart. It is a digest of the fields that users declare. An object is derived if a controller
+makes and removes it, like the pods of a Deployment (see declared.py).
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,19 @@
-"""Choose the steps that bring an object back, with all that was deleted because of it."""
+"""Choose the steps of `kube undelete`, which brings a Kubernetes object back, with all that was deleted because of it.
+
+In the table `kine`, each write adds a row, whose id is the revision, and which also keeps the value before it. So a
+deleted object can be read until compaction removes its rows. Its deletion may take several of them:
+
+    revision 80    the namespace shop gets a deletionTimestamp. The old value of this row is its former state
+    81 to 95       Kubernetes deletes the objects in shop
+    96             the tombstone, which marks shop as deleted
+
+The object comes back as it was before revision 80, and so do its companions: the objects that it owned, and the
+contents of a container, which is a namespace or a CustomResourceDefinition. Claims bring their volumes back. What
+controllers derive, such as pods, is left to them. A deletion that is still in progress is cancelled instead.
+
+`kine` is the cluster's table. `source` is the one that has the old rows: the same table, a backup, or one that was
+rebuilt from a raft log. The steps are collected in a Draft, which plans.py completes.
+"""
 
 from __future__ import annotations
 
@@ -104,7 +119,7 @@ def _check_present(key: ObjectKey, present: ObjectState | None) -> None:
 
 
 def _is_useful_in_part(container: ObjectKey, present: ObjectState | None) -> bool:
-    """To cancel a deletion is urgent, and a definition is of use without its objects."""
+    """Whether to go on without all contents. Cancelling a deletion is urgent, and a definition is of use by itself."""
     return container.path != NAMESPACES.path or (present is not None and present.is_terminating)
 
 
@@ -247,7 +262,10 @@ def _expected(draft: Draft, source: Kine, former: _Former) -> Iterator[str]:
 
 
 def _bring_back_companions(draft: Draft, source: Kine, former: _Former, compacted: set[str]) -> list[str]:
-    """Returns the keys that stay deleted. `compacted` has those whose tombstones the log lacks."""
+    """Bring back what the object contained or owned, and return the keys among these that stay deleted.
+
+    `compacted` has the keys whose tombstones the log lacks.
+    """
     companions = _companions(draft.kine, source, former)
     # If the log reaches back to this deletion, those that it lacks were earlier.
     earlier = set() if former.state.name in compacted else compacted
@@ -302,13 +320,13 @@ def _cancel_all(draft: Draft, present: ObjectState) -> None:
         ending += [state for state in states(draft.kine, heads) if not is_derived(state, draft.kine)]
     begun = dig(present.object, "metadata", "deletionTimestamp", of=str)
     for state in ending:
-        # What was being deleted before that stays so.
+        # A deletion that had begun earlier is not cancelled.
         if state.name not in draft.steps and dig(state.object, "metadata", "deletionTimestamp", of=str) >= begun:
             _cancel(draft, state, state)
 
 
 def _bring_back_claims_of_sets(draft: Draft, source: Kine) -> None:
-    """The claims of a StatefulSet cannot wait for a second command: it would make empty ones in their place."""
+    """Bring back the claims of each returning StatefulSet, which would otherwise make empty ones in their place."""
     for stem in [stem for step in draft.returning() for stem in step.references.claim_stems]:
         for head in source.heads(stem):
             present = draft.present(head.name)

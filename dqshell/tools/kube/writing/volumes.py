@@ -1,7 +1,17 @@
-"""Keep Kubernetes from erasing data.
+"""Keep Kubernetes from erasing the data of volumes because of `kube delete`, `kube undelete` or `kube restore`.
 
-As soon as a volume with the policy Delete or Recycle has no claim, Kubernetes erases it. So each volume whose claim a
-plan may touch gets the policy Retain first. Only a person sets the old policy again.
+As soon as a PersistentVolume with the reclaim policy Delete or Recycle has no claim (PersistentVolumeClaim), Kubernetes
+erases it. So each volume whose claim a plan may touch gets the policy Retain first. If a restore deletes the claim
+shop/data, which is newer than the backup, the plan is:
+
+    set persistentvolumes pv-7 to Retain
+    delete persistentvolumeclaims shop/data
+
+A plan can also touch a claim indirectly, through its namespace, an owner, a StatefulSet, or the last pod that uses it.
+AffectedClaims finds those cases in the draft, which has the steps that the command has chosen.
+
+Only a person sets the old policy again (see old_policies.py). With --erase-volumes (`may_erase`), a volume that loses
+its claim is not protected.
 """
 
 from __future__ import annotations
@@ -103,6 +113,7 @@ class AffectedClaims:
         self._used = {name for references in returning for name in (*references.uses, *references.claim_stems)}
 
     def concerns(self, volume: ObjectState) -> bool:
+        """Whether the plan may affect the volume or its claim."""
         draft, name = self._draft, claim_of(volume)
         if volume.name in draft.steps or draft.action(name) not in (None, WriteAction.CHANGE):
             return True
@@ -117,6 +128,7 @@ class AffectedClaims:
         return any(owner in draft.steps for owner in self._owners(claim))
 
     def fate(self, volume: ObjectState) -> ClaimFate:
+        """Predict whether the volume has a claim after the plan."""
         draft, name = self._draft, claim_of(volume)
         claim = draft.written.get(name) if name in draft.steps else self._claims.get(name)
         if claim is None:
