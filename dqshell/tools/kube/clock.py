@@ -1,4 +1,15 @@
-"""Tell the time of a revision. Rows have none, but Kubernetes renews leases every few seconds, and notes when."""
+"""Estimate when a revision, which is a row of Kubernetes' table `kine`, was written.
+
+Rows have no time. But Kubernetes' components renew their Lease objects every few seconds, and each renewal is a row
+whose value has the time. Other rows are placed between the renewals around them:
+
+    revision 100    renews a lease at 12:00:00
+    revision 105    changes a pod, so at about 12:00:05
+    revision 110    renews a lease at 12:00:10
+
+If the object itself has a time that fits between the two, that time is used. `kube history` shows these times, and
+`kube top` derives the rate of writes from the renewals.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +21,7 @@ from .values import dig, peek, seconds
 
 LEASE_SEARCH_REVISIONS = 10_000
 MAX_TRIED_LEASE_ROWS = 5  # rows of leases, of which some may be no renewals
-# Seconds between two renewals; after more, Kubernetes did not run, or rows are compacted.
+# A longer gap between two renewals means that Kubernetes did not run, or that compaction has removed rows.
 MAX_RENEWAL_GAP_SECONDS = 120.0
 
 
@@ -30,7 +41,7 @@ def renewal(name: str, value: bytes, old_value: bytes) -> float | None:
     return new if new != old else None
 
 
-def nearest_tick(kine: Kine, revision: int, step: int) -> RevisionTime | None:
+def nearest_renewal(kine: Kine, revision: int, step: int) -> RevisionTime | None:
     """The first renewal from a revision on, going up (`step` is 1) or down (-1). Raises Error."""
     for _ in range(MAX_TRIED_LEASE_ROWS):
         row = kine.nearest(LEASES.prefix, revision, revision + step * LEASE_SEARCH_REVISIONS)
@@ -57,11 +68,11 @@ class RevisionClock:
         `own` is the time that the object itself claims, in whole seconds.
         """
         if revision not in self._known:
-            self._find_ticks_around(revision)
+            self._find_renewals_around(revision)
         before, after = self._before, self._after
-        for tick in (before, after):
-            if tick and tick.revision == revision:
-                return tick.time
+        for known in (before, after):
+            if known and known.revision == revision:
+                return known.time
         if before and after and after.time - before.time <= MAX_RENEWAL_GAP_SECONDS:
             # The object's time is cut to whole seconds, so it may be up to a second before the earlier renewal.
             if own is not None and before.time - 1 <= own <= after.time:
@@ -72,8 +83,8 @@ class RevisionClock:
             return before.time  # the next renewal is not due yet
         return own
 
-    def _find_ticks_around(self, revision: int) -> None:
-        self._before, self._after = (nearest_tick(self._kine, revision, step) for step in (-1, 1))
+    def _find_renewals_around(self, revision: int) -> None:
+        self._before, self._after = (nearest_renewal(self._kine, revision, step) for step in (-1, 1))
         # Where no renewal is in reach, the search is not repeated for the nearest revisions either.
         first, last = revision - LEASE_SEARCH_REVISIONS // 10, revision + LEASE_SEARCH_REVISIONS // 10
         if self._before:

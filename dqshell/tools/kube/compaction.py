@@ -1,20 +1,25 @@
-"""Judge whether compaction has fallen behind.
+"""Judge whether the compaction of Kubernetes' table `kine` has fallen behind, for `health` and `kube top`.
 
-Every five minutes, k8s-dqlite compacts all but the last 100 revisions: on the leader, or in old releases on every node.
-It logs a failure only at the trace level.
+Each write adds a row, whose id is the revision. Compaction deletes the replaced rows up to a revision, its mark. Every
+five minutes, k8s-dqlite compacts all but the last 100 revisions: on the leader, or in old releases on every node. It
+logs a failure only at the trace level, so the table can grow unnoticed.
+
+The lag is the number of revisions after the mark. In a busy cluster, a high lag is normal. So the limit depends on how
+much time those revisions span, which the renewals of leases among them tell (see clock.py):
+
+    they span                compaction is behind with a lag above
+    more than 15 minutes     1,000
+    an unknown time          10,000
+    at most 15 minutes       30,000
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Any
 
 from .clock import LEASE_SEARCH_REVISIONS, MAX_TRIED_LEASE_ROWS, renewal
-from .kine import MARK_KEY
+from .kine import MARK_KEY, Query
 from .resources import LEASES
-
-Query = Callable[[str], Sequence[Sequence[Any]]]
 
 _KEPT_REVISIONS = 100
 _OVERDUE_SECONDS = 15 * 60  # three runs
@@ -69,8 +74,8 @@ def compaction_of(query: Query) -> Compaction:
     """Measure the state of compaction with a single query. Raises Error."""
     # UNION ALL promises no order. The row with the revision and the mark is the one without a name.
     [(revision, mark, *_), *leases] = sorted(query(_SQL), key=lambda row: row[2] is not None)
-    ticks = sorted((id, time) for id, _, *row in leases if (time := renewal(*row)) is not None)
-    times = [time for _, time in ticks]
+    renewals = sorted((id, time) for id, _, *row in leases if (time := renewal(*row)) is not None)
+    times = [time for _, time in renewals]
     if times and times[-1] > times[0]:
         return Compaction(revision, mark, waiting=times[-1] - times[0])
     return Compaction(revision, mark, waiting=None)

@@ -1,11 +1,22 @@
-"""Query the table `kine`. Each query reads a bounded number of rows, so that none holds up the leader.
+"""Query the table `kine`, in which k8s-dqlite stores Kubernetes' objects, for the commands of `dqshell kube`.
 
-No transaction spans the queries. On a running cluster, each key is as it was at some moment of the reading.
+The table is a log. Each write adds a row, whose id is the revision, and whose name is the object's key:
+
+    id    name                          created   deleted   prev_revision
+    41    /registry/pods/shop/web-1     1         0         0
+    57    /registry/pods/shop/web-1     0         0         41
+    63    /registry/pods/shop/web-1     0         1         57               a tombstone: the pod is deleted
+
+The newest row of a key, its head, is the present state. Compaction removes replaced rows and tombstones up to a
+revision, the mark, which is stored under the key MARK_KEY.
+
+Each query reads a bounded number of rows, so that none holds up the leader. No transaction spans the queries. On a
+running cluster, each key is as it was at some moment of the reading.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple, TypeVar
 
 from ...driver import Session, Value
@@ -22,6 +33,7 @@ _FETCHED_ROWS, _FETCHED_BYTES = 250, 2_000_000  # rows and bytes in one result; 
 _HIGHEST_ID = 2**63 - 1
 END = "\U0010ffff"  # after the last key with any prefix
 
+Query = Callable[..., Sequence[Sequence[Any]]]  # takes SQL and its parameters, as `Kine.query` does
 _Item = TypeVar("_Item")
 
 
@@ -58,9 +70,8 @@ _HEAD = f"name, max(id), ifnull(deleted, 0), ifnull(lease, 0), ifnull(length(val
 def _value_sql(column: str) -> str:
     """Return SQL that reads a value. Of a value beyond the limit, it reads just enough to tell that."""
     blob = f"CAST(ifnull({column}, '') AS BLOB)"
-    return (
-        f"CASE WHEN length({column}) > {MAX_VALUE_BYTES} THEN substr({blob}, 1, {MAX_VALUE_BYTES + 1}) ELSE {blob} END"
-    )
+    beginning = f"substr({blob}, 1, {MAX_VALUE_BYTES + 1})"
+    return f"CASE WHEN length({column}) > {MAX_VALUE_BYTES} THEN {beginning} ELSE {blob} END"
 
 
 _ROW = (
@@ -122,7 +133,7 @@ class Kine:
         return name
 
     def heads(self, prefix: str = "") -> Iterator[NewestRow]:
-        """Yield each key with this prefix, in order, also the deleted ones."""
+        """Yield the newest row of each key with this prefix, in the order of the keys, also for deleted ones."""
         after, comparison = prefix, ">="
         end = prefix + END
         while True:
@@ -131,9 +142,8 @@ class Kine:
             beyond = self.query(f"SELECT name {among} ORDER BY name LIMIT 1 OFFSET {_ROWS_PER_QUERY}", after, end)
             edge = beyond[0][0] if beyond else end
             self._check_order(not beyond or edge > after or comparison == ">=")
-            yield from map(
-                NewestRow._make, self.query(f"SELECT {_HEAD} {among} GROUP BY name ORDER BY name", after, edge)
-            )
+            page = self.query(f"SELECT {_HEAD} {among} GROUP BY name ORDER BY name", after, edge)
+            yield from map(NewestRow._make, page)
             if not beyond:
                 return
             if head := self.head(edge):  # it may have any number of rows

@@ -1,4 +1,15 @@
-"""Open the table without a cluster: in a node's directory, an archive, a backup, or a file of `microk8s dbctl`."""
+"""Open Kubernetes' table `kine` from files, so that the commands of `dqshell kube` work without a running cluster.
+
+    an SQLite file, such as a backup              is opened as it is
+    a file of `microk8s dbctl backup`             is loaded into a temporary database (see dbctl.py)
+    a node's data directory, or an archive of it  is rebuilt from the raft log, also as of an earlier moment (--at)
+
+Each write of Kubernetes adds a row to the table, whose id is the revision; a deletion adds a tombstone. Within minutes,
+compaction deletes the replaced rows. But the raft log still has the transactions that wrote them. So for `kube history`
+and `kube undelete`, those rows are put back into the temporary copy, and a pod that was deleted an hour ago is found.
+
+For `--at 02:10`, the entry of the log is found by Kubernetes' Lease objects, each renewal of which records its time.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +55,7 @@ class Removal(NamedTuple):
     """
 
     entry: int  # the last one of the raft log that shows the row
-    is_compaction: bool  # so a later row had replaced it. After a DELETE by hand, it may have been the newest
+    is_compaction: bool  # then a later row had replaced it; a DELETE by hand may also remove the newest row
 
 
 @dataclass
@@ -58,8 +69,8 @@ class KineSource:
     is_damaged: bool = False  # the newest entries are lost
     has_earlier: bool = False  # an archive reaches further back than it was read
     notices: list[str] = field(default_factory=list)  # what the user should know of it
-    caveats: list[str] = field(default_factory=list)  # that it may lack transactions
-    warning: str = ""  # that it may be later than the time that was asked for
+    caveats: list[str] = field(default_factory=list)  # messages that it may lack transactions
+    warning: str = ""  # a message that it may be later than the time that was asked for
     entries: dict[int, int] = field(default_factory=dict)  # the entry of the raft log that wrote each revision
     removals: dict[int, Removal] = field(default_factory=dict)  # of the revisions that only the log has
 
@@ -74,16 +85,16 @@ def moment(text: str) -> float:
 
 
 @contextmanager
-def open_source(path: str, database: str, at: str | None, past: HistoryLimits | None = None) -> Iterator[KineSource]:
+def open_source(path: str, database: str, at: str | None, limits: HistoryLimits | None = None) -> Iterator[KineSource]:
     """Open the table at a path, as it was at the entry or time `at`, or else in its newest state. Raises Error.
 
-    With `past`, the rows that compaction has removed are added, as far as a raft log has them.
+    With `limits`, the rows that compaction has removed are added, as far as a raft log has them.
     """
     with ExitStack() as stack:
         check_head(path, path)
         is_file = is_sqlite_file(path)
         if not (is_file or dbctl.is_dbctl_backup(path)):
-            yield _from_log(stack, path, database, at, past)
+            yield _from_log(stack, path, database, at, limits)
             return
         if at is not None:
             raise ConfigurationError(f"--at needs a node's data directory or an archive, and {path} is a backup")
@@ -91,9 +102,8 @@ def open_source(path: str, database: str, at: str | None, past: HistoryLimits | 
             node = stack.enter_context(open_file(path, "file"))
         else:
             node = _from_dbctl(stack, path)
-        yield KineSource(
-            _table(stack, node, database, path), node, has_revisions=is_file, caveats=node.damage_caveats()
-        )
+        kine = _table(stack, node, database, path)
+        yield KineSource(kine, node, has_revisions=is_file, caveats=node.damage_caveats())
 
 
 def _table(stack: ExitStack, node: FileNode, database: str, path: str) -> Kine:
@@ -112,8 +122,8 @@ def _from_dbctl(stack: ExitStack, path: str) -> FileNode:
     return FileNode(connection, "file", file, path)
 
 
-def _from_log(stack: ExitStack, path: str, database: str, at: str | None, past: HistoryLimits | None) -> KineSource:
-    places = _parts_to_read(stack.enter_context(find_data([path])), at, past)
+def _from_log(stack: ExitStack, path: str, database: str, at: str | None, limits: HistoryLimits | None) -> KineSource:
+    places = _parts_to_read(stack.enter_context(find_data([path])), at, limits)
     log = stack.enter_context(open_newest(places))
     index = log.last
     notices = []
@@ -127,7 +137,7 @@ def _from_log(stack: ExitStack, path: str, database: str, at: str | None, past: 
     if log.loss and at is None:
         source.is_damaged = True
         source.notices.append(f"lost because of damage: {log.loss.described(database)}")
-    if past:
+    if limits:
         source.has_earlier = isinstance(log.files, PackedFolder) and log.files.has_before(log.first)
         try:
             _add_compacted(source, node.connection, log, database, index)
@@ -138,17 +148,16 @@ def _from_log(stack: ExitStack, path: str, database: str, at: str | None, past: 
     return source
 
 
-def _parts_to_read(places: Sequence[DataPlace], at: str | None, past: HistoryLimits | None) -> Sequence[DataPlace]:
+def _parts_to_read(places: Sequence[DataPlace], at: str | None, limits: HistoryLimits | None) -> Sequence[DataPlace]:
     """Return the same places, but of archives only the part that must be read."""
     first = last = at
     if at is not None and not at.isdecimal():
-        first, last = (
-            f"@{max(moment(at) + margin, 0):.0f}" for margin in (-_TIME_MARGIN_SECONDS, _TIME_MARGIN_SECONDS)
-        )
-    if past and past.since is not None:
-        return during(places, f"@{max(past.since - _TIME_MARGIN_SECONDS, 0):.0f}", last)
-    if past:
-        entries = past.entries if first == last else None  # a time is no entry to count from
+        first = f"@{max(moment(at) - _TIME_MARGIN_SECONDS, 0):.0f}"
+        last = f"@{max(moment(at) + _TIME_MARGIN_SECONDS, 0):.0f}"
+    if limits and limits.since is not None:
+        return during(places, f"@{max(limits.since - _TIME_MARGIN_SECONDS, 0):.0f}", last)
+    if limits:
+        entries = limits.entries if first == last else None  # a time is no entry to count from
         return during(places, None, last, entries)
     if at is None:
         return places
@@ -216,9 +225,8 @@ def _add_compacted(source: KineSource, connection: sqlite3.Connection, log: Log,
         [(revision,)] = connection.execute("SELECT ifnull(max(seq), 0) FROM sqlite_sequence WHERE name = 'kine'")
     connection.execute("BEGIN")
     connection.execute("DROP INDEX IF EXISTS kine_name_prev_revision_uindex")  # only true of rows that coexist
-    insert = (
-        f"INSERT OR IGNORE INTO kine({', '.join(COLUMNS)}) VALUES ({', '.join(f':{column}' for column in COLUMNS)})"
-    )
+    parameters = ", ".join(f":{column}" for column in COLUMNS)
+    insert = f"INSERT OR IGNORE INTO kine({', '.join(COLUMNS)}) VALUES ({parameters})"
     for step in history(log, log.first, last, database):
         mark = _advanced_mark(step.changes)
         for change in step.changes:

@@ -1,30 +1,32 @@
-"""Tell from the table that parts of Kubernetes do not react to changes, and why.
+"""Tell from the table `kine` that parts of Kubernetes do not react to changes, and why.
 
-Each k8s-dqlite passes new rows on to its API server, and that to the controllers, the scheduler and the kubelets. This
-watch can stall after a node has failed, on one node or on all. Reading and writing single objects goes on, so all
-leases are renewed, and everything looks healthy.
+Each write to an object adds a row to that table. Each k8s-dqlite passes new rows on to its API server, and that to the
+controllers, the scheduler and the kubelets. This watch can stall after a node has failed, on one node or on all.
+Reading and writing single objects goes on, so these programs still renew their leases, and everything looks healthy.
 
 Each of those programs answers a change within seconds, by writing the object's status. So the sign is a change that
-has had no answer for long, while the program renews its lease. Times come from the leases in the table, never from our
-clock, so that a backup is judged as of the moment when it was made.
+has had no answer for 90 seconds, while the program renews its lease:
+
+    12:00:00   a Deployment is scaled, which raises its generation to 5
+    12:02:00   the controller manager renews its lease, but the Deployment's status still has observedGeneration 4
+
+Times come from the leases in the table, never from our clock, so that a backup is judged as of the moment when it was
+made. `health`, `kube top` and the commands that write objects report the resulting Cause.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Any
 
 from ...applications import Application
 from ...applications.kubernetes import Kubernetes
 from ...wording import duration, listed
 from .clock import LEASE_SEARCH_REVISIONS
-from .kine import END, Kine, Row
+from .kine import END, Kine, Query, Row
 from .protobuf import Object
 from .resources import BUILT_IN, LEASES, split
 from .values import ValueDecoder, dig, is_being_deleted, peek, records, seconds
-
-Query = Callable[..., Sequence[Sequence[Any]]]  # takes SQL and its parameters
 
 NO_MANAGER = "whether Kubernetes' controllers react to changes: the controller manager has no lease"
 
@@ -95,7 +97,7 @@ class LeaseActivity:
         )
 
 
-def pulse_of(query: Query) -> LeaseActivity:
+def lease_activity(query: Query) -> LeaseActivity:
     """Read the newest leases, with a single query. Raises Error."""
     leases = _rows(query, _NEWEST_LEASES)
     times = [time for time in map(_renewed, leases) if time is not None]
@@ -108,7 +110,7 @@ def stalled_watch(kine: Kine) -> Cause | None:
 
 
 def stall_of(query: Query, application: Application | None) -> Cause | None:
-    """The same for a caller that has no session."""
+    """Do what `stalled_watch` does, for a caller that has no session."""
     leases = _rows(query, _NEWEST_LEASES)
     if not leases:
         return None
@@ -134,7 +136,7 @@ def _stalled(program: str, waiting: list[Row], waited: float, application: Appli
 
 
 def _stopped(query: Query, manager: Row, newest: Row, answer: Row | None) -> Cause | None:
-    """The stall, if another lease has been renewed for long since that of the controller manager."""
+    """Report a controller manager whose last renewal is long before that of the `newest` lease."""
     renewed, now = _renewed(manager), _renewed(newest)
     if renewed is None or now is None or now - renewed < _MAX_REACTION_SECONDS:
         return None
@@ -253,7 +255,7 @@ def _waited(query: Query, change: Row, lease: Row) -> float:
 
 
 def _written_by(query: Query, row: Row, lease: Row, own: float | None) -> float | None:
-    """A time at which a row had been written, by the next renewal of a lease; None if there is none yet.
+    """The latest time at which a row can have been written: that of the lease's next renewal, or None without one.
 
     `own` is the time that the object claims. That of a restored object is far too early, so it counts only if
     compaction has removed the renewals before the row.

@@ -1,4 +1,15 @@
-"""Say in words why Kubernetes is stuck, or its database large or busy, and what to do."""
+"""Say in words why Kubernetes is stuck, or its database large or busy, and what to do.
+
+This is the conclusion of `kube top`. usage.py has measured Kubernetes' table `kine`, and contents.py has checked its
+values. `judge` compares their numbers with the thresholds below, and adds the checks of stall.py, stuck.py and
+ending_claims.py. Each problem becomes a Cause, which has a finding, a cure, and perhaps a command:
+
+    pods shop/web-1 cannot be decoded: it is cut off. One damaged value makes every list of pods fail.
+    If kubectl cannot read it either:
+      dqshell kube delete pods web-1 -n shop
+
+The verdict also lists what was checked and what could not be, so that "no problems" claims no more than is known.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +26,7 @@ from .ending_claims import ending_claims, rescues
 from .kine import Kine
 from .kubectl import kubectl
 from .resources import split
-from .stall import NO_MANAGER, Cause, LeaseActivity, pulse_of, stalled_watch
+from .stall import NO_MANAGER, Cause, LeaseActivity, lease_activity, stalled_watch
 from .stuck import StuckNamespaces, find_stuck
 from .usage import DELETIONS, UNNAMED, Usage
 from .values import short_size
@@ -45,32 +56,32 @@ class KubeVerdict:
 
 
 def judge(kine: Kine, usage: Usage, contents: ValueFindings, is_running: bool) -> KubeVerdict:
-    """Ask the table what is still missing, and conclude. `is_running`: it is a cluster, not a file. Raises Error."""
+    """Run the remaining checks, and list the causes. `is_running`: it is a cluster, not a file. Raises Error."""
     has_revisions = bool(usage.compaction.revision)
-    pulse = pulse_of(kine.query)
-    stalls = [pulse.silence(time()) if is_running else None, stalled_watch(kine) if has_revisions else None]
+    leases = lease_activity(kine.query)
+    stalls = [leases.silence(time()) if is_running else None, stalled_watch(kine) if has_revisions else None]
     claims = ending_claims(kine.query).found.values()
     causes = [
         # These come first, because the cure of another finding may end a claim's last pod.
         *(Cause(rescue.what, rescue.cure, rescue.command) for rescue in rescues(claims)),
         *filter(None, stalls),
         *_damage(contents),
-        *_stuck(find_stuck(kine, pulse.time or time())),
+        *_stuck(find_stuck(kine, leases.time or time())),
         *_clear_text(contents),
-        *_crowds(usage, contents),
+        *_too_many_objects(usage, contents),
         *_compaction(usage),
         *_load(usage),
         *_size(usage),
     ]
-    return KubeVerdict(causes, *_scope(usage, contents, pulse))
+    return KubeVerdict(causes, *_scope(usage, contents, leases))
 
 
-def _scope(usage: Usage, contents: ValueFindings, pulse: LeaseActivity) -> tuple[list[str], list[str]]:
+def _scope(usage: Usage, contents: ValueFindings, leases: LeaseActivity) -> tuple[list[str], list[str]]:
     """What was checked, and what was not."""
     checked, unchecked = ["the size", "the numbers of objects"], []
     if not usage.compaction.revision:
         unchecked.append("compaction, and whether Kubernetes reacts to changes: this backup has no revisions")
-    elif pulse.has_manager:
+    elif leases.has_manager:
         checked += ["compaction", "the reaction of controllers to changes"]
     else:
         checked.append("compaction")
@@ -118,16 +129,11 @@ def _unavailable_api(stuck: StuckNamespaces) -> Cause:
     apis, namespaces = stuck.apis, stuck.undiscovered
     finding = "An APIService was unavailable when Kubernetes last tried it"
     if apis:
-        finding = (
-            f"The {plural(len(apis), 'APIService')} {listed(apis, MAX_SINGLE_FINDINGS)} "
-            f"{plural(len(apis), 'is', 'are')} "
-        )
-        finding += "unavailable"
+        names = listed(apis, MAX_SINGLE_FINDINGS)
+        finding = f"The {plural(len(apis), 'APIService')} {names} {plural(len(apis), 'is', 'are')} unavailable"
     if namespaces:
-        finding += (
-            f", so the {plural(len(namespaces), 'namespace')} {listed(namespaces, MAX_SINGLE_FINDINGS)} "
-            "cannot be deleted. "
-        )
+        names = listed(namespaces, MAX_SINGLE_FINDINGS)
+        finding += f", so the {plural(len(namespaces), 'namespace')} {names} cannot be deleted. "
         finding += "Kubernetes must ask every API for objects before it removes a namespace."
     else:
         finding += ", so a namespace that is deleted would stay Terminating."
@@ -161,7 +167,7 @@ def _clear_text(contents: ValueFindings) -> Iterator[Cause]:
             yield Cause(finding, f"Compaction removes it from the table within minutes. {elsewhere}")
 
 
-def _crowds(usage: Usage, contents: ValueFindings) -> Iterator[Cause]:
+def _too_many_objects(usage: Usage, contents: ValueFindings) -> Iterator[Cause]:
     """Objects that do harm by their number, even if they are small: each list reads them all, and may time out."""
     finished, events = contents.finished, contents.events
     if finished.total() >= _NOTABLE_FINISHED_PODS:
@@ -186,10 +192,10 @@ def _crowds(usage: Usage, contents: ValueFindings) -> Iterator[Cause]:
         )
     if usage.total.bytes >= _LARGE_DATABASE_BYTES:
         return  # `_size` names the resource
-    for name, share in usage.resources.items():
+    for name, space in usage.resources.items():
         is_explained = name == "events" or (name == "pods" and finished.total() >= _NOTABLE_FINISHED_PODS)
-        if share.objects >= _NOTABLE_OBJECTS_PER_RESOURCE and not is_explained:
-            yield _too_much(f"There are {share.objects:,} {name}. Every list of them reads them all.", name)
+        if space.objects >= _NOTABLE_OBJECTS_PER_RESOURCE and not is_explained:
+            yield _too_much(f"There are {space.objects:,} {name}. Every list of them reads them all.", name)
 
 
 def _where(by_namespace: Counter[str]) -> tuple[list[str], str]:
@@ -251,14 +257,13 @@ def _size(usage: Usage) -> Iterator[Cause]:
             "Stop the API servers first. dqshell refuses it on releases before 1.18.2.",
         )
     if usage.total.bytes >= _LARGE_DATABASE_BYTES and usage.resources:
-        name, share = max(usage.resources.items(), key=lambda item: item[1].bytes)
+        name, space = max(usage.resources.items(), key=lambda item: item[1].bytes)
         finding = (
-            f"The database is large: {name} take {share.bytes / usage.total.bytes:.0%} of "
-            f"{short_size(usage.total.bytes)}, with {counted(share.objects, 'object')} in {counted(share.rows, 'row')}."
+            f"The database is large: {name} take {space.bytes / usage.total.bytes:.0%} of "
+            f"{short_size(usage.total.bytes)}, with {counted(space.objects, 'object')} in {counted(space.rows, 'row')}."
         )
         if usage.current * 4 < usage.total.bytes:
-            yield Cause(
-                finding, f"Current values are only {short_size(usage.current)}; compaction removes most others."
-            )
+            cure = f"Current values are only {short_size(usage.current)}; compaction removes most others."
+            yield Cause(finding, cure)
         else:
             yield _too_much(finding, name)

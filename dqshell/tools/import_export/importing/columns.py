@@ -1,5 +1,7 @@
 """Decide which column each field of a file is for, and create the table if it is missing.
 
+`dqshell import` does this once, before it loads the first row. Its option -H says that the first record is a header.
+
     the table   the user gives     the columns are
     exists      -H                 named by the first record
     exists      --columns          named by the option
@@ -7,7 +9,7 @@
     is missing  --columns          created as the option names them
     is missing  -H, or neither     created as the first record names them
 
-JSON has no header: its objects name their columns, and the first ones those of a new table.
+JSON has no header. The keys of each object name its columns, and a new table gets the keys of the first objects.
 """
 
 from __future__ import annotations
@@ -36,7 +38,7 @@ from .source import ImportSource
 from .table import (
     ColumnTypes,
     TargetTable,
-    check_number,
+    check_column_count,
     column_names,
     column_types,
     create_table,
@@ -64,15 +66,16 @@ _MAX_EXPLAINED_COLUMNS = 5
 class ColumnChoice:
     """Chooses the columns for one import.
 
-    In its methods, `known` has the columns of the table, or is None if the table is missing.
+    In its methods, `known` has the columns of the table, or is None if the table is missing. `obstacles` has, for each
+    new column that holds mostly numbers, a value such as 'n/a' or 007 that makes it TEXT all the same.
     """
 
-    def __init__(self, plan: ImportPlan, table: TargetTable, loading: FileLoader, console: Console) -> None:
+    def __init__(self, plan: ImportPlan, table: TargetTable, loader: FileLoader, console: Console) -> None:
         self.has_created_table = False  # the table was missing, and exists now
         self.has_found_header = False  # the first record names the columns, although the user has not said so
         self._plan = plan
         self._table = table
-        self._loading = loading
+        self._loader = loader
         self._console = console
         # Opening a file notes in its form what was detected. To find the types, it is opened again from the start.
         self._form_as_given = copy(plan.form)
@@ -97,8 +100,8 @@ class ColumnChoice:
         if self._plan.header:
             return self._columns_named(known, names, source), []
         columns = self._create(names, source, by_record=True)
-        if self._plan.form.doubt:
-            self._console.tell("warning", self._plan.form.doubt, shown=True)
+        if self._plan.form.header_warning:
+            self._console.tell("warning", self._plan.form.header_warning, shown=True)
             self._console.tell("hint", _IF_IT_IS_A_ROW, shown=True)
         else:
             self._console.caveat(f"line {first[0]} was taken as the header and not imported, as with -H")
@@ -165,12 +168,12 @@ class ColumnChoice:
 
     def _create(self, names: Sequence[str], source: ImportSource, by_record: bool = False) -> Columns:
         """Create the table. With `by_record`, the names come from a record, which the next run must skip."""
-        check_number(len(names))
+        check_column_count(len(names))
         names, _ = column_names(names)
         types, obstacles = self._types(names, source, by_record or self._plan.header)
         statement = create_table(self._table.sql, names, types)
         if by_record:
-            self._loading.create_table(statement)
+            self._loader.create_table(statement)
         else:
             self._table.session.run(statement)
         self.has_created_table = True
@@ -182,7 +185,7 @@ class ColumnChoice:
         if obstacles:
             self._explain_texts({names[place]: value for place, value in sorted(obstacles.items())})
         elif is_detected and not set(types) <= {"TEXT", ""}:
-            how = "use" if self._loading.resuming else "use the import subcommand with"
+            how = "use" if self._loader.resuming else "use the import subcommand with"
             self._console.notice(f"the types are guessed; to keep digits as texts, {how} `--types text`")
         return list(zip(names, types, strict=True))
 
@@ -203,7 +206,7 @@ class ColumnChoice:
             notice += ". To store such a value as a number, write it like 1234.5, drop the table and import again"
         if numeric := {name: "numeric" for name, value in obstacles.items() if is_quantity(value)}:
             types = ",".join(f"{name}={kind}" for name, kind in (self._plan.named_types | numeric).items())
-            again = "import again" if self._loading.resuming else "use the import subcommand"
+            again = "import again" if self._loader.resuming else "use the import subcommand"
             notice += f". As TEXT, '9' is greater than '10'. For numbers, drop the table and {again} with:\n"
             notice += f"  {shell_command('--types', types)}"
         self._console.notice(notice)
@@ -227,7 +230,7 @@ class ColumnChoice:
         return ColumnTypes(types, obstacles)
 
     def _detect_types(self, width: int, source: ImportSource, has_header: bool) -> ColumnTypes:
-        """Read the file once in advance."""
+        """Find the types of a new table's columns from all values, for which the file is read once in advance."""
         plan = self._plan
         if not plan.form.has_only_texts:
             return ColumnTypes([""] * width, {})  # without a type, numbers stay numbers
@@ -267,7 +270,7 @@ class ColumnChoice:
             raise InterfaceError(
                 f"there is no table {self._table.shown}, and the first object names no columns", advice=_NAME_THEM
             )
-        self._loading.added = lambda name: self._console.notice(f"the column {name} was added to {self._table.shown}")
+        self._loader.added = lambda name: self._console.notice(f"the column {name} was added to {self._table.shown}")
         return self._create(list(names.values()), source)
 
 
@@ -281,9 +284,9 @@ def _describe_columns(names: Sequence[str], types: Sequence[str]) -> str:
 
 
 def _are_columns(names: Sequence[str], columns: Columns) -> bool:
-    """Whether each name is that of another column, in any order.
+    """Whether the names are those of different columns of the table, in any order, so that they are a header.
 
-    Some columns may be missing, because such a record cannot be a row. But a single word may be a title.
+    They need not name all columns, because a shorter record cannot be a row. But a single word may be a title.
     """
     named = set(map(fold, names))
     known = {fold(name) for name, _ in columns}

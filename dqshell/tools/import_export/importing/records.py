@@ -1,10 +1,16 @@
 """Read a file as records: what the readers of all formats have in common.
 
-Text is read in large blocks. Its lines are taken one by one, or many at once, which is faster.
+A record is the part of an imported file that becomes one row, together with the number of its line for messages. In
+csv, the third line `7,Ada` is the record (3, ["7", "Ada"]). Each format has a subclass of Records, which reading.py
+chooses and rows.py reads from.
+
+Text is read in large blocks. Its lines are taken one by one, or many at once as a Pack (the values for one INSERT),
+which is faster.
 """
 
 from __future__ import annotations
 
+from codecs import BOM_UTF8
 from collections.abc import Iterator, Sequence
 from typing import Any, Protocol
 
@@ -21,7 +27,6 @@ class Readable(Protocol):
 
 
 _READ_BYTES = 1 << 18
-_MARK = b"\xef\xbb\xbf"  # a byte order mark in UTF-8
 MAX_RECORD_BYTES = 128 << 20  # a longer record has a quote that was never closed
 
 
@@ -148,19 +153,19 @@ def _blocks(file: Readable, separator: bytes) -> Iterator[tuple[bytes, bool]]:
     """The file in pieces of whole lines. Each comes without its last separator, and with whether there was one."""
     parts: list[bytes] = []  # of an incomplete line
     size = 0
-    mark = _MARK  # removed only from the first block
+    bom = BOM_UTF8  # removed only from the first block
     while data := file.read(_READ_BYTES):
         block, ends, data = data.rpartition(separator)
         if ends:
-            yield b"".join([*parts, block]).removeprefix(mark), True
+            yield b"".join([*parts, block]).removeprefix(bom), True
             parts = []
             size = 0
-            mark = b""
+            bom = b""
         parts.append(data)
         size += len(data)
         if size > MAX_RECORD_BYTES:
             raise InterfaceError(f"a record of more than {MAX_RECORD_BYTES >> 20} MiB cannot be imported")
-    if data := b"".join(parts).removeprefix(mark):
+    if data := b"".join(parts).removeprefix(bom):
         yield data, False
 
 

@@ -1,7 +1,16 @@
-"""Convert records to rows: one value for each column, with the right type.
+r"""Convert the records of an import to rows: one value for each column, with the right type.
 
-This runs for every field of a file. So it works on the fields of many rows at once, in one flat list in which
+The fields of csv and tsv are all texts. The declared type of each column, its `kind`, decides what they become:
+
+    INTEGER   7       stays a text, which SQLite converts
+    REAL      1.5     the float 1.5
+    BLOB      \x41    the blob x'41'
+
+RowMaker also notes the values that run.py warns of afterwards, such as 'n/a' in a numeric column.
+
+This runs for every field of a file. So it works on the fields of many rows at once, in one flat list (a Pack) in which
 `values[place::width]` is a column, and tests a whole column with built-in functions before it looks at single values.
+A JoinedPack holds its fields as one string of bytes with separators, and is sent as it is if nothing needs converting.
 """
 
 from __future__ import annotations
@@ -60,8 +69,8 @@ class RowMaker:
         again: Sequence[Record] = (),
         defaults: Collection[int] = (),
     ) -> None:
-        self.odd = 0  # texts in numeric columns that are not numbers
-        self.example = ""  # the first of them
+        self.non_numbers = 0  # texts in numeric columns that are not numbers
+        self.first_non_number = ""  # the first of them
         self.rounded = 0  # integers in numeric columns that have more than 64 bits
         self.emptied: set[str] = set()  # numeric columns in which an empty text became NULL
         self.hex_texts: set[str] = set()  # columns in which a field stayed a text, although it is written like a blob
@@ -137,11 +146,11 @@ class RowMaker:
         return self._chunk(len(records), records.__getitem__, lambda: self.pack_records(records))
 
     def _chunk(self, count: int, record: Callable[[int], Any], convert: Callable[[], Pack]) -> Chunk:
-        before = self.odd, self.rounded
+        before = self.non_numbers, self.rounded
         try:
             return Chunk(convert(), count, record)
         except DataError:  # some are bad, and all will be converted and counted again, one by one
-            self.odd, self.rounded = before
+            self.non_numbers, self.rounded = before
             return Chunk(None, count, record)
 
     def pack_records(self, records: Sequence[Record]) -> Pack:
@@ -268,9 +277,9 @@ class RowMaker:
             return float(value)
         if is_hex_blob(value):  # it becomes a blob, or gets a warning of its own
             return value
-        if not self.odd:
-            self.example = f"{value!r:.60} in {name}"
-        self.odd += 1
+        if not self.non_numbers:
+            self.first_non_number = f"{value!r:.60} in {name}"
+        self.non_numbers += 1
         return value
 
 

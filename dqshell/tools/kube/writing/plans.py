@@ -1,4 +1,13 @@
-"""Turn a draft into a plan that is safe to write."""
+"""Turn a draft into a plan that is safe to write, for `kube delete`, `kube undelete` and `kube restore`.
+
+A draft has the steps on Kubernetes' objects that the command asks for. `plan` adds what the running controllers make
+necessary. It postpones references to owners (ownership.py), keeps volumes from being erased (volumes.py), sorts the
+steps (order.py), and collects warnings (obstacles.py). The user confirms the result, and statements.py writes it.
+
+One case takes a second plan. If the first one cancels the deletion of the namespace shop, Kubernetes goes on deleting
+objects in shop until it has seen that. So the command waits, makes a new draft, and `remainder` plans to bring back
+what was lost in the meantime. The same holds for a CustomResourceDefinition and its objects.
+"""
 
 from __future__ import annotations
 
@@ -54,9 +63,8 @@ def plan(draft: Draft, may_erase: bool) -> WritePlan:
 
 def remainder(first: WritePlan, draft: Draft) -> WritePlan:
     """Plan what is left after a plan that has raced a deletion. It only brings back, so it needs no second consent."""
-    draft.steps = {
-        name: step for name, step in draft.steps.items() if step.action in (WriteAction.CREATE, WriteAction.CANCEL)
-    }
+    bringing_back = (WriteAction.CREATE, WriteAction.CANCEL)
+    draft.steps = {name: step for name, step in draft.steps.items() if step.action in bringing_back}
     draft.written = {name: state for name, state in draft.written.items() if name in draft.steps}
     for step in first.steps:
         if step.action is WriteAction.CANCEL and step.key.path == NAMESPACES.path:

@@ -1,7 +1,17 @@
-"""Keep Kubernetes from erasing data.
+"""Keep Kubernetes from erasing the data of volumes because of `kube delete`, `kube undelete` or `kube restore`.
 
-As soon as a volume with the policy Delete or Recycle has no claim, Kubernetes erases it. So each volume whose claim a
-plan may touch gets the policy Retain first. Only a person sets the old policy again.
+As soon as a PersistentVolume with the reclaim policy Delete or Recycle has no claim (PersistentVolumeClaim), Kubernetes
+erases it. So each volume whose claim a plan may touch gets the policy Retain first. If a restore deletes the claim
+shop/data, which is newer than the backup, the plan is:
+
+    set persistentvolumes pv-7 to Retain
+    delete persistentvolumeclaims shop/data
+
+A plan can also touch a claim indirectly, through its namespace, an owner, a StatefulSet, or the last pod that uses it.
+AffectedClaims finds those cases in the draft, which has the steps that the command has chosen.
+
+Only a person sets the old policy again (see old_policies.py). With --erase-volumes (`may_erase`), a volume that loses
+its claim is not protected.
 """
 
 from __future__ import annotations
@@ -58,11 +68,11 @@ def protection(draft: Draft, may_erase: bool) -> VolumeProtection:
     written = {name: volume for name, volume in draft.written.items() if volume.key.path == VOLUMES.path}
     if not may_erase:
         _refuse_encrypted(draft, present, written)
-    reach = AffectedClaims(draft)
+    affected = AffectedClaims(draft)
     for name, volume in (present | written).items():
-        if not volume.object or not (name in draft.to_retain or reach.concerns(volume)):
+        if not volume.object or not (name in draft.to_retain or affected.concerns(volume)):
             continue
-        fate = reach.fate(volume)
+        fate = affected.fate(volume)
         policy = policy_of(volume)
         if may_erase and fate is not ClaimFate.KEEPS_CLAIM and policy != RETAIN and name not in draft.steps:
             result.erased.append(volume.key.name)
@@ -86,9 +96,8 @@ def _still_ending(draft: Draft, protected: set[str]) -> Iterator[EndingClaim]:
 
 def _retaining(volume: ObjectState) -> WriteStep:
     size, is_shown = 2 * len(volume.value), policy_of(volume) != RETAIN
-    return WriteStep(
-        WriteAction.RETAIN, volume.name, volume.key, references_of(volume), size, volume.lease, is_shown=is_shown
-    )
+    references = references_of(volume)
+    return WriteStep(WriteAction.RETAIN, volume.name, volume.key, references, size, volume.lease, is_shown=is_shown)
 
 
 class AffectedClaims:
@@ -104,6 +113,7 @@ class AffectedClaims:
         self._used = {name for references in returning for name in (*references.uses, *references.claim_stems)}
 
     def concerns(self, volume: ObjectState) -> bool:
+        """Whether the plan may affect the volume or its claim."""
         draft, name = self._draft, claim_of(volume)
         if volume.name in draft.steps or draft.action(name) not in (None, WriteAction.CHANGE):
             return True
@@ -118,6 +128,7 @@ class AffectedClaims:
         return any(owner in draft.steps for owner in self._owners(claim))
 
     def fate(self, volume: ObjectState) -> ClaimFate:
+        """Predict whether the volume has a claim after the plan."""
         draft, name = self._draft, claim_of(volume)
         claim = draft.written.get(name) if name in draft.steps else self._claims.get(name)
         if claim is None:
