@@ -71,7 +71,7 @@ class FittedTable(TableRenderer):
     def _has_sampled_enough(self, seconds: float) -> bool:
         return len(self._first_rows) >= _SAMPLE_ROWS or seconds >= _SAMPLE_SECONDS
 
-    def _release(self) -> None:
+    def _write_sample(self) -> None:
         sample, self._first_rows = self._first_rows, []
         pages, self._pages = self._pages, []
         self._measure_lines(sample)

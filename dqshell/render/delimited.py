@@ -176,11 +176,11 @@ class Tsv(List):
     def __init__(self, settings: Settings, write: Write) -> None:
         super().__init__(settings, write)
         self._separator, self._row_separator = "\t", "\n"
-        self._is_marked = False  # whether a separator of other formats was escaped, which tells the format
+        self._has_escaped_separator = False  # whether a separator of other formats was escaped, which tells the format
 
     @property
     def _is_ambiguous(self) -> bool:
-        return self._has_one_column and (self._is_first or not self._is_marked)
+        return self._has_one_column and (self._is_first or not self._has_escaped_separator)
 
     def form(self) -> Form | None:
         return None if self._is_ambiguous else super().form()
@@ -194,8 +194,8 @@ class Tsv(List):
         if self._is_ambiguous:
             # One escaped separator is enough to show that a file with a single column is not csv.
             for place, text in enumerate(column):
-                if not _OTHERS.isdisjoint(text):
-                    self._is_marked = True
+                if not _OTHER_SEPARATORS.isdisjoint(text):
+                    self._has_escaped_separator = True
                     return [*column[:place], text.translate(_ESCAPED_SEPARATORS), *column[place + 1 :]]
         return column
 
@@ -205,8 +205,8 @@ class Tsv(List):
 
 # If all fields were quoted, it would be a file of a spreadsheet. A byte order mark would be removed.
 _MISLEADING_TSV = ('"', "\ufeff")
-_OTHERS = frozenset(",;|")  # separators
-_ESCAPED_SEPARATORS = {ord(char): f"\\{char}" for char in _OTHERS}
+_OTHER_SEPARATORS = frozenset(",;|")  # separators
+_ESCAPED_SEPARATORS = {ord(char): f"\\{char}" for char in _OTHER_SEPARATORS}
 _TSV_ESCAPES = (("\\", "\\\\"), ("\t", "\\t"), ("\n", "\\n"), ("\r", "\\r"))
 
 

@@ -35,7 +35,7 @@ class ColumnRenderer(Renderer):
 
     `rows` without rows only checks the clock, so that a caller who waits for more rows can have the sample written.
 
-    At first, rows are measured and wait in `_sample`, until `_release` writes them. Later ones are written at once.
+    At first, rows are measured and wait in `_sample`, until `_write_sample` writes them. Later ones are written at once.
     With exact widths, the sample is a temporary file, and takes all rows.
     """
 
@@ -66,11 +66,11 @@ class ColumnRenderer(Renderer):
         elif rows:
             self._stream(rows)
         if self._is_sampling and self._since is not None and self._has_sampled_enough(clock.monotonic() - self._since):
-            self._release()
+            self._write_sample()
 
     def finish(self) -> None:
         if self._is_sampling and (self._since is not None or self._settings.lossless):
-            self._release()
+            self._write_sample()
         if not self._is_sampling and (tail := self._tail()):
             self._write(tail)
 
@@ -103,7 +103,7 @@ class ColumnRenderer(Renderer):
             return False
         return self._sample.tell() >= SAMPLE_BYTES or seconds >= SAMPLE_SECONDS
 
-    def _release(self) -> None:
+    def _write_sample(self) -> None:
         """Fix the widths, and write the sample."""
         self._widths = self._widths_for([self._heading])  # there may be no rows
         self._lay_out()

@@ -99,7 +99,7 @@ def _name_advice(error: Error, session: Session, console: Console) -> str:
     try:
         if error.reason.startswith("no such table") and session.is_new():
             return console.no_such_database(session.database)
-        if not error.advice and (name := _meant(error.reason, error.statement or "", session)):
+        if not error.advice and (name := _similar_name(error.reason, error.statement or "", session)):
             return f"Did you mean {name}?"
     except (Cancelled, Interrupted):  # it takes effect after the error was reported
         note()
@@ -108,7 +108,7 @@ def _name_advice(error: Error, session: Session, console: Console) -> str:
     return ""
 
 
-def _meant(message: str, sql: str, session: Session) -> str:
+def _similar_name(message: str, sql: str, session: Session) -> str:
     """The name that is nearest to the one which a server's message misses; "" if there is none. Raises Error."""
     missing = _MISSING_NAME.fullmatch(message)
     transaction = session.transaction

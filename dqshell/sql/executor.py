@@ -74,7 +74,7 @@ class Executor:
         self._pipeline = Pipeline()
         self._was_quick = False  # whether the last answer came within _QUICK_ANSWER_SECONDS
         self._watched = ""  # the statement that `.watch` repeats, once its first round was allowed
-        self._batches: Combiner | None = None  # created after the first change of rows in a script's transaction
+        self._combiner: Combiner | None = None  # created after the first change of rows in a script's transaction
         if one_transaction:
             from .one_transaction import OneTransaction
 
@@ -224,12 +224,12 @@ class Executor:
 
     def _after_success(self, statement: Statement, done: RecentStatement) -> None:
         in_transaction = self.session.transaction.is_open
-        if self._batches is None and self._in_script and statement.changes_rows and in_transaction:
+        if self._combiner is None and self._in_script and statement.changes_rows and in_transaction:
             from .batches import Combiner
 
-            self._batches = Combiner()
-        if self._batches is not None:
-            self._batches.ran(statement, self.session, done.seconds)
+            self._combiner = Combiner()
+        if self._combiner is not None:
+            self._combiner.ran(statement, self.session, done.seconds)
         self.options.after(self._console, done)
         self._console.summary(done, self.session.transaction.in_progress)
         if statement.verb == "VACUUM" or (statement.pragma is not None and statement.pragma[0] == "auto_vacuum"):
@@ -241,15 +241,15 @@ class Executor:
 
     def batch(self, items: Sequence[Item], begin: int) -> CombinedStatements | None:
         """The items from `begin` on that can run together, or None."""
-        if self._batches is None or self.options.reports_each_statement or not self.session.transaction.is_open:
+        if self._combiner is None or self.options.reports_each_statement or not self.session.transaction.is_open:
             return None
-        return self._batches.next(items, begin, self.session)
+        return self._combiner.next(items, begin, self.session)
 
     def run_together(self, batch: CombinedStatements, place: InputPlace | None) -> None:
         """Run a batch, unless its statements must run one by one. Raises Error."""
-        assert self._batches is not None
+        assert self._combiner is not None
         run = partial(self.one_transaction.run, place=place) if self.one_transaction else self.session.run
-        self._batches.run(batch, run, self.session.transaction)
+        self._combiner.run(batch, run, self.session.transaction)
         self.options.is_behind = True
         # Only the last ones are recorded, because `recent` would forget the others at once.
         for statement in batch.statements[: batch.done][-MAX_KEPT_STATEMENTS:]:

@@ -111,7 +111,7 @@ class Failures:
         return self._console.environment.is_ending
 
     def _how_to_go_on(self, error: Error, place: InputPlace | None, goes_on: bool) -> tuple[InputPlace | None, str]:
-        """As `_with_way_on`, for any error of a script."""
+        """As `_resume_advice`, for any error of a script."""
         position = self._position
         is_resumable = error.exit_code in _RESUMABLE or isinstance(error, LoadStopped)
         if goes_on:
@@ -128,7 +128,7 @@ class Failures:
             return place, f"Then run the rest with `--resume-from {position.following}`."
         if place is None or not is_resumable:
             return place, ""
-        return self._with_way_on(error, place, position.is_done)
+        return self._resume_advice(error, place, position.is_done)
 
     def report(self, error: Error, place: InputPlace | None = None, goes_on: bool = False) -> bool:
         """Report an error as it is. Returns `goes_on`."""
@@ -148,7 +148,7 @@ class Failures:
         """Whether the item is not merely SQL from the command line."""
         return place is not None and (place.file is not None or self._resuming.is_in_file)
 
-    def _with_way_on(self, error: Error, place: InputPlace, is_done: bool) -> tuple[InputPlace, str]:
+    def _resume_advice(self, error: Error, place: InputPlace, is_done: bool) -> tuple[InputPlace, str]:
         """Return the place with the number for --resume-from if that is exact, and what else is to be said about it.
 
         `is_done`: the item had ended before the error came.
@@ -164,8 +164,8 @@ class Failures:
         if error.outcome is Outcome.UNKNOWN:
             if_applied = self._resuming.obstacle(place.number + 1, is_done)
             if obstacle or if_applied:
-                applied = _way_on(place.number + 1, if_applied)
-                return place, f"If it was applied, {applied} If it was not, {_way_on(first, obstacle)}"
+                applied = _resume_clause(place.number + 1, if_applied)
+                return place, f"If it was applied, {applied} If it was not, {_resume_clause(first, obstacle)}"
         elif obstacle:
             return place, f"The input cannot be resumed: {obstacle}. {BY_HAND}"
         elif first == 1:  # that is simply to run the input again
@@ -194,7 +194,7 @@ class Failures:
         how_to_go_on = ""
         self._resuming.failed()
         if place is not None and is_known and not is_finished:
-            place, how_to_go_on = self._with_way_on(error, place, is_done=False)
+            place, how_to_go_on = self._resume_advice(error, place, is_done=False)
         if done := self._done_before():
             error = error.amended(partial=done, advice="Their results may be missing in the output, too.")
         if how_to_go_on:
@@ -212,7 +212,7 @@ class Failures:
         return Partial(done)
 
 
-def _way_on(first: int, obstacle: str) -> str:
+def _resume_clause(first: int, obstacle: str) -> str:
     if obstacle:
         return f"the input cannot be resumed: {obstacle}."
     return f"run the same input with `--resume-from {first}`."

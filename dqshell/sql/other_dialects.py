@@ -38,7 +38,7 @@ _ESCAPES = frozenset("0nrZ'\"\\")  # all that MySQL's own programs write
 # Statements that only SQLite has. Its graphical tools also write names in backticks.
 _SQLITE = r"(?i)PRAGMA\b|BEGIN\s+TRANSACTION\b"
 # Most scripts have none of these at their beginning, and need no closer look.
-_MARKS = (b"`", b"--", b"/*", b"#", b"ENGINE", b"TABLES", b"SET ", b"PRAGMA", b"TRANSACTION")
+_WORTH_A_CHECK = (b"`", b"--", b"/*", b"#", b"ENGINE", b"TABLES", b"SET ", b"PRAGMA", b"TRANSACTION")
 
 # Signs in the first lines of a script that has failed. Backticks alone are none, because SQLite accepts them.
 _SIGNS = {
@@ -57,7 +57,7 @@ class DialectDetector:
     def __init__(self) -> None:
         self._has_begun = False  # whether there was anything but comments, or very many of them
         self._size = 0
-        self._application = ""  # according to the comments at the beginning
+        self._dialect = ""  # according to the comments at the beginning
         self._is_for_sqlite = False
 
     def check(self, piece: bytes, items: Sequence[object]) -> None:
@@ -65,7 +65,7 @@ class DialectDetector:
 
         Raises UnreadableScript if they are for another database, and SQLite would store other values.
         """
-        if not self._needs_a_look(piece):
+        if not self._may_be_foreign(piece):
             return
         text = piece.decode("utf-8", "replace")
         statements = [item for item in items if isinstance(item, SplitStatement)]
@@ -75,22 +75,22 @@ class DialectDetector:
             self._is_for_sqlite = any(re.match(_SQLITE, statement.text) for statement in statements)
         if self._is_for_sqlite:
             return
-        if self._application and re.search(_CODE[self._application], text, re.MULTILINE | re.IGNORECASE):
+        if self._dialect and re.search(_CODE[self._dialect], text, re.MULTILINE | re.IGNORECASE):
             line = statements[0].line if statements else 1
-            raise _foreign_script_error(self._application, line, is_first)
+            raise _foreign_script_error(self._dialect, line, is_first)
         for statement in statements:
             if (is_first and _is_of_mysql(statement.text)) or _has_escapes(statement.text):
                 raise _foreign_script_error("MySQL", statement.line, is_first)
 
-    def _needs_a_look(self, piece: bytes) -> bool:
+    def _may_be_foreign(self, piece: bytes) -> bool:
         """A quick test, which nearly all pieces of a script for SQLite fail. It notes if the script has begun."""
         if self._is_for_sqlite:
             return False
-        if self._application:
+        if self._dialect:
             return True
         if self._has_begun:
             return b"`" in piece and (b"\\" in piece or b"0x" in piece)  # see _has_escapes
-        if any(mark in piece for mark in _MARKS):
+        if any(part in piece for part in _WORTH_A_CHECK):
             return True
         self._has_begun = not piece.isspace()
         return False
@@ -98,7 +98,7 @@ class DialectDetector:
     def _read_header(self, text: str) -> str:
         """Look for an application in the comments at the beginning. Returns the text after them."""
         end = re.match(_LEADING, text).end()  # type: ignore[union-attr]  # always matches
-        self._application = self._application or _application_with_signs(_HEADERS, text[:end])
+        self._dialect = self._dialect or _dialect_of(_HEADERS, text[:end])
         self._size += end
         self._has_begun = end < len(text) or self._size > _MAX_LEADING_COMMENT_CHARACTERS
         return text[end:]
@@ -120,23 +120,21 @@ def _has_escapes(sql: str) -> bool:
     return re.search(r"[(,]\s*0x\w\w", without_texts) is not None  # a blob for MySQL, an integer for SQLite
 
 
-def _foreign_script_error(application: str, line: int, is_first: bool) -> UnreadableScript:
+def _foreign_script_error(dialect: str, line: int, is_first: bool) -> UnreadableScript:
     subject = "this script is" if is_first else "the rest of this script is"
-    message = f"{subject} for {application}, and was not run: SQLite would misread it"
-    return UnreadableScript(message, line, _how_to_import(application))
+    message = f"{subject} for {dialect}, and was not run: SQLite would misread it"
+    return UnreadableScript(message, line, _how_to_import(dialect))
 
 
-def _how_to_import(application: str) -> str:
-    export, arguments = _ADVICE[application]
+def _how_to_import(dialect: str) -> str:
+    export, arguments = _ADVICE[dialect]
     command = shell_command("dqshell", "import", *arguments.split())
     return f"Create the tables manually, export their rows (`{export}`), and run:\n  {command}"
 
 
-def _application_with_signs(signs: dict[str, str], text: str) -> str:
+def _dialect_of(signs: dict[str, str], text: str) -> str:
     """The first application whose signs are in the text, or ""."""
-    return next(
-        (application for application in signs if re.search(signs[application], text, re.MULTILINE | re.IGNORECASE)), ""
-    )
+    return next((dialect for dialect in signs if re.search(signs[dialect], text, re.MULTILINE | re.IGNORECASE)), "")
 
 
 def advice_for(script: str) -> str | None:
@@ -144,7 +142,7 @@ def advice_for(script: str) -> str | None:
     if re.search(r"(?im)^PRAGMA\b", script):
         return None
     header = re.match(_LEADING, script)[0]  # type: ignore[index]  # always matches
-    application = _application_with_signs(_HEADERS, header) or _application_with_signs(_SIGNS, script)
-    if application:
-        return f"This is a script for {application}, which has a different SQL. {_how_to_import(application)}"
+    dialect = _dialect_of(_HEADERS, header) or _dialect_of(_SIGNS, script)
+    if dialect:
+        return f"This is a script for {dialect}, which has a different SQL. {_how_to_import(dialect)}"
     return None

@@ -27,8 +27,8 @@ MAX_STATEMENT_BYTES = 128 << 20  # servers have handled half of it, slowly
 _ENDS_OF_FAILED_DUMPS = ("ROLLBACK; -- due to errors", "ROLLBACK; -- the dump is incomplete")
 FAILED_DUMP = "ROLLBACK /* the dump is incomplete */"
 
-_MARKS = (".", "\\", "#")
-_MARKED_LINE = re.compile(r"\n[ \t]*[.\\#][^\n]*")
+_COMMAND_PREFIXES = (".", "\\", "#")
+_COMMAND_LINE = re.compile(r"\n[ \t]*[.\\#][^\n]*")
 
 
 class DotCommand(NamedTuple):
@@ -67,7 +67,7 @@ class Script:
 
         Raises UnreadableScript, IncompleteStatement and Cancelled, after the items in front of that.
         """
-        origin: DialectDetector | None = None
+        detector: DialectDetector | None = None
         piece: str | bytes = ""
         for piece in pieces:
             raise_if_interrupted()  # there may be no statement for a long time
@@ -80,11 +80,11 @@ class Script:
             except UnreadableScript as error:
                 unreadable = error
             if isinstance(piece, bytes):
-                if origin is None:
+                if detector is None:
                     from .other_dialects import DialectDetector
 
-                    origin = DialectDetector()
-                origin.check(piece, [*items, self._splitter.unfinished])
+                    detector = DialectDetector()
+                detector.check(piece, [*items, self._splitter.unfinished])
             yield piece, items
             if unreadable is not None:
                 raise unreadable
@@ -203,11 +203,11 @@ def _commands(text: str, begin: int) -> Iterator[tuple[int, int]]:
         begin = text.find("\n")
         yield 0, begin if begin >= 0 else len(text)
     if begin >= 0:
-        yield from ((command.start() + 1, command.end()) for command in _MARKED_LINE.finditer(text, begin))
+        yield from ((command.start() + 1, command.end()) for command in _COMMAND_LINE.finditer(text, begin))
 
 
 def _is_command(line: str) -> bool:
-    return line.lstrip(" \t").startswith(_MARKS)
+    return line.lstrip(" \t").startswith(_COMMAND_PREFIXES)
 
 
 def is_complete(text: str) -> bool:

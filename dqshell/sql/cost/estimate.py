@@ -79,14 +79,14 @@ def _judge(queries: Queries, outline: QueryOutline) -> Estimate:
     steps, *sizes = queries([f"EXPLAIN QUERY PLAN {outline.sql}", *map(sizing, stored)])
     plan = read_plan(steps)
     rows = {table: size for table, [(size,)] in zip(stored, sizes, strict=True)}
-    nests = CostModel(plan, outline, rows, None)
-    if nests.work.examined > _MAX_UNSAMPLED_ROWS:
+    model = CostModel(plan, outline, rows, None)
+    if model.work.examined > _MAX_UNSAMPLED_ROWS:
         samples = Samples(rows)
         for _ in range(_ROUNDS_OF_SAMPLES):
             CostModel(plan, outline, rows, samples)  # only to learn which samples it needs
             samples.fetch(queries)
-        nests = CostModel(plan, outline, rows, samples)
-    work = nests.work
+        model = CostModel(plan, outline, rows, samples)
+    work = model.work
 
     loops = [(step, tables[step.label]) for step in work.nest if step.label in tables]
     joined = [(table.name, rows[table]) for step, table in loops if not is_lookup(step, table)]

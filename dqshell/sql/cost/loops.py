@@ -66,7 +66,7 @@ def measured(
         if is_lookup(step, table) and not literal:
             visited = 1
         else:
-            visited = rows_for_a_value(source, equal, size, samples, context) * found / max(size, 1)
+            visited = rows_per_value(source, equal, size, samples, context) * found / max(size, 1)
         lists = [condition for condition in context.conditions if condition.operator == "IN"]
         if any(_answers(table, column, "=", condition) for column in equal for condition in lists):
             visited *= listed
@@ -93,9 +93,7 @@ def _answers(table: StoredTable, column: str, operator: str, condition: Conditio
     return condition.column is not None and condition.column.name in names and condition.operator in operators[operator]
 
 
-def rows_for_a_value(
-    source: QuerySource, columns: list[str], size: int, samples: Samples, context: LoopContext
-) -> float:
+def rows_per_value(source: QuerySource, columns: list[str], size: int, samples: Samples, context: LoopContext) -> float:
     """How many rows a search of these columns finds, for values that come from the loops around it."""
     assert source.table is not None
     if not all(map(source.table.has, columns)):

@@ -10,7 +10,7 @@ from math import inf, prod, sqrt
 
 from ...sqltext.conditions import ColumnName, Condition
 from .catalog import StoredTable
-from .loops import GUESSED_ROWS, Loop, LoopContext, measured, rows_for_a_value, upper_bound
+from .loops import GUESSED_ROWS, Loop, LoopContext, measured, rows_per_value, upper_bound
 from .outline import QueryOutline, QuerySource, Select
 from .plan import PlanStep
 from .samples import Samples
@@ -208,7 +208,7 @@ class CostModel:
             columns = [source.outer_names.get(ColumnName(step.label, name), "") for name, _ in step.terms]
             if source.table and all(columns):
                 size = max(self._sizes[source.table], 1)
-                return rows_for_a_value(source, columns, size, self._samples, context) * self._made[label].result / size
+                return rows_per_value(source, columns, size, self._samples, context) * self._made[label].result / size
         return 1
 
     def _grouped(self, rows: float, selects: list[Select]) -> float:

@@ -7,7 +7,7 @@ from ...sqltext.schema import Query
 from .catalog import Catalog, StoredTable, one_by_one
 
 MAX_COUNTED_ROWS = 100_000  # to count them takes a few milliseconds
-_MAX_COUNTED_ROWS_IN_DOUBT = 2_000_000  # where the rowids do not tell the size
+_MAX_ROWS_IN_LONG_COUNT = 2_000_000  # where the rowids do not tell the size
 _MAX_ROWS_PER_PAGE = 600
 
 
@@ -20,7 +20,7 @@ def table_rows(query: Query, table: str) -> int:
 
 def sizing(table: StoredTable) -> str:
     """A query for that number. The server evaluates only as much of it as the table needs."""
-    large = f"coalesce(({_from_rowids(table)}), ({counting(table.sql, _MAX_COUNTED_ROWS_IN_DOUBT)}))"
+    large = f"coalesce(({_from_rowids(table)}), ({counting(table.sql, _MAX_ROWS_IN_LONG_COUNT)}))"
     return f"SELECT coalesce(nullif(({counting(table.sql)}), {MAX_COUNTED_ROWS}), {large}) AS size"
 
 

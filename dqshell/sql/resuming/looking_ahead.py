@@ -50,11 +50,11 @@ class LookAhead:
             if pending is None:
                 self._ledger.end(self._ledger.place)
             else:
-                self._look_at([pending], sources[-1].name)
+                self._describe_items([pending], sources[-1].name)
             for source in reversed(sources):
-                self._look_at(source.at_hand(), source.name)
+                self._describe_items(source.at_hand(), source.name)
                 self._check_that_more_matters()
-                self._look_at(source.further(may_wait=pending is not None), source.name)
+                self._describe_items(source.further(may_wait=pending is not None), source.name)
                 self._ledger.end(None)  # of the item that has run this script
             for nested in later:
                 self._enter(nested)
@@ -77,7 +77,7 @@ class LookAhead:
         if self._missed() or not self._unguarded():
             raise _Decided
 
-    def _look_at(self, items: Iterable[Item], script: str) -> None:
+    def _describe_items(self, items: Iterable[Item], script: str) -> None:
         ledger = self._ledger
         for item in items:
             if self._missed() or not ledger.needs.lacking(self._first):
@@ -94,12 +94,12 @@ class LookAhead:
             raise InputNotVisible
         self._depth += 1
         if nested.path:
-            self._look_into(nested.path)
+            self._describe_file(nested.path)
         else:
-            self._look_at(ScriptPieces([f"{nested.text}\n"]).further(may_wait=True), "")
+            self._describe_items(ScriptPieces([f"{nested.text}\n"]).further(may_wait=True), "")
         self._depth -= 1
 
-    def _look_into(self, path: str) -> None:
+    def _describe_file(self, path: str) -> None:
         """Look at a file, or at the output of a |COMMAND that only prints files."""
         is_command = path.startswith("|")
         files = files_printed(path[1:]) if is_command else [path]
@@ -107,7 +107,7 @@ class LookAhead:
             raise InputNotVisible
         try:
             with _output_of(path[1:]) if is_command else open_script(path) as file:
-                self._look_at(ScriptPieces(readable(file, path)).further(may_wait=True), path)
+                self._describe_items(ScriptPieces(readable(file, path)).further(may_wait=True), path)
         except Error:
             raise InputNotVisible from None
 
