@@ -49,9 +49,8 @@ class Sheet(Renderer):
     def _page(self, page: Page) -> str:
         self._room -= len(page)
         if self._room < 0:
-            raise InterfaceError(
-                f"a spreadsheet has at most {_MAX_SHEET_ROWS:,} rows", advice="Write csv, or fewer rows."
-            )
+            message = f"a spreadsheet has at most {_MAX_SHEET_ROWS:,} rows"
+            raise InterfaceError(message, advice="Write csv, or fewer rows.")
         rows = "</row><row>".join(map("".join, zip(*self._cells(page), strict=True)))
         return f"<row>{rows}</row>"
 

@@ -77,9 +77,7 @@ class Description:
         referring = schema.foreign_keys_to(relation.name)[::-1]
         referring.sort(key=lambda key: key.table)
         # A row with the fields of COLUMNS for each column.
-        self.columns = []
-        if table:
-            self.columns = [_column_row(table, column, definition) for column in table.columns]
+        self.columns = [_column_row(table, column, definition) for column in table.columns] if table else []
         facts = {
             "Broken": broken,
             "Indexes": list(_index_lines(table, schema.indexes(relation.name), belongings)),

@@ -28,7 +28,6 @@ if TYPE_CHECKING:
     from .one_transaction import OneTransaction
     from .parameters import Parameters
 
-
 _QUICK_ANSWER_SECONDS = 0.1  # if an answer takes longer, sending queries in advance gains nothing
 
 

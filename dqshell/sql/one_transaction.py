@@ -39,7 +39,7 @@ class OneTransaction:
     def __init__(self, session: Callable[[], Session], console: Console) -> None:
         self._session = session  # it may be another one until the transaction begins
         self._console = console
-        self._begun = False
+        self.has_begun = False
         self._has_tried_commit = False
         self._has_noted_skip = False
         # The input so far, for a second attempt; None if there can be none.
@@ -52,19 +52,15 @@ class OneTransaction:
     def is_committed(self) -> bool:
         return self._has_tried_commit and not self._session().transaction.in_progress
 
-    @property
-    def has_begun(self) -> bool:
-        return self._begun
-
     def run_only_once(self) -> None:
         """Something was done that a second attempt would not repeat exactly."""
         self._kept = None
 
     def begin(self) -> None:
         """Begin the transaction, unless it has begun."""
-        if not self._begun:
+        if not self.has_begun:
             self.run(Statement("BEGIN IMMEDIATE"), ())
-            self._begun = True
+            self.has_begun = True
         elif not self._session().transaction.in_progress:  # after OR ROLLBACK, `.bail off` lets the input go on
             self._kept = None
             self._session().transaction.was_undone("an earlier statement has failed")
@@ -80,7 +76,7 @@ class OneTransaction:
             return True
         name, value = statement.pragma or ("", None)
         turns_off = name == "foreign_keys" and not turns_on(value or "on")
-        if self._begun and turns_off and self._session().run("PRAGMA foreign_keys").fetchall() == [(1,)]:
+        if self.has_begun and turns_off and self._session().run("PRAGMA foreign_keys").fetchall() == [(1,)]:
             raise InterfaceError(  # rows would be deleted by a cascade that should be off
                 "PRAGMA foreign_keys=OFF has no effect inside the one transaction that --transaction makes",
                 advice="Put it at the beginning, before the transaction starts.",
@@ -105,7 +101,7 @@ class OneTransaction:
             return self._session().run(statement, params)
         self._size += sum(map(len, params.texts)) if isinstance(params, OneRequest) else len(statement.sql)
         # A new connection gets the settings of the old one at once, so they would also apply to earlier statements.
-        changes_rules = self._begun and statement.is_local and (statement.pragma or ("",))[0] in _PRAGMAS_WITH_RULES
+        changes_rules = self.has_begun and statement.is_local and (statement.pragma or ("",))[0] in _PRAGMAS_WITH_RULES
         if statement.yields_rows or changes_rules or self._size > _MAX_KEPT_CHARACTERS:
             self._kept = None
         if self._kept is not None:
@@ -115,7 +111,7 @@ class OneTransaction:
     def _run_again(self, error: TransactionLost, attempts: Attempts) -> None:
         """Run everything so far on the new leader. Raises the error if that is impossible."""
         kept, self._kept = self._kept, None
-        if kept is None or not self._begun:
+        if kept is None or not self.has_begun:
             raise error
         attempts.check(error)
         self._console.notice(f"{error.message}; running all of it again")
@@ -135,7 +131,7 @@ class OneTransaction:
 
     def finish(self, ok: bool) -> None:
         """End the input, and commit if nothing failed. Raises as COMMIT does."""
-        if not self._begun:
+        if not self.has_begun:
             return
         if ok:
             self._has_tried_commit = True

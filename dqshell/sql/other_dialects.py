@@ -47,7 +47,6 @@ _SIGNS = {
     "SQL Server": r"^GO\s*$|\[dbo\]|^SET ANSI_NULLS",
 }
 
-
 _MAX_LEADING_COMMENT_CHARACTERS = 1 << 16
 
 

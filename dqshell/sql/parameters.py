@@ -81,11 +81,7 @@ class Parameters:
                 raise error.amended(context=f"{name} was not set", statement=None, advice=_AS_TEXT) from None
             return text
         if missing:
-            message = (
-                f"{name} was not set: {listed(missing, _MAX_SHOWN_NAMES)} "
-                f"{plural(len(missing), 'has', 'have')} no value"
-            )
-            raise NoValue(message, advice=_AS_TEXT)
+            raise NoValue(f"{name} was not set: {_without_value(missing)}", advice=_AS_TEXT)
         self._used.update(map(self._key_of, names))
         return rows[0][0] if rows else None
 
@@ -139,7 +135,7 @@ class Parameters:
                 statement=sql,
                 advice=f"Write the value as a text: `{text_literal(value)}`",
             )
-        message = f"{listed(missing, _MAX_SHOWN_NAMES)} {plural(len(missing), 'has', 'have')} no value"
+        message = _without_value(missing)
         if unused := sorted(self._values.keys() - self._used, key=_with_sign):
             message += f", and {listed(unused, _MAX_SHOWN_NAMES)} {plural(len(unused), 'is', 'are')} not used"
         # Without its sign, a name fits all signs; a shell would replace "$name". But a bare number stands for "?1".
@@ -148,6 +144,10 @@ class Parameters:
             first = first.lstrip(_SIGNS)
         option = f"--param '{first}=VALUE'" if first[0] == "$" else f"--param {first}=VALUE"
         return NoValue(message, statement=sql, advice=f"Use `{option}`, or `.parameter set`.")
+
+
+def _without_value(names: Sequence[str]) -> str:
+    return f"{listed(names, _MAX_SHOWN_NAMES)} {plural(len(names), 'has', 'have')} no value"
 
 
 def _is_plain_word(text: str, name: str) -> bool:

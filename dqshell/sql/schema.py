@@ -33,18 +33,17 @@ def schema_if_readable(session: Session) -> SchemaReader:
 def table_lines(session: Session, pattern: str = "%") -> Iterator[str]:
     """The names of tables and views that are LIKE the pattern, in columns."""
     sql = f"SELECT name FROM sqlite_schema WHERE type IN ('table', 'view') AND {_IS_NOT_INTERNAL} AND name LIKE ?"
-    return _in_columns(session, f"{sql} ORDER BY 1", pattern)
+    return _in_columns(session, sql, pattern)
 
 
 def index_lines(session: Session, table: str = "%") -> Iterator[str]:
     """The names of the indexes of tables that are LIKE `table`, in columns."""
-    return _in_columns(
-        session, "SELECT name FROM sqlite_schema WHERE type = 'index' AND tbl_name LIKE ? ORDER BY 1", table
-    )
+    sql = "SELECT name FROM sqlite_schema WHERE type = 'index' AND tbl_name LIKE ?"
+    return _in_columns(session, sql, table)
 
 
 def _in_columns(session: Session, sql: str, pattern: str) -> Iterator[str]:
-    return in_columns([str(row[0]) for row in session.run(sql, [pattern]).fetchall()])
+    return in_columns([str(row[0]) for row in session.run(f"{sql} ORDER BY 1", [pattern]).fetchall()])
 
 
 def in_columns(names: Sequence[str]) -> Iterator[str]:

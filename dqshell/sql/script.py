@@ -18,7 +18,6 @@ from . import script_file
 if TYPE_CHECKING:
     from .other_dialects import DialectDetector
 
-
 Item: TypeAlias = "SplitStatement | DotCommand"
 
 MAX_STATEMENT_BYTES = 128 << 20  # servers have handled half of it, slowly

@@ -165,14 +165,13 @@ JSON path error near *
 bad JSON path: *
 fts5: *""".splitlines()
 _CODES_WITH_NAMES_ONLY = (1299, 1555, 2067)  # the texts for NOT NULL, PRIMARY KEY and UNIQUE name the columns
+_TEXTS_WITH_NAMES_ONLY = ("NOT NULL constraint failed: ", "UNIQUE constraint failed: ")
 _SQLITE_CONSTRAINT_TRIGGER = 1811  # by a trigger, whose text may look like any other
 
 
 def masked_failure(code: int, text: str) -> str:
     """The text of a server's failure, without the parts that may be values."""
-    if code in _CODES_WITH_NAMES_ONLY and text.startswith(
-        ("NOT NULL constraint failed: ", "UNIQUE constraint failed: ")
-    ):
+    if code in _CODES_WITH_NAMES_ONLY and text.startswith(_TEXTS_WITH_NAMES_ONLY):
         return text
     if code != _SQLITE_CONSTRAINT_TRIGGER:
         for known in _KNOWN_FAILURES:

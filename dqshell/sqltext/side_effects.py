@@ -118,9 +118,9 @@ class SideEffects:
 
     def may_replace(self, change: RowChange, ask: Ask) -> bool:
         """Whether the change may delete other rows of its table, because they have the same key."""
-        return change.event != "DELETE" and (
-            change.replaces or "REPLACE" in self.conflict_actions_of(change.table, ask)
-        )
+        if change.event == "DELETE":
+            return False
+        return change.replaces or "REPLACE" in self.conflict_actions_of(change.table, ask)
 
     def _caused_by(self, change: RowChange, ask: Ask) -> Iterator[RowChange]:
         if self.may_replace(change, ask):

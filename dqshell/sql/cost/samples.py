@@ -76,9 +76,8 @@ class Samples:
         common_tables = []  # as subqueries, they would be too deep for the parser of older SQLite
         if table.rowid and size > 2 * _COMPARED_ROWS:
             common_tables.append(_scattered(table, size))
-            places.append(
-                (f"{table.sql} WHERE {table.rowid} IN scattered ORDER BY {table.rowid} DESC", _SCATTERED_ROWS)
-            )
+            scattered = f"{table.sql} WHERE {table.rowid} IN scattered ORDER BY {table.rowid} DESC"
+            places.append((scattered, _SCATTERED_ROWS))
         samples = [_sample(f"substr(CAST({value} AS BLOB), 1, 200)", columns, *place) for place in places]
         common_tables += [f"sample{place} AS ({sql})" for place, sql in enumerate(samples)]
         rows = " UNION ALL ".join(f"SELECT {place} AS place, x FROM sample{place}" for place in range(len(samples)))
