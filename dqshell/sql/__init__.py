@@ -1,1 +1,12 @@
-"""Run SQL: split scripts, run statements with their parameters, and combine those of dumps."""
+"""Run SQL: split scripts, run statements with their parameters, and combine those of dumps.
+
+The interpreter (commands/sql/interpreter.py) uses these modules for each statement, in this order:
+
+    script_file, script   read the input, and split it into items: statements and dot-commands
+    executor              runs one statement on the driver's session, and shows its result
+    failures, advice      report an error, with a hint and the place at which a script can be resumed (resuming/)
+
+Before a typed statement, destructive.py and long_statements.py (with cost/) may ask for confirmation. Scripts save
+round trips with batches.py for writes, and pipeline.py for queries. schema.py, description.py, references.py and
+sizes.py answer the commands that show what a database contains.
+"""

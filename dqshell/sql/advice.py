@@ -1,4 +1,16 @@
-"""Add advice to an error, based on the input that caused it."""
+"""Add advice to an error, based on the input that caused it.
+
+A server's message says what has failed, but not what the user probably meant. failures.py passes each error through
+`with_advice`, which adds the first hint that fits:
+
+    the cause                                  the hint
+    a script for MySQL or another database     how to export its rows there, and import them here
+    a dump whose child rows come first         put PRAGMA foreign_keys=OFF at its top
+    a habit of another database, like now()    Write datetime('now'), which is in UTC.
+    a typo, like SELECT * FROM boks            Did you mean books?
+
+Some hints need queries of the schema. If those fail, the error is reported without the hint.
+"""
 
 from __future__ import annotations
 
@@ -53,7 +65,7 @@ _ADVICE_BY_ERROR = {
 _MISSING_NAME = re.compile(
     r"(?:no such (table)|no such column|table .* has no column named):? \"?(?:.*\.)?([^\"]+?)(?:\" - .*)?"
 )
-_MAX_SEARCHED_TABLES = 10  # of one statement, whose columns are looked at
+_MAX_SEARCHED_TABLES = 10  # how many of a statement's tables are searched for a similar column
 
 
 def with_advice(error: Error, session: Session, console: Console, script: str) -> Error:
@@ -101,15 +113,15 @@ def _name_advice(error: Error, session: Session, console: Console) -> str:
             return console.no_such_database(session.database)
         if not error.advice and (name := _similar_name(error.reason, error.statement or "", session)):
             return f"Did you mean {name}?"
-    except (Cancelled, Interrupted):  # it takes effect after the error was reported
+    except (Cancelled, Interrupted):  # the interrupt is noted, and takes effect after the error was reported
         note()
-    except Error:  # the next statement meets that
+    except Error:  # the next statement will run into the same problem, and report it
         pass
     return ""
 
 
 def _similar_name(message: str, sql: str, session: Session) -> str:
-    """The name that is nearest to the one which a server's message misses; "" if there is none. Raises Error."""
+    """The existing name that is most like the unknown one in a server's message; "" if none is. Raises Error."""
     missing = _MISSING_NAME.fullmatch(message)
     transaction = session.transaction
     # A read would fix the snapshot of a transaction that has only begun, and its first write could then fail.

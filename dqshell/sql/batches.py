@@ -1,5 +1,14 @@
 """Combine statements of a script that the server can run in one request, above all the rows of a dump.
 
+A dump has an INSERT for each row, and a round trip for each makes it slow. So the executor sends them in batches:
+
+    BEGIN;
+    INSERT INTO t VALUES (1);    runs alone, which makes its kind known
+    INSERT INTO t VALUES (2);    this and the following ones go into one request
+
+Statements are of one kind if they differ only in their values. The key of a kind is either a head, which is an INSERT
+up to the word VALUES, or a form, such as `DELETE FROM t WHERE id = ?` (see sqltext/forms.py).
+
 This must change nothing except the time. So we combine only statements that change rows inside a transaction, and only
 after one of the same kind was run there alone, with all checks. If one of them fails, none is applied, and all are run
 again one by one, so that the error names a single statement and its line.
@@ -37,8 +46,8 @@ Group = tuple[str, list[str]]
 
 _FIRST_BATCH_STATEMENTS = 16  # in the first batch of a kind
 _MAX_BATCH_STATEMENTS = 2000
-_MIN_BATCH_STATEMENTS = 3  # in a batch that pays
-_MIN_INSERTS_TO_JOIN = 12  # INSERTs of a kind after which it pays to ask whether they can be joined
+_MIN_BATCH_STATEMENTS = 3  # a smaller batch is not worth its cost
+_MIN_INSERTS_TO_JOIN = 12  # only after so many INSERTs of a kind is it worth checking whether they can be joined
 
 _MAX_BATCH_CHARACTERS = 1 << 17
 # A server that works on one request answers nobody else, and does not vote. So a batch should take about this long.
@@ -58,17 +67,20 @@ _NOT_JOINED = frozenset(("CONFLICT", "UNION", "EXCEPT", "INTERSECT", "IN"))
 
 
 class CombinedStatements(SplitStatement):
-    """Statements that run together. Its `text` and `line` are those of the first one."""
+    """A batch: statements that run together. Its `text` and `line` are those of the first one.
+
+    texts  the SQL that is sent, with the same effect. INSERTs into one table become one with many rows where that means
+           the same, which takes half the time
+    kinds  the keys of the kinds whose batch size is adjusted by the time that this batch takes
+    done   how many statements are finished. After a failure, that is 0, or 1 if there is nothing to roll back to
+    """
 
     def __init__(self, statements: Sequence[SplitStatement], texts: Sequence[str], kinds: set[str]) -> None:
         first = statements[0]
         super().__init__(first.text, first.line)
         self.statements = statements
-        # The SQL that is sent, with the same effect. INSERTs into one table become one with many rows where that means
-        # the same, which takes half the time.
         self.texts = texts
         self.kinds = kinds
-        # How many statements are finished. After a failure, that is 0, or 1 if there is nothing to roll back to.
         self.done = 1
 
 
@@ -83,7 +95,7 @@ class _Kind:
         self.can_join: bool | None = None  # whether several INSERTs can become one; None until that is asked
 
 
-_ALONE = _Kind(None, most=0)
+_ALONE = _Kind(None, most=0)  # the kind of all statements that must not be in a batch
 
 
 class Combiner:
@@ -96,7 +108,7 @@ class Combiner:
         self._counters: Counters | None = None  # of the session
 
     def ran(self, statement: Statement, session: Session, seconds: float) -> None:
-        """A statement was run alone, and has taken this long."""
+        """Learn from a statement that was run alone, and has taken this long."""
         self._counters = session.counters
         if not session.transaction.is_open:
             self._kinds.clear()
@@ -133,7 +145,7 @@ class Combiner:
         try:
             with session.own_reads():
                 texts = self._texts(groups, session)
-        except Interrupted:  # it stops the next statement
+        except Interrupted:  # the noted interrupt stops the next statement
             note()
             texts = []
         except Error:  # the next statement causes and reports the same error

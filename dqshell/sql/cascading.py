@@ -1,4 +1,14 @@
-"""Find the tables that lose or change rows, directly or not, if all rows of one table are deleted."""
+"""Find the tables that lose or change rows, directly or not, if all rows of one table are deleted.
+
+destructive.py names them when it asks whether to empty or drop a table. With these tables, `tables_reached` for
+`person` returns (["item"], ["note"]):
+
+    CREATE TABLE item(id INTEGER PRIMARY KEY, owner REFERENCES person ON DELETE CASCADE);
+    CREATE TABLE note(item REFERENCES item ON DELETE SET NULL);
+
+The search follows the foreign keys breadth-first. For each key, a query checks that some row really refers to the
+affected rows. So `note` is left out if none of its rows refers to an item that has an owner. Triggers are not followed.
+"""
 
 from __future__ import annotations
 
@@ -10,12 +20,12 @@ from ..driver.sessions.cascades import CHANGING_ACTIONS, referred_row
 from ..sqltext.quoting import fold, quoted
 from ..sqltext.schema import ForeignKey, SchemaReader
 
-# Beyond this many foreign keys in a row, all rows of a table count as reached. That also ends a circle.
+# Beyond this many foreign keys in a row, all rows of a table count as reached. That also ends a cycle of keys.
 _MAX_EXACT_STEPS = 4
 
 
 class _Change(NamedTuple):
-    """What happens to some rows of a table."""
+    """What happens to the rows of `table` that `where` selects, `steps` foreign keys away from the emptied table."""
 
     table: str
     columns: frozenset[str] = frozenset()  # the folded names of those that are set; none if the rows are deleted

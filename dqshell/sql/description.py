@@ -1,4 +1,9 @@
-"""Describe a table or view for people, as `\\d` does: columns, indexes, constraints, triggers and references."""
+r"""Describe a table or view for people, as `\d` does: columns, indexes, constraints, triggers and references.
+
+`relations` finds the tables and views that the user has named. A `Description` collects the rows and the sections that
+commands/prompt/psql.py prints for one of them. SQLite's PRAGMAs do not show everything, so CHECK constraints,
+collations and the expressions of generated columns are taken from the tokens of the CREATE statement.
+"""
 
 from __future__ import annotations
 
@@ -135,7 +140,7 @@ def _trigger_head(sql: str) -> str:
     assert target is not None  # SQLite has parsed it
     words = read_tokens(sql[target.begin :])
     for place in range(1, len(words) - 1):
-        # BEGIN is no reserved word, so a column may have that name. The keyword stands before a verb.
+        # BEGIN is no reserved word, so a column may have that name. The keyword is followed by a verb.
         if words[place].upper() == "BEGIN" and words[place + 1].upper() in _VERBS_IN_TRIGGERS:
             return _text(words[:place])
     return _text(words)
@@ -146,7 +151,7 @@ def _check_lines(part: Sequence[Token]) -> Iterator[str]:
         if word.upper() != "CHECK":
             continue
         check = f"CHECK {_text(in_parentheses(part[place + 1 :]))}"
-        if place > 1 and part[place - 2].upper() == "CONSTRAINT":  # its name stands in between
+        if place > 1 and part[place - 2].upper() == "CONSTRAINT":  # CONSTRAINT name CHECK (...)
             check = f"{part[place - 1]} {check}"
         yield check
 

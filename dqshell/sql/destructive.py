@@ -1,4 +1,12 @@
-"""Ask before a statement deletes the database, or empties, overwrites or drops a whole table or column."""
+"""Ask before a statement deletes the database, or empties, overwrites or drops a whole table or column.
+
+A forgotten WHERE is easy to type. So the executor calls `ask_about` before a write that is not part of a script, and
+before any deletion of the database. For `DELETE FROM person`, the question may be:
+
+    This empties 'person', 12 rows. Through foreign keys, it also deletes rows of 'item'. Go on? [y/N]
+
+sqltext/extent.py decides from the text which statements are destructive. Nothing is asked about an empty table.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,16 @@
-"""Run single statements for the interpreter, and show their results."""
+"""Run single statements for the interpreter, and show their results.
+
+The interpreter (commands/sql/interpreter.py) goes through the items of the input, which are statements and
+dot-commands. It hands each statement to `Executor.run_statement`, which takes these steps:
+
+1. Ask the user if the statement is dangerous or may run for long, and look up the values of its parameters.
+2. Send it through the driver's session, or through `OneTransaction` with --transaction.
+3. Write its rows page by page, with the renderer of the current format.
+4. Record its outcome for `.last`, and print what switches such as `.timer` ask for.
+
+Scripts have two shortcuts that save round trips: queries are sent in advance (pipeline.py), and writes in a transaction
+are combined into batches (batches.py). Errors are raised here, and reported by failures.py.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +57,7 @@ class Executor:
     """Runs statements on a session one after another, and shows their results. Raises their errors.
 
     in_script        nobody reads an answer before the next statement, so the next queries can be sent in advance
-    options          are told about every statement
+    options          the switches such as .echo and .timer
     recent           remembers the outcome of the last statements
     one_transaction  the transaction around all statements, if there is one
     ran              the last statement that was completed, until the interpreter starts something else
@@ -98,8 +110,8 @@ class Executor:
     ) -> None:
         """Run one statement, with these values or the stored ones for its parameters. Raises Error.
 
-        `place`: its position, for the transaction around all statements. `behind`: the items that follow, of which some
-        may be sent in advance.
+        `place`: its position in the input, for errors under --transaction. `is_typed`: it does not come from a script.
+        `behind`: the items that follow, of which some may be sent in advance.
         """
         sent = self._pipeline.take(sql)
         statement = sent or _parse(sql)
@@ -147,7 +159,7 @@ class Executor:
     def _admits(self, statement: Statement, is_typed: bool) -> bool:
         """Ask the user if the statement is dangerous. Returns False if it is to be skipped. Raises Error."""
         if statement.writes and self.session.holds_snapshot():
-            self._console.environment.deliver()  # change nothing if the reader has left before it had all rows
+            self._console.environment.deliver()  # do not write if the reader of our output has left too early
         was_asked = not statement.reads and self._application.guard(statement, is_typed)
         if self.one_transaction is not None and self.one_transaction.skips(statement):
             return False
@@ -316,7 +328,10 @@ class Executor:
         return count if is_counted else None
 
     def _skip_rest(self, result: Result) -> None:
-        """Stopping a result ends its connection. Read on instead, if something would be lost with that."""
+        """Read and discard the rest of a result, if the connection has a transaction or temporary objects.
+
+        The only other way to stop a result is to close the connection, which would lose them.
+        """
         session = self.session
         if not (session.transaction.is_open or session.temporary.are_there):
             return
@@ -333,13 +348,13 @@ class Executor:
 
 
 def _finish_after_error(renderer: Renderer) -> None:
-    """Write the rows that have arrived. Nothing that happens then may replace the error."""
+    """Write the rows that have arrived. A failure to do so must not hide the original error."""
     try:
         renderer.finish()
     except (SeenEnough, OutputFailed):
         pass
     except Cancelled:
-        note()  # it takes effect after the report
+        note()  # the interrupt takes effect after the error was reported
 
 
 def _parse(sql: str) -> Statement:
@@ -350,7 +365,7 @@ def _parse(sql: str) -> Statement:
 
 
 def check_reads(session: Session, console: Console) -> None:
-    """Confirm everything that was read, and report a failure. Raises Outdated if --fresh forbids it."""
+    """Have a majority confirm that no read was stale. Otherwise warn, or raise Outdated with --fresh."""
     doubt = "interrupted before a majority had confirmed the results"
     if console.must_be_fresh:
         console.waiting("waiting for the voters to confirm the results")

@@ -1,4 +1,18 @@
-"""Report the errors of a run with advice, say where a script can be resumed, and keep the exit code."""
+"""Report the errors of a run with advice, say where a script can be resumed, and keep the exit code.
+
+The items of the input, which are statements and dot-commands, are numbered from 1 on. If a script stops because of the
+cluster or of Ctrl-C, the error names the item at which `--resume-from` continues it. If item 7 fails:
+
+    item 7                                        resume from
+    was not applied                               7
+    was in a transaction that began at item 4     4
+    was applied before the error came             8
+    has an unknown outcome                        8 if the user finds that it was applied; otherwise as above
+
+A number is offered only if the resumed run would have the same result as an uninterrupted one. A reason against that is
+called an obstacle, such as a temporary table that the rest of the script needs (see resuming/). The interpreter in
+commands/sql/ advances the `InputPosition`, and passes each error to `Failures`.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +37,14 @@ BY_HAND = "To finish it, put the statements that are left into a script of their
 
 
 class ResumePoints(Protocol):
-    """Knows where the input can be resumed exactly; see commands/sql/resuming.py."""
+    """Knows where the input can be resumed exactly. commands/sql/resuming.py implements it.
+
+    is_in_file  the current item comes from a file or from stdin
+    obstacle    returns why a run that begins with the item `first` would not continue this one exactly, or ""
+    caveat      returns what the user must know before resuming at `first`, or ""
+    went_on     notes that the input goes on after an error that it could otherwise be resumed at
+    failed      notes that an item has failed
+    """
 
     @property
     def is_in_file(self) -> bool: ...
@@ -111,7 +132,7 @@ class Failures:
         return self._console.environment.is_ending
 
     def _how_to_go_on(self, error: Error, place: InputPlace | None, goes_on: bool) -> tuple[InputPlace | None, str]:
-        """As `_resume_advice`, for any error of a script."""
+        """Return the place to report for any error of a script, and advice on running the rest of the input."""
         position = self._position
         is_resumable = error.exit_code in _RESUMABLE or isinstance(error, LoadStopped)
         if goes_on:
@@ -141,11 +162,11 @@ class Failures:
         return goes_on
 
     def forgive(self) -> None:
-        """Let the failures so far not decide the exit code."""
+        """Reset the exit code, so that the failures so far do not count for it."""
         self.exit_code = ExitCode.OK
 
     def _is_of_script(self, place: InputPlace | None) -> bool:
-        """Whether the item is not merely SQL from the command line."""
+        """Whether the item comes from a file or from stdin, rather than from an argument of the command line."""
         return place is not None and (place.file is not None or self._resuming.is_in_file)
 
     def _resume_advice(self, error: Error, place: InputPlace, is_done: bool) -> tuple[InputPlace, str]:
@@ -188,7 +209,7 @@ class Failures:
         elif in_statement and self._executor.one_transaction is None:
             error = error.amended(Effect.NOT_RUN)
 
-        # Of a dot-command, nothing tells how much it has done.
+        # If a dot-command was running, we do not know how much of its work is done.
         is_known = in_statement or ran is not None
         is_finished = at_end and error.outcome is Outcome.APPLIED
         how_to_go_on = ""
@@ -202,7 +223,7 @@ class Failures:
         return self.report(error, place)
 
     def _done_before(self) -> Partial | None:
-        """The items before the current one, or before its transaction."""
+        """Say which items were completed: those before the current one, or before its transaction."""
         last = self._position.began - 1
         if last < 1 or self._executor.one_transaction is not None:
             return None

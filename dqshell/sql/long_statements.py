@@ -1,4 +1,10 @@
-"""Ask before a statement that examines a huge number of combinations of rows, because dqlite cannot cancel it."""
+"""Ask before a statement that examines a huge number of combinations of rows, because dqlite cannot cancel it.
+
+A forgotten join condition is enough: with 1,000 authors and 50,000 books, `SELECT * FROM authors, books` has 50 million
+combinations. The executor calls `ask_if_long` before each statement that is typed at a terminal, and cost/ makes the
+estimate. If the estimate fails, the statement runs without a question, unless the failure is Ctrl-C, a missing leader
+or a lost transaction.
+"""
 
 from __future__ import annotations
 

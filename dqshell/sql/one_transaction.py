@@ -1,4 +1,14 @@
-"""Run all input in one transaction, for `--transaction`."""
+"""Run all input in one transaction, for `--transaction`.
+
+Then a script is applied completely or not at all. The executor sends each statement through `OneTransaction`:
+
+    the input                    what is sent
+    PRAGMA foreign_keys=OFF;     PRAGMA foreign_keys=OFF
+    BEGIN;
+    INSERT INTO t VALUES (1);    BEGIN IMMEDIATE, and then the INSERT
+    COMMIT;
+    (its end)                    COMMIT
+"""
 
 from __future__ import annotations
 
@@ -31,13 +41,13 @@ class OneTransaction:
     input. BEGIN and COMMIT in the input are skipped, so several dumps can be run together. ROLLBACK is refused.
     Savepoints work as usual.
 
-    With commit tokens, a transaction that was lost, and certainly not applied, is run again once from the stored input.
-    That is not done after rows were shown, which may be wrong now, nor if the input is large, nor after a command that
-    rules it out (see commands/sql/resumable.py).
+    With --exactly-once, a transaction that was lost, and certainly not applied, is run again once from the stored
+    input. That is not done after rows were shown, which may be wrong now, nor if the input is large, nor after a
+    command that rules it out (see commands/sql/resumable.py).
     """
 
     def __init__(self, session: Callable[[], Session], console: Console) -> None:
-        self._session = session  # it may be another one until the transaction begins
+        self._session = session  # a function, because the session may be replaced until the transaction begins
         self._console = console
         self.has_begun = False
         self._has_tried_commit = False
@@ -53,7 +63,7 @@ class OneTransaction:
         return self._has_tried_commit and not self._session().transaction.in_progress
 
     def run_only_once(self) -> None:
-        """Something was done that a second attempt would not repeat exactly."""
+        """Rule out a second attempt, because something was done that it would not repeat exactly."""
         self._kept = None
 
     def begin(self) -> None:
@@ -66,7 +76,7 @@ class OneTransaction:
             self._session().transaction.was_undone("an earlier statement has failed")
 
     def skips(self, statement: Statement) -> bool:
-        """Whether to skip the statement. Raises InterfaceError for a ROLLBACK."""
+        """Whether to skip the statement. Begins the transaction if it needs one. Raises InterfaceError for ROLLBACK."""
         if statement.control == ROLLBACK:
             raise InterfaceError("ROLLBACK is refused in a script with --transaction")
         if statement.control in (BEGIN, COMMIT):

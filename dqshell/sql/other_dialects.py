@@ -1,4 +1,14 @@
-"""Recognize scripts that were written for another database, if possible before any of it is run, and give advice."""
+r"""Recognize scripts that were written for another database, if possible before any of it is run, and give advice.
+
+SQLite accepts parts of a dump of MySQL, but stores other values. Here, MySQL means a line break, and SQLite would store
+a backslash and an n:
+
+    INSERT INTO `notes` VALUES ('first\nsecond');
+
+So script.py shows each piece of a file to a `DialectDetector`, which refuses the script if its first comments, its
+first statements or its escapes are those of another database. If a script has failed anyway, advice.py calls
+`advice_for`, which accepts weaker signs. Both tell the user how to export the rows there, and import them here.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +19,7 @@ from ..sqltext.patterns import NO_CODE
 from ..sqltext.splitter import SplitStatement, UnreadableScript
 from ..system.shell_command import shell_command
 
-# How each application exports a table, and the arguments with which we import that.
+# How each database exports a table, and the arguments with which we import that.
 _ADVICE = {
     "MySQL": ("mysqldump --tab=DIR", "DATABASE DIR/TABLE.txt --table TABLE -f tsv"),
     "PostgreSQL": ("\\copy TABLE TO FILE", "DATABASE FILE --table TABLE -f tsv"),
@@ -28,7 +38,7 @@ _CODE = {
 }
 _LEADING = r"\ufeff?(?:\s|--[^\n]*(?:\n|\Z)|#[^\n]*(?:\n|\Z)|/\*[^*]*\*+(?:[^*/][^*]*\*+)*/;?)*"
 
-# Statements that tell MySQL without such a comment. SQLite would run the INSERT, with other values.
+# Statements that identify MySQL even without such a comment. SQLite would run the INSERT, but with other values.
 _MYSQL = (
     r"(?is)(?:UN)?LOCK\s+TABLES\b|SET\s+(?:NAMES\b|SQL_MODE\b|FOREIGN_KEY_CHECKS\b|@)|"
     r"CREATE\s+TABLE\b.*\)\s*(?:ENGINE|AUTO_INCREMENT|(?:DEFAULT\s+)?CHARSET)\s*="
@@ -37,7 +47,7 @@ _INSERT = r"(?i)(?:INSERT|REPLACE)\s+(?:IGNORE\s+)?INTO\s+`"
 _ESCAPES = frozenset("0nrZ'\"\\")  # all that MySQL's own programs write
 # Statements that only SQLite has. Its graphical tools also write names in backticks.
 _SQLITE = r"(?i)PRAGMA\b|BEGIN\s+TRANSACTION\b"
-# Most scripts have none of these at their beginning, and need no closer look.
+# Most scripts have none of these at their beginning, and need no further check.
 _WORTH_A_CHECK = (b"`", b"--", b"/*", b"#", b"ENGINE", b"TABLES", b"SET ", b"PRAGMA", b"TRANSACTION")
 
 # Signs in the first lines of a script that has failed. Backticks alone are none, because SQLite accepts them.
@@ -82,7 +92,7 @@ class DialectDetector:
                 raise _foreign_script_error("MySQL", statement.line, is_first)
 
     def _may_be_foreign(self, piece: bytes) -> bool:
-        """A quick test, which nearly all pieces of a script for SQLite fail. It notes if the script has begun."""
+        """A quick test that is False for nearly all pieces of a script for SQLite. It may also set `_has_begun`."""
         if self._is_for_sqlite:
             return False
         if self._dialect:
@@ -95,7 +105,7 @@ class DialectDetector:
         return False
 
     def _read_header(self, text: str) -> str:
-        """Look for an application in the comments at the beginning. Returns the text after them."""
+        """Look for the name of a dialect in the comments at the beginning. Returns the text after them."""
         end = re.match(_LEADING, text).end()  # type: ignore[union-attr]  # always matches
         self._dialect = self._dialect or _dialect_of(_HEADERS, text[:end])
         self._size += end
@@ -104,7 +114,7 @@ class DialectDetector:
 
 
 def _is_of_mysql(sql: str) -> bool:
-    # The first match only saves time. What stands in a comment or a value, like ") ENGINE=", tells nothing.
+    # The first match only saves time. The second ignores comments and values, which may contain ") ENGINE=".
     return bool(re.match(_MYSQL, sql) and re.match(_MYSQL, re.sub(NO_CODE, " ", sql)))
 
 
@@ -132,7 +142,7 @@ def _how_to_import(dialect: str) -> str:
 
 
 def _dialect_of(signs: dict[str, str], text: str) -> str:
-    """The first application whose signs are in the text, or ""."""
+    """The first dialect whose signs are in the text, or ""."""
     return next((dialect for dialect in signs if re.search(signs[dialect], text, re.MULTILINE | re.IGNORECASE)), "")
 
 

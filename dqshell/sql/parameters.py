@@ -1,6 +1,12 @@
 """Store values for the parameters of statements, for `--param` and `.parameter`.
 
-sqlite3 stores them in a temporary table. We do not, because that would be lost with the connection.
+After `--param id=7`, the executor asks `Parameters.of` for the values of `SELECT * FROM t WHERE id = :id`, and gets
+[7]. The sign of a parameter is its first character. A name that is stored without one fits :id, @id and $id.
+
+The user gives a value as text, so its type is inferred. For `--param`, 7 is an integer and x'00ff' a blob, but 007, '7'
+and Ada are texts. `.parameter set` also takes an SQL expression, which the server evaluates at once.
+
+sqlite3 stores the values in a temporary table. We do not, because that would be lost with the connection.
 """
 
 from __future__ import annotations
@@ -56,8 +62,8 @@ class Parameters:
     def set(self, name: str, text: str, session: Session) -> None:
         """Set a value from `.parameter set`: an SQL expression, which the server evaluates, or otherwise plain text.
 
-        Raises Error if the text is clearly meant as an expression, and has no value. As a text, it would compare as
-        greater than any number.
+        Raises Error if the text is clearly meant as an expression, but cannot be evaluated. Stored as a text, it would
+        compare as greater than any number.
         """
         text = from_locale(text)
         known, value = literal(text)
@@ -99,13 +105,13 @@ class Parameters:
             yield f"{_with_sign(name):<{width}} {_as_literal(self._values[name])}"
 
     def of(self, sql: str) -> Sequence[Value]:
-        """The values for a statement. Raises NoValue if one is missing. Only statements about rows need any."""
+        """The values for a statement. Raises NoValue if one is missing, and the statement needs it."""
         values, missing = [], []
         for name in numbered_names(sql):
             key = self._key_of(name)
             self._used.add(key)
             values.append(self._values.get(key))
-            if name and not key:  # a number may have no parameter
+            if name and not key:  # the name is "" for a gap in the numbers, as between ?1 and ?3
                 missing.append(name)
         if missing and _is_about_rows(sql):
             raise self._no_value(missing, sql)
@@ -151,8 +157,11 @@ def _without_value(names: Sequence[str]) -> str:
 
 
 def _is_plain_word(text: str, name: str) -> bool:
-    """Whether a value that begins like an unknown parameter is rather a text, such as @node-1, $5 or :8080. Otherwise,
-    it is not if it has a colon as its sign, or the sign of the parameter `name` that is being set."""
+    """Whether a value that begins like an unknown parameter is meant as a text, such as @node-1, $5 or :8080.
+
+    A sign followed by digits is a text. Any other single word is a text unless its sign is a colon, or the same as that
+    of the parameter `name` that is being set.
+    """
     if len(text.split()) != 1 or len(parameter_names(text)) != 1:
         return False
     return text[1:].isdecimal() or (text[0] in "@$#?" and text[0] != name[:1])

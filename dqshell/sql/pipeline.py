@@ -1,4 +1,14 @@
-"""Send a script's next queries along with the present one, so that they do not each wait for a round trip."""
+"""Send a script's next queries along with the present one, so that they do not each wait for a round trip.
+
+    SELECT * FROM a;    is run now
+    SELECT * FROM b;    is sent along with it
+    DELETE FROM c;      is no plain query, so it and all later items wait for their turn
+
+A plain query is a SELECT or VALUES that only reads, and has no parameters. An item is a statement or a dot-command.
+
+The executor calls `fill` to choose what it sends along, and `take` when the turn of each item comes. Results still
+appear in the order of the script. `show_arrived` is a shortcut that writes many small results at once.
+"""
 
 from __future__ import annotations
 
@@ -66,8 +76,8 @@ class Pipeline:
     def show_arrived(self, session: Session, recent: RecentStatements) -> int:
         """Show the results that have arrived whole. Returns their number.
 
-        This skips the work for each statement, none of which concerns a whole answer to a plain query. The last query
-        is left to be run in the usual way, so that an interrupt always meets a statement.
+        This bypasses the executor's steps for each statement, which a complete answer to a plain query does not need.
+        The last query is left to the executor, so that there is always a statement at which an interrupt is reported.
         """
         renderer = self.renderer
         if renderer is None or not self._sent:

@@ -1,4 +1,11 @@
-"""Show how the server will find rows: EXPLAIN QUERY PLAN as a tree, with a mark on slow scans."""
+"""Show how the server will find rows: EXPLAIN QUERY PLAN as a tree, with a note on scans of large tables.
+
+The executor draws the result of an EXPLAIN QUERY PLAN with `tree`. After `.eqp on`, it prints `explained` before a
+statement runs:
+
+    QUERY PLAN
+    `--SCAN books  <-- the table books has at least 100,000 rows
+"""
 
 from __future__ import annotations
 

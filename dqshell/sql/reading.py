@@ -1,4 +1,9 @@
-"""Run dqshell's own queries on the user's session."""
+"""Run dqshell's own queries on the user's session.
+
+Such queries look up something for a listing or a hint, such as the columns of a view. If one fails, that need not be an
+error for the user. `ask` tolerates the errors after which the connection is still usable (`error.survives`), such as
+"no such table". `ask_aside` tolerates all errors.
+"""
 
 from __future__ import annotations
 

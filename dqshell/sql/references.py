@@ -1,4 +1,11 @@
-"""Count the rows that refer to a row, by following the foreign keys."""
+"""Count the rows that refer to a row, by following the foreign keys.
+
+`.references people 7` uses this to show what a DELETE of that row would affect. If 3 orders refer to the person, and 8
+items refer to those orders, the result has two entries: 3 rows of `orders`, which are direct, and 8 rows of `items`.
+
+The row that is referred to is called the parent, and a row that refers to it a child. The search takes the children of
+each round as the parents of the next one, and runs in one read transaction.
+"""
 
 from __future__ import annotations
 
@@ -15,12 +22,12 @@ from ..sqltext.schema import ForeignKey, Table
 from .schema import schema_of
 
 _ROWS_PER_QUERY = 400  # rows whose references are looked for in one query
-_MAX_SCANS = 16  # of a table; they take about as long as to fetch all its references
+_MAX_SCANS = 16  # so many scans of a table take about as long as fetching all its references once
 _ACTIONS_THAT_KEEP_THE_ROW = ("SET NULL", "SET DEFAULT")
 _SCAN = r"SCAN (?:TABLE .* AS )?(?:child|parent)\b"  # in a query plan
 
 Identity = str
-"""The values that tell a row from the others of its table, as SQL."""
+"""The values that identify a row in its table, as SQL literals: 7 for a rowid, or 'de',7 for a key of two columns."""
 
 
 @dataclass(frozen=True)
@@ -71,7 +78,7 @@ class _Search:
         if not first:
             raise ProgrammingError(f"{table.name} has no row with {' '.join(key)}")
         counts: Counter[tuple[ForeignKey, bool]] = Counter()
-        seen = defaultdict(set, {table.name: set(first)})  # references may form a circle
+        seen = defaultdict(set, {table.name: set(first)})  # references may form a cycle
         waiting = deque([(table.name, first, True)])
         while waiting:
             parent, rows, is_direct = waiting.popleft()

@@ -1,4 +1,8 @@
-"""List what is in the database, as `.tables`, `.indexes` and `.schema` do in sqlite3."""
+"""List what is in the database, as `.tables`, `.indexes` and `.schema` do in sqlite3.
+
+The functions yield the lines that those dot-commands print, in sqlite3's layout. Other modules get a `SchemaReader` for
+a session from `schema_of`.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,16 @@
-"""Split input into SQL statements and dot-commands, piece by piece, so that it can be of any length."""
+"""Split input into SQL statements and dot-commands, piece by piece, so that it can be of any length.
+
+Statements and dot-commands are both called items. A piece is what was read at once: usually several whole lines, or a
+part of a very long one (see script_file.py). The interpreter, and the prompt, feed the pieces to a `Script`:
+
+    .mode csv     a dot-command, because no statement is open
+    SELECT 1 +
+    .5;           a part of the SELECT, although the line begins with a dot
+
+sqltext/splitter.py finds the ends of the statements. This module adds dot-commands, lines of comment that begin with #,
+limits on the size, and two things that dumps need: it recognizes the ROLLBACK at the end of a failed dump, and replaces
+calls of unistr().
+"""
 
 from __future__ import annotations
 
@@ -100,10 +112,9 @@ class Script:
         yield "", [*last]
 
     def feed(self, text: str) -> Iterator[Item]:
-        """The statements and commands that this text completes: whole lines, or a piece of one. Only the last line may
-        lack its newline.
+        """Yield the items that this text completes. Raises UnreadableScript if one is too long.
 
-        Raises UnreadableScript if something is too long.
+        The text consists of whole lines, or is a piece of one. Only the last line may lack its newline.
         """
         first_line = text.find("\n") if self._is_within_line else 0  # the rest of a line is no command
         self._is_within_line = not text.endswith("\n")
@@ -120,7 +131,7 @@ class Script:
             if end == len(text) and len(command.encode()) > script_file.PIECE_BYTES - 4:
                 raise UnreadableScript(f"a dot-command of more than {script_file.PIECE_BYTES >> 20} MiB", line)
             command = command.strip()
-            if command[0] != "#":  # a comment, as in sqlite3
+            if command[0] != "#":  # a line that begins with # is a comment, as in sqlite3
                 yield DotCommand(command_from_locale(command), line)
             begin = end
             if text.startswith("\n", end):  # the splitter is fastest for text that begins with a statement
@@ -151,7 +162,7 @@ class Script:
             )
 
     def feed_bytes(self, data: bytes) -> Iterator[Item]:
-        """The same for UTF-8. Raises UnreadableScript for other encodings."""
+        """Like `feed`, for bytes in UTF-8. Raises UnreadableScript for other encodings."""
         try:
             text = data.decode("utf-8")
         except UnicodeDecodeError as error:
@@ -186,7 +197,7 @@ class Script:
 
 
 def _mark_failed_dumps(statements: Sequence[SplitStatement], text: str, first_line: int) -> None:
-    """Keep what the comment after a dump's ROLLBACK says, because the splitter drops comments between statements."""
+    """Turn the ROLLBACK of a failed dump into FAILED_DUMP. Only its comment tells, and the splitter drops that."""
     ends = {number for number, line in enumerate(text.split("\n"), first_line) if line.strip() in _ENDS_OF_FAILED_DUMPS}
     for statement in statements:
         if statement.line in ends and statement.text == "ROLLBACK":
@@ -221,9 +232,6 @@ def is_complete(text: str) -> bool:
     return not script.is_open
 
 
-# Since version 3.50, sqlite3 dumps texts with control characters as unistr('...'). Servers with an older SQLite have no
-# such function, so we send the text itself.
-
 _UNISTR = "unistr("
 # A call, or anything that could contain its name.
 _CALL = rf"(?i){NO_CODE}|(?<![\w$])unistr\(\s*({CLOSED_STRING})\s*\)"
@@ -231,7 +239,11 @@ _ESCAPE = r"\\(?:(\\)|\+([0-9A-Fa-f]{6})|u?([0-9A-Fa-f]{4})|U([0-9A-Fa-f]{8})|)"
 
 
 def without_unistr(sql: str) -> str:
-    """The statement with texts in place of calls. A query is not changed, because its columns are named after them."""
+    """The statement with a text literal in place of each call of unistr().
+
+    Since version 3.50, sqlite3 dumps texts with control characters as unistr('...'). Servers with an older SQLite have
+    no such function. A query is not changed, because its columns are named after the calls.
+    """
     if _UNISTR not in sql or _is_query(sql):
         return sql
     return re.sub(_CALL, _text_of, sql)

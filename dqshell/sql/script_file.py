@@ -1,4 +1,11 @@
-"""Read scripts from files and pipes as they arrive: in UTF-8, and in whole lines."""
+"""Read scripts from files and pipes as they arrive: in UTF-8, and in whole lines.
+
+A script may be larger than the memory, or come from a program that is still writing it. So `pieces` yields whatever
+whole lines have arrived, and script.py splits those into statements. A line of more than PIECE_BYTES comes in parts.
+
+Files from other systems are converted on the way: UTF-16 and UTF-32 become UTF-8, and if lines end with a carriage
+return alone, those become newlines, except in strings and quoted names.
+"""
 
 from __future__ import annotations
 
@@ -54,7 +61,7 @@ def readable(lines: BinaryIO | Iterable[bytes], name: str) -> Iterator[bytes]:
     try:
         yield from pieces(lines)
     except OSError as error:
-        # The error concerns the output, which is flushed before reading.
+        # These errors come from the output, which is flushed before each read, and not from the script.
         if error.filename is not None or isinstance(error, BrokenPipeError):
             raise
         raise InterfaceError(f"cannot read {name or 'standard input'}: {reason_of(error)}") from None

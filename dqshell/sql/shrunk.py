@@ -1,4 +1,9 @@
-"""Warn if a statement has made it dangerous for other programs to copy the database."""
+"""Warn if a statement has made it dangerous for other programs to copy the database.
+
+Some releases of dqlite crash if a client asks for the files of a database (the request DUMP) soon after the database
+has shrunk. A VACUUM can shrink it, and with auto_vacuum any transaction can. driver/quirks/shrinking.py has the rule;
+its `Shape` holds the figures of the database that decide it. The executor calls this module after both statements.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +17,7 @@ from .reading import ask_aside
 
 
 def warn_of_copies(statement: Statement, session: Session, console: Console) -> None:
-    """Call it after a VACUUM, or PRAGMA auto_vacuum."""
+    """After a VACUUM or PRAGMA auto_vacuum: warn if a member may have the flaw, and the database is in danger."""
     is_question = statement.pragma is not None and statement.pragma[1] is None
     if is_question or not (
         session.kind.may(CRASHES_ON_DUMP)

@@ -1,4 +1,11 @@
-"""Measure what fills a database, with SQLite's table dbstat."""
+"""Measure what fills a database, with SQLite's table dbstat.
+
+The command `size` shows the rows and pages of each table and index, and how much a VACUUM would give back. dbstat has a
+row for each page of a B-tree. Its leaf pages hold the rows of a table, and a cell is one entry of a page.
+
+The gain of a VACUUM is estimated as the free pages, plus the pages that packing the cells tightly would save. A table
+with 100 leaves that are half full adds about 50 pages.
+"""
 
 from __future__ import annotations
 
@@ -92,7 +99,7 @@ def _ask_for_totals(ask: Ask, names: list[str]) -> list[Any]:
 
 
 def _add_up_pages(ask: Ask, names: list[str]) -> list[Any]:
-    """The same, from a list of all pages."""
+    """The figures of _PAGES for each of these objects, added up here from a list of all pages."""
     pages = defaultdict(list)
     for name, is_leaf, is_inner, cells, unused in ask(_EACH_PAGE):
         figures = 1, is_leaf, is_inner, cells, cells * is_leaf, unused * is_leaf

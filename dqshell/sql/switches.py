@@ -1,4 +1,8 @@
-"""Hold sqlite3's switches that tell more about each statement, or change what follows an error."""
+"""Hold sqlite3's switches that tell more about each statement, or change what follows an error.
+
+Dot-commands such as `.timer on` set the attributes of `RunOptions`. The executor reads them, and calls `after` when a
+statement has succeeded, which prints the lines of `.changes` and `.timer`.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +16,7 @@ class RunOptions:
     echo, timer, changes  as the dot-commands of these names
     plans                 show the plan of each statement before it runs (.eqp)
     keeps_going           go on after errors (.bail off)
-    is_behind             some changes were not counted, because they ran as a batch
+    is_behind             the counts lack the changes of a batch (batches.py), so `.changes on` must ask the server
     """
 
     def __init__(self, keeps_going: bool) -> None:

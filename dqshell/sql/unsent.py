@@ -1,4 +1,12 @@
-"""Word the error of a statement that was stopped before it was sent: by its question, or by a check."""
+"""Reword the error of a statement that was stopped before it was sent.
+
+Before a statement is sent, dqshell may ask for confirmation, and run queries of its own, such as those that estimate
+the work. If the user presses Ctrl-C during such a query, the error describes that query: its result is incomplete, or
+the node may go on running it (GOES_ON). The user would read that as the outcome of their own statement.
+
+So the interpreter passes such errors, and the answer "no" (`Declined`), through `not_run`. The new error says that the
+statement was not run, and keeps the other effects, such as a lost transaction.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +15,7 @@ from ..output.console import Declined
 
 
 def not_run(error: Error) -> Error:
-    """The error, without what it says about a query of our own, such as the estimate, as if that were the statement."""
+    """Return the error without what it says about a query of our own. Other errors are returned unchanged."""
     if isinstance(error, Declined):
         return Declined("the statement was not run", statement=error.statement)
     if not (isinstance(error, Interrupted) or GOES_ON in error.details):

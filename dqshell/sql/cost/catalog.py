@@ -1,4 +1,12 @@
-"""Look up the tables and views that a statement names, with one round trip for each level of views."""
+"""Look up the tables and views that a statement names, with one round trip for each level of views.
+
+The estimate of a statement's work needs the columns and the key of each table, and the SQL of each view. Suppose that
+`recent` is a view of `books`. For `SELECT * FROM recent, authors`, the first round trip finds the view and `authors`,
+and the second finds `books`. No name is asked for twice.
+
+A stored table is an ordinary one, as opposed to a view or a virtual table. A folded name has its ASCII letters in lower
+case, because SQLite compares names that way.
+"""
 
 from __future__ import annotations
 
@@ -100,6 +108,7 @@ def _stored_table(schema: str, name: str, columns: Sequence[Sequence[Any]]) -> S
 
 
 def one_by_one(query: Query) -> Queries:
+    """Adapt a function that runs a single query, at the price of a round trip for each."""
     return lambda queries: [query(sql, []) for sql in queries]
 
 

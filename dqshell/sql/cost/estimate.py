@@ -1,6 +1,15 @@
 """Estimate how many combinations of rows a statement examines, from its plan and the sizes of its tables.
 
-All that is sent for this only reads, is bounded, and is harmless without the guards of a session.
+sql/long_statements.py asks the user before a statement whose work is huge. The sizes of the tables give an upper bound.
+Only if that is large are the tables sampled, for a closer estimate. The work is huge if both of these hold:
+
+- The statement examines more than 20 million combinations, or a join sorts or yields more than 1.5 million.
+- Its costliest loop examines more than three times as many rows as its largest table has.
+
+With 1,000 authors and 50,000 books, `SELECT * FROM authors, books` is huge. A plain scan of one table never is.
+
+The queries for the estimate only read, do a bounded amount of work, and are harmless even without the checks by which a
+session refuses statements that would crash a node.
 """
 
 from __future__ import annotations
@@ -36,7 +45,7 @@ class Estimate(NamedTuple):
 
     rows     the combinations of rows that it examines; below half a million, this may be only an upper bound
     joined   the name and size of each table in its costliest nest of loops, except those looked up by primary key
-    is_huge  it may run for long, and does far more than to read each of its tables once
+    is_huge  it may run for long, and does far more work than reading each of its tables once
     """
 
     rows: float

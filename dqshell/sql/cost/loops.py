@@ -1,4 +1,16 @@
-"""Estimate how many rows a single loop over a stored table finds."""
+"""Estimate how many rows a single loop over a stored table finds.
+
+SQLite runs a join as nested loops, one for each table. nests.py multiplies them, and asks this module about each:
+
+    SELECT ... FROM authors a JOIN books b ON b.author = a.id WHERE b.year > 2000
+    SEARCH b USING INDEX by_author (author=?)
+
+With 50 books for each author, one run of this loop visits 50 rows. If a tenth of all books is that new, 5 of them pass.
+
+The terms of a step are what its index is searched for, here `author=?`. The tests of a table are the conditions that
+need no other table, here `b.year > 2000`. An index answers a condition if its search finds only rows that meet it.
+`upper_bound` needs only the size of the table, and `measured` uses samples of it.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +50,7 @@ def is_lookup(step: PlanStep, table: StoredTable) -> bool:
 
 
 def upper_bound(step: PlanStep, source: QuerySource, size: int, context: LoopContext) -> Loop:
-    """What can be said without samples."""
+    """The most rows that the loop can find: one for a lookup by primary key, and otherwise the whole table."""
     assert source.table is not None
     may_have_list = any(condition.operator in ("IN", "") for condition in (*context.conditions, *source.tests))
     rows = 1 if is_lookup(step, source.table) and not may_have_list else max(size, 1)
@@ -48,7 +60,7 @@ def upper_bound(step: PlanStep, source: QuerySource, size: int, context: LoopCon
 def measured(
     step: PlanStep, source: QuerySource, size: int, samples: Samples, context: LoopContext, listed: float
 ) -> Loop:
-    """The likely rows. `listed`: those of the subquery after IN that follows the loop in the plan, or 1."""
+    """The likely rows, according to samples. `listed`: how many values an IN searches the index for."""
     table = source.table
     assert table is not None
     # The index is searched for literal values, which can be tried out, or for values from other loops.

@@ -1,4 +1,17 @@
-"""Add up the work of a plan: loops inside of each other multiply, and subqueries run once or for each row."""
+"""Add up the work of a plan: loops inside of each other multiply, and subqueries run once or for each row.
+
+A nest is the sequence of loops that make up one join, each inside the one before. With 1,000 authors who have 50 books
+each, this plan examines 51,000 rows:
+
+    SCAN authors                                      runs once, and visits 1,000 rows
+    SEARCH books USING INDEX by_author (author=?)     runs 1,000 times, and visits 50 rows each time
+
+loops.py estimates one run of a loop. A correlated subquery is multiplied by the rows that reach it, and any other
+counts once. A LIMIT cuts the work short only if nothing is sorted or grouped, and no condition of unknown effect can
+reject rows. The plan does not show limits and conditions, so they come from the outline of the query (outline.py). A
+label is the unique alias by which a step of the plan is matched with a table or subquery there. estimate.py judges the
+result, which is `CostModel.work`.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +56,7 @@ class _Nest:
     """Loops inside of each other, as far as they have been read."""
 
     is_grouped: bool
-    rows: float = 1  # that pass the innermost one
+    rows: float = 1  # the combinations of rows that pass the innermost loop
     loops: tuple[PlanStep, ...] = ()  # for a subquery, its own loops
     sources: tuple[QuerySource, ...] = ()
     once: QueryCost = field(default_factory=QueryCost)
@@ -57,7 +70,7 @@ class _Nest:
 
 
 class CostModel:
-    """Works out the cost of a plan. Without `samples`, that is an upper bound. What cannot be judged is one row."""
+    """Works out the cost of a plan. Without `samples`, it is an upper bound. An unknown source counts as one row."""
 
     def __init__(
         self, plan: PlanStep, outline: QueryOutline, sizes: dict[StoredTable, int], samples: Samples | None
@@ -65,8 +78,8 @@ class CostModel:
         self._outline = outline
         self._sizes = sizes
         self._samples = samples
-        self._makers = {step.label: step for step in plan.walk() if step.makes_table}
-        self._made: dict[str, QueryCost] = {}
+        self._makers = {step.label: step for step in plan.walk() if step.makes_table}  # they run subqueries
+        self._made: dict[str, QueryCost] = {}  # the cost of each of those subqueries, by its label
         self.work = self._query(plan, LoopContext(), inf)
 
     def _query(self, parent: PlanStep, context: LoopContext, wanted: float) -> QueryCost:
@@ -202,7 +215,7 @@ class CostModel:
         return GUESSED_ROWS if name in _SMALL_TABLES or name.startswith("pragma_") else 1
 
     def _searched(self, step: PlanStep, label: str, context: LoopContext) -> float:
-        """The rows of a subquery that have one value. Columns that cannot be traced are taken for a key."""
+        """The rows that one search in the result of a subquery finds; 1 if its columns lead to no stored table."""
         assert self._samples is not None
         for source in self._ungrouped_sources(label):
             columns = [source.outer_names.get(ColumnName(step.label, name), "") for name, _ in step.terms]
@@ -253,6 +266,6 @@ def _sorted(rows: float, wanted: float, sorts: list[PlanStep]) -> float:
 
 
 def _filters(conditions: Sequence[Condition]) -> int:
-    """How many conditions may reject any number of rows. That two columns differ is true for most."""
+    """How many conditions may reject any number of rows. `a <> b` does not count, as most rows meet it."""
     doubtful = [each for each in conditions if not (each.other and each.operator in ("<>", "!="))]
     return sum(2 if condition.operator == "BETWEEN" else 1 for condition in doubtful)

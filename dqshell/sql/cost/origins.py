@@ -4,7 +4,8 @@ A name alone does not tell. In this view, `name` has far more different values t
 
     SELECT copy.id, disk.name || '/' || copy.name AS name FROM disk JOIN copy ...
 
-So `id` has an origin, of which samples can be taken, and `name` has none.
+So `id` has an origin, of which samples can be taken, and `name` has none. outline.py traces the columns, so that the
+estimate of a join with a view can tell how many rows share a value. A label is its unique alias for an item of FROM.
 """
 
 from __future__ import annotations

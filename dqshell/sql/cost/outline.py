@@ -3,6 +3,12 @@
 A plan calls tables by their aliases, which need not be unique, and says nothing of limits, aggregates and filters. So
 the server explains a copy of the query, in which views are written out, and everything after a FROM has a label of its
 own. The label leads from a line of the plan back to the table and its SELECT. The copy is never run.
+
+    the query   SELECT b.year FROM books b WHERE b.author = 7 LIMIT 5
+    its copy    SELECT dqshell_0.year FROM books AS dqshell_0 WHERE dqshell_0.author = 7 LIMIT 5
+
+Here, `sources["dqshell_0"]` has the table `books` and the test `author = 7`, and its `select` has the limit 5. A test
+is a cheap condition that needs only one table. nests.py combines these facts with the plan, to estimate the work.
 """
 
 from __future__ import annotations
@@ -50,7 +56,7 @@ class Select:
         return not (self.aggregates or self.groups or self.needs_all_rows)
 
     def source_of(self, column: ColumnName | None) -> QuerySource | None:
-        """The one of its stored tables that has this column."""
+        """The source of this SELECT whose stored table has this column."""
         for source in self.sources:
             if column and source.table and column.table in ("", source.label) and source.table.has(column.name):
                 return source
@@ -216,7 +222,7 @@ class QueryOutline:
                     outer_names[ColumnName("", column.name)] = origin.name
 
     def _resolve(self, source: QuerySource, head: list[TreeNode], scope: _Scope) -> list[TreeNode]:
-        """Find out what a source is. Returns what stands for it in the copy."""
+        """Find out what a source is. Returns the nodes that replace it in the copy."""
         schema = head[0].name if len(head) > 1 else ""
         if not schema and source.name in scope.common_tables:
             source.query = scope.common_tables[source.name]

@@ -1,4 +1,13 @@
-"""Read the rows of EXPLAIN QUERY PLAN, as SQLite words them from 3.36 on."""
+"""Read the rows of EXPLAIN QUERY PLAN, as SQLite words them from 3.36 on.
+
+Each row has an id, the id of its parent, an unused number, and a text. `read_plan` makes a tree of them, from which
+nests.py estimates the work of a statement. The properties of a step interpret its text:
+
+    text                                              is_loop   label     terms
+    SCAN authors                                      True      authors   []
+    SEARCH books USING INDEX by_author (author=?)     True      books     [("author", "=")]
+    MATERIALIZE recent                                False     recent    []
+"""
 
 from __future__ import annotations
 

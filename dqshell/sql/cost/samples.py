@@ -1,5 +1,12 @@
 """Tell from samples of a table how many rows share a value, or pass a test.
 
+The estimate of a statement's work (loops.py, nests.py) needs both figures, but must not scan a large table for them. So
+the server examines the first and the last rows, and for `spread` also some from all over the table. For 50,000 books
+that are spread evenly over 1,000 authors, `spread(books, ["author"])` is Spread(values=1000, average=50, skew=1).
+
+A test is a condition that needs only this table, such as `year > 2000`. `passing` tries it on both ends of the table,
+and extrapolates. `found` counts the rows instead, if an index makes that cheap.
+
 A sample is limited in rows and in bytes, and no expression is evaluated on a row beyond those limits.
 """
 
@@ -39,7 +46,7 @@ class Spread(NamedTuple):
 
     values: float  # how many different ones there are
     average: float  # the rows for one value
-    skew: float  # how many times more rows share the value of a random row; 1 if no values prevail
+    skew: float  # the rows that share the value of a random row, divided by `average`; 1 if all are equally frequent
 
 
 class Samples:
@@ -103,7 +110,7 @@ class Samples:
         return rows
 
     def found(self, table: StoredTable, tests: Sequence[Condition]) -> float:
-        """The same for tests that an index may answer. In a large table, that is more exact than a sample."""
+        """Like `passing`, but count the rows with an index if possible. That is more exact than a sample."""
         size = self._sizes[table]
         if not tests or size <= 2 * _COMPARED_ROWS or any(test.operator not in _SEEKING for test in tests):
             return self.passing(table, tests)
@@ -166,7 +173,7 @@ def _sample(expression: str, columns: Sequence[str], rows: str, most: int, share
 
 
 def _passing(counts: Sequence[Sequence[float]], size: int) -> float:
-    """Conclude from the rows that have passed and were tested at each end to a table of this size."""
+    """Extrapolate to a table of this size. `counts` has the rows that passed and that were tested, for each end."""
     shares = [passed / tested for passed, tested in counts if tested]
     if not shares:
         return size
@@ -177,7 +184,7 @@ def _passing(counts: Sequence[Sequence[float]], size: int) -> float:
 
 
 def _spread(totals: dict[str, float], size: int) -> Spread:
-    """Conclude from the totals of _FREQUENCIES to a table of this size."""
+    """Extrapolate the totals of _FREQUENCIES to a table of this size."""
     different, rows = totals["different"], totals["rows"]
     scale = max(size / totals["sampled"], 1)
     # If the two ends have the same values, the rows between them have no others. If they share none, the number of

@@ -1,4 +1,13 @@
-"""Find out how many rows tables have, with a bounded amount of work."""
+"""Find out how many rows tables have, with a bounded amount of work.
+
+A plain count(*) reads the whole table. The estimate of a statement's work, and `import`, need only a rough size. So one
+query takes the first of these ways that works:
+
+1. Count the rows, if there are fewer than 100,000.
+2. Extrapolate from the rowids, if they are about as dense at both ends. If they run from 1 to 6,000,000, and 10,000
+   rows at each end take up 20,000 rowids, the table has about 3,000,000 rows.
+3. Count up to 2,000,000 rows.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +28,7 @@ def table_rows(query: Query, table: str) -> int:
 
 
 def sizing(table: StoredTable) -> str:
-    """A query for that number. The server evaluates only as much of it as the table needs."""
+    """A query for the number of rows. The server evaluates only as much of it as the table needs."""
     large = f"coalesce(({_from_rowids(table)}), ({counting(table.sql, _MAX_ROWS_IN_LONG_COUNT)}))"
     return f"SELECT coalesce(nullif(({counting(table.sql)}), {MAX_COUNTED_ROWS}), {large}) AS size"
 
@@ -30,7 +39,7 @@ def counting(rows: str, most: int = MAX_COUNTED_ROWS) -> str:
 
 
 def _from_rowids(table: StoredTable) -> str:
-    """Conclude the size from the range of the rowids, if they are about as dense at its end as at its beginning."""
+    """A query that estimates the size from the range of the rowids, if they are about as dense at both ends."""
     if not table.rowid:
         return "NULL"
     first, early, last, late = (

@@ -1,8 +1,16 @@
 """Follow the parameters whose values were computed from the data or the time.
 
-Such a parameter is fresh until a statement uses it, or anything is changed. While it is, a resumed run computes it
-again, which is the same as if the script had been slower. After that, a resumed run would need exactly the same value,
-so the parameter counts as a `ProcessState` (see ledger.py).
+This helps to decide where `--resume-from` can continue a script. Its items, the statements and commands, are numbered:
+
+    1  .parameter set :last "(SELECT max(id) FROM t)"
+    2  INSERT INTO t VALUES (:last + 1);
+    3  INSERT INTO log VALUES (:last);
+
+A run that resumes at item 2 can compute :last again, which is the same as if the script had been slower. A run that
+resumes at item 3 cannot, because it would get another value than item 2 has used.
+
+So such a parameter is called fresh until a statement uses it, or anything is changed. After that, it counts as a
+`ProcessState`: something that a resumed run lacks (see ledger.py).
 """
 
 from __future__ import annotations
@@ -14,7 +22,7 @@ _KIND = "parameter"
 
 
 class ComputedValues:
-    """Keeps a state in `needs` for each of them that is no longer fresh."""
+    """Keeps a `ProcessState` in `needs` for each computed parameter that is no longer fresh."""
 
     def __init__(self, needs: Needs) -> None:
         self.needs = needs
@@ -23,7 +31,7 @@ class ComputedValues:
 
     @property
     def names(self) -> list[str]:
-        """Those of the parameters that are no longer fresh."""
+        """The names of the parameters that are no longer fresh."""
         return self.needs.names(_KIND)
 
     @property
@@ -31,7 +39,11 @@ class ComputedValues:
         return [self.needs.states[_KIND, name] for name in self.names]
 
     def set(self, name: str, expression: str, state: ProcessState, is_constant: bool, uses_state: bool) -> bool:
-        """An item sets a parameter. `state` is what that would be. Returns whether the item can be repeated for now."""
+        """Note that an item sets a parameter. Returns whether a resumed run can repeat the item, for now.
+
+        `state` stands for the value if it cannot be computed again. `uses_state`: the expression reads something that a
+        resumed run lacks, such as a temporary table.
+        """
         keys = _keys(expression)
         for key in keys:
             uses_state |= self.needs.use((_KIND, key), state.made_at)
@@ -65,7 +77,7 @@ class ComputedValues:
             self.needs.use((_KIND, name), number)
 
     def end_freshness(self, number: int) -> list[int]:
-        """Behind this item, none is fresh. Returns the numbers of the items that can no longer be repeated."""
+        """End the freshness of all parameters at this item. Returns the items that can no longer be repeated."""
         for name, what in self._fresh.items():
             self.needs.states[_KIND, name] = ProcessState(number, what)
         items = self._fresh_items
@@ -74,5 +86,5 @@ class ComputedValues:
 
 
 def _keys(sql: str) -> list[str]:
-    """The names under which the values of its parameters may be stored."""
+    """The names under which the values of the parameters in this SQL may be stored: both ":last" and "last"."""
     return [key for name in numbered_names(sql) if name for key in (name, name[1:])]

@@ -1,14 +1,16 @@
 """Track the state that each item of a script leaves behind, to decide where another process can resume the script.
 
+An item is a statement or a dot-command. `--resume-from N` runs a script from the item number N on, which the code calls
+`first`. What an earlier item has left is one of three things:
+
+- It is in a database or a file, and stays there, like the row of an INSERT. The item is skipped.
+- It is in the process or its connection, and follows from the item's text, like `.mode csv` or
+  `PRAGMA foreign_keys=OFF`. The item is repeated: see `repeats`.
+- It is in the process or its connection, and cannot be made again, like a temporary table or last_insert_rowid(). That
+  is a `ProcessState`. The script can be resumed after the item only if the rest does not use it.
+
 The ledger goes by the text of the items alone. So the run that stops, and offers a number, comes to the same verdict as
-the run that is given this number, and has skipped the items.
-
-What an item leaves is one of three things:
-
-- It is in a database or a file, and stays there. The item is skipped.
-- It is in the process or its connection, and follows from the item's text. The item is repeated: see `repeats`.
-- It is in the process or its connection, and cannot be made again. That is a `ProcessState`. The script can be resumed
-  behind the item only if the rest does not use it.
+the run that is given this number, and has skipped the items. commands/sql/resuming.py keeps the ledger of a run.
 """
 
 from __future__ import annotations
@@ -30,7 +32,7 @@ if TYPE_CHECKING:
 
 _T = TypeVar("_T")
 
-# A kind of states, and single states.
+# The kind of the states for last_insert_rowid() and the other counters, and the keys of states that exist only once.
 _COUNTER = "counter"
 _PENDING_PRAGMA = ("PRAGMA that waits for a VACUUM", "")
 _LAST_STATEMENT = ("last statement", "")
@@ -68,7 +70,7 @@ class Ledger:
     """Call `begin` for each item, and then the methods that say what it does.
 
     place       that of the current item
-    repeats     by the number of the item, for those before `first`
+    repeats     what a resumed run must do again, by the number of the item; only for those before `first`
     obstacle    why the script cannot be resumed anywhere behind the item `obstacle_at`; or ""
     reports     the dot-commands that are on, and write something about each statement
 
@@ -107,7 +109,7 @@ class Ledger:
         self._written: dict[str, int] = {}  # files, and the last item that wrote each
 
     def copy(self) -> Ledger:
-        """A ledger for items that have not run yet."""
+        """An independent copy, to which items can be described before they run."""
         other = _copied(self)
         other.needs = _copied(self.needs)
         if self._temporary is not None:
@@ -120,7 +122,7 @@ class Ledger:
 
     @property
     def is_skipping(self) -> bool:
-        """Whether another run has carried out the current item."""
+        """Whether the current item comes before `first`, so that an earlier run has carried it out."""
         return self.number < self._first
 
     @property

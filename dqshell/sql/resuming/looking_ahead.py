@@ -1,4 +1,18 @@
-"""Look through the rest of the input, to see whether it needs something that a resumed run would lack."""
+"""Look through the rest of the input, to see whether it needs something that a resumed run would lack.
+
+An item is a statement or a dot-command, and `--resume-from` begins a script at the item `first`. Suppose that this
+script fails at item 2:
+
+    1  CREATE TEMP TABLE ids AS SELECT id FROM t;
+    2  DELETE FROM log;
+    3  DELETE FROM t WHERE id IN ids;
+
+Only item 3 shows that the script cannot be resumed at 2. So commands/sql/resuming.py has the remaining items, and the
+scripts that they `.read`, described to a copy of the ledger (ledger.py), without running them.
+
+If the rest cannot be read yet, it may need anything that the resumed run lacks. That is tolerated only for a guarded
+state, which is one whose absence makes a statement fail, instead of silently doing something else.
+"""
 
 from __future__ import annotations
 
@@ -100,7 +114,7 @@ class LookAhead:
         self._depth -= 1
 
     def _describe_file(self, path: str) -> None:
-        """Look at a file, or at the output of a |COMMAND that only prints files."""
+        """Describe the items of a file, or of the output of a |COMMAND that only prints files."""
         is_command = path.startswith("|")
         files = files_printed(path[1:]) if is_command else [path]
         if files is None or not (is_command or os.path.isfile(path)) or any(map(self._may_change, files)):
@@ -112,7 +126,7 @@ class LookAhead:
             raise InputNotVisible from None
 
     def _may_change(self, path: str) -> bool:
-        """Whether the file may be another one when its turn comes."""
+        """Whether an item may change the file before its turn comes."""
         ledger = self._ledger
         if ledger.has_written(path, self._first):
             return True

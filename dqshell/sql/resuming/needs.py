@@ -1,11 +1,17 @@
-"""Track what earlier items of a script have left for later ones, and a resumed run would lack."""
+"""Track what earlier items of a script have left for later ones, and a resumed run would lack.
+
+The items of a script are its statements and dot-commands, numbered from 1 on. A run with `--resume-from` begins at the
+item `first`, in a new process and on a new connection. Suppose that item 3 creates a temporary table, which item 8 uses
+for the last time. Then `missed(first)` returns that table for each `first` from 4 to 8, and the script must not be
+resumed there. ledger.py decides which states an item makes and uses.
+"""
 
 from __future__ import annotations
 
 from typing import NamedTuple
 
 Key = tuple[str, str]
-"""A kind of state, and its name."""
+"""A kind of state, and its name, such as ("counter", "last_insert_rowid")."""
 
 
 class ProcessState(NamedTuple):
@@ -42,7 +48,7 @@ class Needs:
         self.states = {key: state for key, state in self.states.items() if key[0] not in kinds}
 
     def forget_uses(self) -> None:
-        """Nobody will resume before the next item."""
+        """Forget the uses so far. Call it if the script will not be resumed before its next item."""
         self._last_uses.clear()
 
     def lacking(self, first: int) -> list[ProcessState]:
@@ -50,5 +56,5 @@ class Needs:
         return [state for state in self.states.values() if state.made_at < first]
 
     def missed(self, first: int) -> ProcessState | None:
-        """A state that such a run would lack, although one of its items has used it."""
+        """A state that was made before the item `first`, and used by that item or a later one; or None."""
         return next((state for state, last in self._last_uses.items() if state.made_at < first <= last), None)

@@ -1,4 +1,13 @@
-"""Recognize the few shell commands for which the effect of a second run is known. Nothing is assumed of others."""
+"""Recognize the few shell commands for which the effect of a second run is known. Nothing is assumed of others.
+
+A script can run shell commands, as in `.read '|zcat dump.sql.gz'` or `.output '|gzip >> out.gz'`. If the script is
+resumed with `--resume-from`, such a command may run a second time. These functions tell from its words what that does:
+
+    files_printed("zcat dump.sql.gz")     ["dump.sql.gz"]: it prints the same again, unless that file has changed
+    replaces_file("sort > out.txt")       True: the second run overwrites what the first one wrote
+    can_be_continued("gzip >> out.gz")    True: the second run appends the rest
+    files_changed("cp a.sql b.sql")       ["b.sql"]
+"""
 
 from __future__ import annotations
 
@@ -20,8 +29,7 @@ _OPERATORS = "();<>|&"
 
 
 def files_printed(line: str) -> list[str] | None:
-    """If the command prints only what follows from its own text and from files: the words that may name those files.
-    Otherwise None."""
+    """The words that may name the command's input files; None if its output may depend on anything else."""
     if "`" in line or "$" in re.sub(r"'[^']*'", "", line):
         return None
     words = _words(line)

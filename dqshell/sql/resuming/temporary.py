@@ -1,4 +1,16 @@
-"""Follow temporary objects and attached databases through the text of a script."""
+"""Follow temporary objects and attached databases through the text of a script.
+
+They exist only on one connection, so a script that is continued with `--resume-from` lacks them. The ledger (ledger.py)
+reports each item, which is a statement or a dot-command, to the tracker:
+
+    1  CREATE TEMP TABLE ids(id);         makes a `ProcessState`
+    2  DELETE FROM t WHERE id IN ids;     uses it, so the script cannot be resumed here
+    3  DROP TABLE ids;                    uses and ends it, so the script can be resumed from 4 on
+
+A table, view or index counts as used if a statement has its name as a token. An attached database counts as used by any
+statement that works on tables, and a temporary trigger by any of those that may write. A ROLLBACK brings back the
+objects that existed when the transaction began.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +25,7 @@ _UNNAMED = "temporary trigger or attached database"  # it also acts on statement
 
 
 class TemporaryTracker:
-    """Keeps a state in `needs` for each of them. In doubt, an object still exists, and is used."""
+    """Keeps a state in `needs` for each object. If the text leaves it open, the object counts as existing and used."""
 
     def __init__(self, needs: Needs) -> None:
         self.needs = needs
@@ -76,6 +88,7 @@ class TemporaryTracker:
         self.needs.states.update(self._before_transaction)
 
     def roll_back_partly(self) -> None:
+        """Follow a ROLLBACK TO. Any object that the transaction has dropped may exist again."""
         self.needs.states.update(self._dropped)
 
     def disconnected(self) -> None:

@@ -1,4 +1,12 @@
-"""Read a script so that the items after the current one can be looked at before their turn."""
+"""Read a script so that the items after the current one can be looked at before their turn.
+
+An item is a statement or a dot-command, and a piece is the text that was read at once. Before dqshell offers to resume
+a failed script, looking_ahead.py checks whether the rest needs something that a new process would lack. But a script
+may come from a pipe, which can be read only once.
+
+So the interpreter iterates over a `ScriptPieces`. Its method `further` reads up to 16 MiB ahead, and keeps those pieces
+until the iteration reaches them. An error that occurs while reading ahead is also kept until its turn.
+"""
 
 from __future__ import annotations
 
@@ -64,8 +72,10 @@ class ScriptPieces:
         return items
 
     def further(self, may_wait: bool) -> Iterator[Item]:
-        """The items after those `at_hand`. Raises InputNotVisible if there are too many, or if they are yet to be
-        written and it may not wait for that."""
+        """The items after those `at_hand`.
+
+        Raises InputNotVisible if there are too many, or if a pipe is still being written and `may_wait` is false.
+        """
         size = 0
         for text, items in list(self._ahead):
             size += len(text)

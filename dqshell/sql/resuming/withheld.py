@@ -1,6 +1,11 @@
 """Record the statements at which a script must not be resumed, for reasons that only the failed run has seen.
 
-The text of a script does not show that a run has gone on after an error, or how far it has written a file.
+The text of a script does not show that a run has gone on after an error, or how far it has written a file. Suppose that
+statement 7 finds no leader, but the script goes on because of `.bail off`, and the later statements are applied. Then
+`--resume-from 7` would apply those twice.
+
+So the failed run withholds that number: it does not offer it, and stores the reason in a file in dqshell's state
+directory. commands/sql/resuming.py refuses a later run that is given the number anyway.
 """
 
 from __future__ import annotations
@@ -29,7 +34,7 @@ class WithheldRecord:
             return ""
 
     def replace(self, reasons: dict[int, str]) -> None:
-        """Keep these reasons in place of earlier ones, if that is possible. No number was offered in any case."""
+        """Store these reasons in place of earlier ones. A failure is ignored, as the numbers were never offered."""
         if not reasons:
             directories.remove(self.path)
             return
