@@ -1,4 +1,13 @@
-"""Read what the SET clause of a statement assigns."""
+"""Read what the SET clause of a statement assigns.
+
+`undo` needs to know which columns a trigger sets to the current time, and driver/bound/ which columns an UPDATE
+changes:
+
+    UPDATE t SET hits = hits + 1, updated_at = datetime('now') WHERE id = 7
+
+For this statement, `assignments` yields ("hits", False) and ("updated_at", True). The names are folded, which means
+that their ASCII letters are in lower case.
+"""
 
 from __future__ import annotations
 

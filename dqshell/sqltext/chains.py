@@ -1,10 +1,15 @@
-"""Write an expression that has a term for each column of a table."""
+"""Write an expression that has a term for each column of a table, however many columns there are.
+
+SQLite parses `a AND b AND c ...` into a tree that is one level deeper for each term, and refuses a depth of more than
+1,000. A table can have more columns than that. So `import`, `export` and `undo` build such expressions with `joined`,
+which turns 250 terms into `(100 terms) AND (100 terms) AND (50 terms)`.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
-_MAX_CHAINED_OPERATORS = 100  # SQLite refuses an expression that is more than 1,000 deep
+_MAX_CHAINED_OPERATORS = 100
 
 
 def joined(operator: str, terms: Sequence[str]) -> str:

@@ -1,4 +1,14 @@
-"""Take a WHERE or ON clause apart, and recognize the simple comparisons in it."""
+"""Take a WHERE or ON clause apart, and recognize the simple comparisons in it.
+
+sql/cost/ needs the single conditions to estimate how many rows a query finds. The input is a list of the nodes of
+tree.py. `b.year >= 1990 AND b.author = a.id` has two conditions:
+
+    column     operator   other   sql
+    b.year     >=         None    year >= 1990
+    b.author   =          a.id    author = id
+
+A clause with an OR or a CASE outside of parentheses stays one condition, without a column or an operator.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +24,7 @@ _CHEAP_FUNCTIONS = frozenset("COALESCE DATE DATETIME IFNULL INSTR LENGTH LOWER S
 
 
 class ColumnName(NamedTuple):
-    """Both names are folded. `table` is "" if none is given."""
+    """A column as a query names it, with ASCII letters in lower case. `table` is "" if none is given."""
 
     table: str
     name: str
@@ -24,7 +34,7 @@ class Condition(NamedTuple):
     """One of the conditions that AND connects.
 
     column, operator  what it begins with, if it has that form; the operator in capitals, such as "<=" or "NOTIN"
-    other             the column after the operator, if nothing else stands there
+    other             the column after the operator, if nothing else follows
     columns           all that it reads; None stands for a subquery, or a function that may be costly
     sql               its text without the names of tables
     """
@@ -77,7 +87,10 @@ def _comparison(nodes: Sequence[TreeNode]) -> Condition:
 
 
 def _columns(nodes: Sequence[TreeNode]) -> Iterator[ColumnName | None]:
-    """A keyword that is not known here passes for a column, which no table has."""
+    """Yield each column that the nodes read, and None for a subquery or a function that may be costly.
+
+    A keyword that is not known here is yielded like a column. No table has such a column.
+    """
     for place, node in enumerate(nodes):
         after = word_at(nodes, place + 1)
         if node.is_subquery:

@@ -1,4 +1,9 @@
-"""Find the calls of SQLite's counters: the functions that tell what earlier statements of the connection have done."""
+"""Find the calls of SQLite's counters: the functions that tell what earlier statements of the connection have done.
+
+They are last_insert_rowid(), changes() and total_changes(). Their values belong to one connection. So they can be wrong
+after a reconnect, in a resumed script, or after a batch that was rolled back, and the code for those cases must know
+whether a statement such as `INSERT INTO item VALUES (last_insert_rowid())` depends on them.
+"""
 
 from __future__ import annotations
 

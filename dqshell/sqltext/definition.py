@@ -1,5 +1,11 @@
 """Tell from the tokens of a CREATE statement what SQLite's PRAGMAs do not show.
 
+    table = Definition("CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT, a UNIQUE ON CONFLICT REPLACE)")
+    table.has_autoincrement    # True
+    table.conflict_actions     # {"REPLACE"}
+
+Callers usually get a `Definition` from a row of the schema, as `SchemaObject.definition` (schema.py).
+
 Comments, names and text values never count, even if they spell a keyword.
 """
 
@@ -97,7 +103,7 @@ class Definition:
 def conflict_actions(sql: str) -> frozenset[str]:
     """The actions that any SQL names for a violated constraint, such as "FAIL".
 
-    They stand in ON CONFLICT FAIL, INSERT OR FAIL, UPDATE OR FAIL and RAISE(FAIL, ...). REPLACE INTO counts, too.
+    They occur in ON CONFLICT FAIL, INSERT OR FAIL, UPDATE OR FAIL and RAISE(FAIL, ...). REPLACE INTO counts, too.
     """
     actions = set()
     before = ("", "")

@@ -1,4 +1,12 @@
-"""Tell from the text of an expression what its value depends on."""
+"""Tell from the text of an expression what its value depends on.
+
+A resumed script runs `.parameter set NAME EXPRESSION` again, and must know whether it gets the same value:
+
+    constant       2 * 21         date('2024-05-01', '+1 day')
+    not constant   random()       date('now')        (SELECT max(id) FROM t)
+
+That command also takes plain text in place of an expression, so the input here need not be valid SQL.
+"""
 
 from __future__ import annotations
 

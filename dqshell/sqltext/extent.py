@@ -1,4 +1,13 @@
-"""Tell whether a statement destroys or overwrites a whole table, column or other object, rather than chosen rows."""
+"""Tell whether a statement destroys or overwrites a whole table, column or other object, rather than chosen rows.
+
+sql/destructive.py asks for confirmation before such a statement. Only the text is examined:
+
+    DELETE FROM t WHERE id = 7                    chosen rows
+    DELETE FROM t WHERE 1 = 1                     the whole table, like a DELETE without WHERE
+    UPDATE t SET a = u.a FROM u WHERE u.id = 7    the whole table, because the condition names no column of t
+    REPLACE INTO t SELECT * FROM u                the whole table, because any row may be overwritten
+    ALTER TABLE t DROP COLUMN a                   a whole column
+"""
 
 from __future__ import annotations
 
@@ -67,7 +76,7 @@ def _condition(words: Sequence[str]) -> list[str] | None:
 
 
 def _has_unqualified_name(condition: Sequence[str]) -> bool:
-    """Whether a name stands without its table, so that it may be a column of any."""
+    """Whether the condition has a name without a table before it, which may be a column of any table."""
     padded = ["", *condition, ""]
     for before, word, after in zip(padded, condition, padded[2:], strict=False):
         is_name = word[0].isalpha() or word[0] in '_"`[' or not word[0].isascii()

@@ -2,6 +2,7 @@
 
 A script may have 100,000 statements like `UPDATE t SET a = 'x' WHERE id = 7`. All have the form
 `UPDATE t SET a = ? WHERE id = ?`, so what is found out about the tokens of one holds for the others, too.
+sql/batches.py relies on that when it combines the statements of a script into one request.
 """
 
 from __future__ import annotations

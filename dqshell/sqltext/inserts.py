@@ -1,4 +1,11 @@
-"""Read INSERT statements, as far as is needed to join the rows of several into one."""
+"""Read INSERT statements, as far as is needed to join the rows of several into one.
+
+One INSERT with many rows is faster than many with one row each. `executemany` and the batches of a script
+(sql/batches.py) therefore repeat only the row, and must know where it is:
+
+    INSERT INTO t(a, b) VALUES (?, ?) ON CONFLICT DO NOTHING
+    |--------- head ---------| |row-| |------ behind ------|
+"""
 
 from __future__ import annotations
 
@@ -86,7 +93,8 @@ def plain_words(sql: str) -> set[str] | None:
     This is for the rows of a dump, whose tokens would take longer to read than the rows take to insert. Digits separate
     words here. So no keyword is missed, but one may be found in a name such as in2.
     """
-    # Every other piece is a literal, as long as nothing else can contain a quote. The first such thing is found.
+    # Every second piece is a literal, unless a quoted name or a comment contains a quote. But the first of those would
+    # begin in a piece of code, where _NOT_PLAIN finds it.
     code = " ".join(sql.split("'")[::2])
     if any(mark in code for mark in _NOT_PLAIN):
         return None

@@ -1,7 +1,15 @@
 """Remove the values from SQL, and from a server's text about it, so that both can go into a public ticket.
 
+The driver's trace (driver/node/trace_text.py) shows statements and failures in this form:
+
+    UPDATE users SET token = 'secret' WHERE id = 7    UPDATE users SET token = <text> WHERE id = <number>
+    near "secret": syntax error                       near <text>: syntax error
+
 Keywords, the names of the schema and the names of parameters stay. Where a token may be either a name or a value, it is
 masked.
+
+Servers quote values in many failures: in syntax errors, in errors of JSON and full-text search, and in whatever a
+trigger raises. So only the texts in _KNOWN_FAILURES are shown, and the part for each * in them is masked.
 """
 
 from __future__ import annotations
@@ -116,8 +124,6 @@ def _takes_name_as_text(before: list[str], after: str) -> bool:
     return before[0] == "(" and before[1] in ("ABORT", "FAIL", "ROLLBACK") and before[2] == "," and after == ")"
 
 
-# Servers quote values in many texts: `near "secret": syntax error`, errors of JSON and full-text search, whatever a
-# trigger raises. So only known texts are shown, and each * in them is masked.
 _KNOWN_FAILURES = """\
 not leader
 leadership lost

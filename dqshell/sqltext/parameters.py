@@ -1,4 +1,12 @@
-"""Find the parameters of a statement."""
+"""Find the parameters of a statement.
+
+The protocol sends values only by position, so a client must number the parameters exactly as SQLite does. The sign of a
+parameter is its first character: one of ? : @ $ #. Signs in strings, quoted names and comments do not count.
+
+    SELECT :a, ?, ?4, :a, ':b'
+    parameter_names    [":a", "?", "", "?4"]
+    numbered_names     [":a", "?2", "", "?4"]
+"""
 
 from __future__ import annotations
 

@@ -1,12 +1,14 @@
 """The regular expressions for quotes and comments in SQL, as SQLite reads them (src/tokenize.c).
 
 They are parts to build patterns from: none captures, and none depends on a flag.
+
+A run reaches from one quote to the next, so the string 'it''s' consists of two runs. NO_CODE matches every string,
+quoted name and comment. A pattern such as `{NO_CODE}|(word)` therefore captures the word only where it is code.
 """
 
 BLOCK_COMMENT = r"/\*(?s:.*?)(?:\*/|\Z)"
 COMMENT = rf"--[^\n]*|{BLOCK_COMMENT}"
 
-# From one quote to the next. A doubled quote ends one such run and begins another, which is enough to skip them.
 STRING_RUN = "'[^']*'"
 _NAME_RUNS = ('"[^"]*"', "`[^`]*`", r"\[[^\]]*\]")
 QUOTED_RUN = "|".join((STRING_RUN, *_NAME_RUNS))

@@ -1,4 +1,9 @@
-"""Sort SQLite's PRAGMAs by what they do."""
+"""Sort SQLite's PRAGMAs by what they do.
+
+Their syntax does not tell: `PRAGMA table_info(t)` only reads, `PRAGMA foreign_keys(1)` sets something on the
+connection, and `PRAGMA user_version(1)` writes to the database. statement.py looks the name up in these sets, to decide
+whether a PRAGMA may change something, and whether it returns rows. A name can be in several sets.
+"""
 
 # PRAGMAs that only read, with or without an argument.
 READING_PRAGMAS = frozenset(

@@ -1,4 +1,13 @@
-"""Turn a write into the query that finds its rows. Servers explain a write only with the write lock, or not at all."""
+"""Turn a write into the query that finds its rows.
+
+The estimates of a statement's work (sql/cost/, driver/bound/) need its plan. But servers explain a write only with the
+write lock, or not at all. So the estimates ask for the plan of a query that reads the same rows:
+
+    DELETE FROM t WHERE a > 1              SELECT 1 FROM "t" WHERE a > 1
+    UPDATE t SET a = b + 1 WHERE id = 7    SELECT NULL = b + 1 FROM "t" WHERE id = 7
+    INSERT INTO t SELECT * FROM u          SELECT * FROM u
+    INSERT INTO t VALUES (1)               (none)
+"""
 
 from __future__ import annotations
 

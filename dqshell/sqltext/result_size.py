@@ -1,4 +1,13 @@
-"""Tell from the text of a query whether its result is certainly small, or may have no end."""
+"""Tell from the text of a query whether its result is certainly small, or may have no end.
+
+A server sends a large result in several frames. If the connection closes in between, the result is cut, and on some
+releases the query stays open on the node. driver/node/cut_results.py prevents that by reading the rest first. It uses
+these checks to judge the risk of a query:
+
+    SELECT 1                    is_constant: it ends at once
+    SELECT count(*) FROM t      has_small_result: it may take long, but its result fits into one frame
+    WITH ... SELECT ...         may_be_recursive: it may never end
+"""
 
 from __future__ import annotations
 

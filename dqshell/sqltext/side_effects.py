@@ -5,7 +5,8 @@ A statement names one table, but may change many:
     CREATE TABLE item(owner REFERENCES person ON DELETE CASCADE);
     CREATE TRIGGER noted AFTER DELETE ON item BEGIN INSERT INTO log VALUES (old.owner); END;
 
-Here, `DELETE FROM person` also deletes from `item`, and inserts into `log`. `INSERT INTO person` does neither.
+Here, `DELETE FROM person` also deletes from `item`, and inserts into `log`. `INSERT INTO person` does neither. The
+driver's work-arounds (driver/quirks/) need this, for example to tell what a failed statement may have left behind.
 
 The answer errs towards too many tables. It does not evaluate the conditions of triggers, and assumes that foreign keys
 and recursive triggers are on. A temporary table and a stored one with the same name count as one. All names are folded.

@@ -1,7 +1,13 @@
 """Split SQL into statements by the rule of SQLite's `sqlite3_complete` (src/complete.c).
 
 A semicolon ends a statement, except in a string, a quoted name, a comment, or the body of a CREATE TRIGGER, which ends
-with `; END ;`. Text may arrive in pieces that are cut anywhere. Each piece is scanned once.
+with `; END ;`. Text may arrive in pieces that are cut anywhere. Each piece is scanned once:
+
+    splitter.feed("SELECT 1; SELECT 'a;")    # returns SELECT 1; `open` is "string"
+    splitter.feed("b';")                     # returns SELECT 'a;b'
+
+Calling sqlite3_complete itself after each line would take quadratic time for a long statement. sql/script.py builds on
+this module, and adds the dot-commands. `_one_a_line` and `_take_whole_statements` only save time.
 """
 
 from __future__ import annotations
@@ -102,7 +108,7 @@ def skip_plain_text(sql: str) -> int:
 
 
 def _one_a_line(text: str) -> Sequence[str]:
-    """The statements of a text with exactly one on each line, as in dumps; empty if the text needs a closer look."""
+    """The statements of a text with exactly one on each line, as in dumps; empty if the text must be scanned."""
     if not text.endswith(";\n") or text[0] in " \t\r\f;" or _begins_late(text):
         return ()
     statements = text.split(";\n")

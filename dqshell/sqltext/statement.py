@@ -1,6 +1,13 @@
 """Tell from the text of a statement what it does.
 
-A statement counts as a read only if that is certain. In doubt, it may write.
+The driver must know that before it sends the statement, to choose the request, and later to decide whether it may be
+sent again after a failure. A statement counts as a read only if that is certain. In doubt, it may write.
+
+    statement                     reads   yields_rows   is_local   lasts   writes
+    SELECT 1                      yes     yes
+    DELETE FROM t RETURNING id            yes                      yes     yes
+    CREATE TEMP TABLE t(a)                              yes
+    BEGIN                                                          yes
 """
 
 from __future__ import annotations
@@ -88,7 +95,7 @@ class Statement:
         return target_of(self.sql, self.verb)
 
     def mentions(self, text: str) -> bool:
-        """Whether this text, given in small letters, stands anywhere in it, even in a comment or a value.
+        """Whether this text, given in small letters, occurs anywhere in the SQL, even in a comment or a value.
 
         That decides nothing. It only saves the time for reading the tokens of a statement that cannot be concerned.
         """

@@ -1,4 +1,11 @@
-"""Select from the result of a query, whatever its columns are called."""
+"""Select from the result of a query, whatever its columns are called.
+
+Backups, exports and the driver wrap a given query in another one. They cannot use the names of its columns, which may
+be expressions, or occur twice. So the columns are renamed by position. `Subquery("SELECT a, a FROM t", 2)` makes this
+of `select("max(c1)")`:
+
+    WITH dqshell_rows(c0, c1) AS (SELECT a, a FROM t) SELECT max(c1) FROM dqshell_rows
+"""
 
 from __future__ import annotations
 

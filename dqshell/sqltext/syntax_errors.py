@@ -2,7 +2,10 @@
 
 A token may occur many times. SQLite's parser reads from left to right, and stops at the first token that cannot
 follow. So the place is the end of the shortest beginning of the statement for which this machine's SQLite has the same
-complaint.
+complaint. output/caret.py then points at it:
+
+    SELECT a FROM t WHERE b IN (SELECT FROM u)
+                                       ^
 """
 
 from __future__ import annotations
@@ -25,7 +28,7 @@ _REACHED_STOP = f'unrecognized token: "{_STOP}"'
 # Tokens of SQLite that `spans` takes apart.
 _COMPOUND = re.compile(r"->>?|<[=><]|>[=>]|[=!]=|\|\||[xX]'[^']*'?|[\d.]+[eE][-+]\d\w*")
 
-# Where these may stand depends on the version of SQLite, which may be another on the server, or on the next token.
+# Where these are allowed depends on the version of SQLite, which may be another on the server, or on the next token.
 _AMBIGUOUS = frozenset("> DISTINCT FILTER MATERIALIZED ORDER OVER RETURNING WINDOW".split())
 
 

@@ -1,4 +1,11 @@
-"""Find the table that a statement changes or the object that it creates, alters or drops; and the tables it reads."""
+"""Find the table that a statement changes or the object that it creates, alters or drops; and the tables it reads.
+
+    INSERT OR IGNORE INTO main.log SELECT * FROM a JOIN b
+
+Here, the target is the table `log` in the schema `main`, with the conflict action IGNORE, and `tables_read` yields `a`
+and `b`. Most callers get the target as `Statement.target` (statement.py). Only the text is read: nothing checks that
+the tables exist, and views and triggers are not followed.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +33,7 @@ class StatementTarget(NamedTuple):
     name            the name of the table or object
     on_conflict     the word after OR, such as "IGNORE"; "REPLACE" for that statement; or ""
     is_conditional  it says IF EXISTS, or IF NOT EXISTS
-    begin, end      where the name stands in the text, with its schema
+    begin, end      the offsets of the name in the text, with its schema
     """
 
     kind: str

@@ -1,4 +1,14 @@
-"""Cut the text of a statement into tokens."""
+"""Cut the text of a statement into tokens.
+
+All analysis of SQL begins here, so that a keyword in a string or a comment is never taken for code. There are three
+views of a text such as `select f('x') /* y */;`:
+
+    tokens        SELECT, F, (, 'x', )    with words in capitals, to compare them with keywords
+    spans         each token as it was written, with its offset; also the comment and the semicolon
+    read_tokens   the same without comments, as `Token`s that also know how deep in parentheses they are
+
+This is simpler than SQLite's tokenizer: an operator such as <= is two tokens, and so is a blob such as x'00'.
+"""
 
 from __future__ import annotations
 
@@ -88,7 +98,7 @@ def called_functions(words: Iterable[str]) -> frozenset[str]:
 
     A table before the list of its columns is not, so `INSERT INTO changes(a)` does not call changes().
     """
-    upper = ["", "", *(word.upper() for word in words)]  # so that two words stand before each
+    upper = ["", "", *(word.upper() for word in words)]  # so that each has two words before it
     if upper[2:4] == ["CREATE", "INDEX"] or upper[2:4] == ["CREATE", "UNIQUE"]:
         upper = ["TABLE" if word == "ON" else word for word in upper]  # an index has no join
     functions = set()

@@ -1,4 +1,10 @@
-"""Read SQL as a tree of tokens and parentheses, which can be edited and written out again."""
+"""Read SQL as a tree of tokens and parentheses, which can be edited and written out again.
+
+This is enough to find the clauses of a query and to rewrite them, as the estimates of a statement's work do, without a
+grammar of SQL. `read_tree("a IN (1, 2)")` returns three nodes: `a`, `IN`, and a GROUP with `1`, `,` and `2` inside.
+`split` and `items` cut only the top level of a list of nodes, so they pass over the keywords and commas of a subquery.
+`written` turns nodes into SQL again, without comments.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +22,7 @@ class TreeNode:
     """A token; or, with the text GROUP, a pair of parentheses and what is `inside` of them."""
 
     text: str
-    is_apart: bool = True  # a blank stands before it
+    is_apart: bool = True  # it is written with a blank before it
     inside: list[TreeNode] = field(default_factory=list)
 
     @property

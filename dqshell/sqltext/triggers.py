@@ -1,4 +1,12 @@
-"""Read the CREATE statement of a trigger."""
+"""Read the CREATE statement of a trigger.
+
+No PRAGMA tells when a trigger fires or what it does. Whoever follows a write through triggers, such as side_effects.py,
+needs both:
+
+    CREATE TRIGGER noted AFTER UPDATE OF price ON item WHEN new.price > 0 BEGIN INSERT INTO log VALUES (new.id); END
+
+This trigger has the event "UPDATE", the column "price", the condition `new.price > 0`, and the INSERT as its only step.
+"""
 
 from __future__ import annotations
 

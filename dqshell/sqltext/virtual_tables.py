@@ -3,8 +3,9 @@
     CREATE TABLE pages(slug TEXT PRIMARY KEY, body);
     CREATE VIRTUAL TABLE search USING fts5(body, content=pages);
 
-Here, `search` has the words of each row of `pages`, under its rowid. If `pages` gets other rows or other rowids behind
-its back, a search finds the wrong row. The same holds for a virtual table that triggers keep up to date.
+Here, `search` has the words of each row of `pages`, under its rowid. If `pages` gets other rows or other rowids while
+`search` stays as it is, a search finds the wrong row. The same holds for a virtual table that triggers keep up to date.
+`restore --table` and `.dump` copy rows, so they must know these dependencies.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from .triggers import Trigger
 
 
 def with_content_from(table: str, schema: Sequence[SchemaObject]) -> set[str]:
-    """The names of those whose option `content` is this table, or a view of it."""
+    """The names of the virtual tables whose option `content` is this table, or a view of it."""
     views = {fold(item.name): _names_read(item.sql) for item in schema if item.kind == "view"}
     sources = [fold(table)]
     for source in sources:  # which grows meanwhile
@@ -40,7 +41,7 @@ def _names_read(sql: str) -> set[str]:
 
 
 def written_by(objects: Sequence[SchemaObject], schema: Sequence[SchemaObject]) -> set[str]:
-    """The names of those to which the triggers among `objects` write."""
+    """The names of the virtual tables to which the triggers among `objects` write."""
     written = trigger_targets(objects)
     return {item.name for item in schema if item.is_virtual and fold(item.name) in written}
 
