@@ -1,1 +1,14 @@
-"""Turn rows into text in many formats, while they arrive. Independent of databases and terminals."""
+"""Turn rows into text in many formats, while they arrive. Independent of databases and terminals.
+
+A format is called a mode, as in sqlite3. `open_renderer` in renderer.py takes the `Settings` of settings.py, and
+returns the `Renderer` for their mode, which then gets the rows of one result, a page at a time.
+
+    delimited          list, csv, tsv and other modes with separators; html
+    table, auto        aligned columns; cell_lines.py breaks their cells into lines
+    lines              one value per line
+    json_text          json and jsonl
+    literals           SQL
+    sheet, tabulated   xlsx, and the formats of the package tabulate
+
+values.py converts single values for all of them.
+"""

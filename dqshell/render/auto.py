@@ -1,7 +1,19 @@
 """Fit a result to the terminal without cutting anything: the mode auto.
 
 It is a table whose long cells continue on further lines. Only if the columns themselves do not fit side by side, the
-result is vertical. If later rows need other widths than the first ones, the table goes on in those, below a rule.
+result is vertical. If later rows need other widths than the first ones, the table goes on in those, below a
+horizontal line, which the code calls a rule. On a screen of 26 columns:
+
+    +----+-------------------+
+    | id |       title       |
+    +----+-------------------+
+    |  1 | The Art of        |
+    |    | Computer          |
+    |    | Programming       |
+    +----+-------------------+
+
+As in the base class (table.py), the first rows are held back as a sample, until `_write_sample` chooses the form and
+the widths. A negative width means that the column is aligned to the right.
 """
 
 from __future__ import annotations
@@ -32,7 +44,7 @@ def open_auto(settings: Settings, write: Write) -> Renderer:
 
 
 class FittedTable(TableRenderer):
-    """A table of at most `screen` cells in width, or else the vertical form."""
+    """A table that is at most `screen` characters wide, or else the vertical form."""
 
     _blob_shown = Renderer._blob_shown
 

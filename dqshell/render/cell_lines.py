@@ -2,7 +2,12 @@
 
 A control character ends a line (CR LF counts as one), a tab advances to the next multiple of 8, and a line has at most
 as many characters as the column is wide. sqlite3 counts the bytes that begin a character, valid or not. This module
-does the same, so it works on bytes.
+does the same, so it works on bytes. For the text "one two three" and a width of 10, `lines` returns:
+
+    ["one two th", "ree"]    without `word_wrap`
+    ["one two ", "three"]    with it
+
+table.py uses `lines`, so that its tables equal those of sqlite3. The mode auto (auto.py) also uses `wrapped`.
 """
 
 from __future__ import annotations

@@ -1,4 +1,16 @@
-"""Write one row per line, with separators: list (also for `.mode tabs`), csv, ascii, tcl and tsv. And html."""
+r"""Write one row per line, with separators: list (also for `.mode tabs`), csv, ascii, tcl and tsv. And html.
+
+    list   1|Ada L.|
+    csv    1,"Ada L.",
+    tcl    "1" "Ada L." ""
+    tsv    1<tab>Ada L.<tab>\N
+
+These show the row (1, "Ada L.", NULL). Each class overrides the hooks of `Renderer` (renderer.py), which convert a
+column of values at a time. `form` describes the same format to the optional C module, which writes it faster.
+
+With the setting `lossless`, as in `export`, the file is meant to be read back. csv and tsv then quote or escape more,
+so that a reader which guesses the format from the content guesses right.
+"""
 
 from __future__ import annotations
 
@@ -31,6 +43,7 @@ class List(Renderer):
 
     @property
     def _is_first(self) -> bool:
+        """Whether the first row of a `lossless` file is being written."""
         return self._settings.lossless and not self._started
 
     @property
@@ -122,6 +135,7 @@ _BEGINS_FORMULA = ("=", "+", "-", "@", "\t", "\r", "\n", "\uff1d", "\uff0b", "\u
 
 
 def _may_mislead(text: str) -> bool:
+    """Whether the text has a separator of another format, or a character that begins JSON."""
     return ";" in text or "|" in text or "[" in text or "{" in text
 
 
@@ -176,10 +190,11 @@ class Tsv(List):
     def __init__(self, settings: Settings, write: Write) -> None:
         super().__init__(settings, write)
         self._separator, self._row_separator = "\t", "\n"
-        self._has_escaped_separator = False  # whether a separator of other formats was escaped, which tells the format
+        self._has_escaped_separator = False  # an escaped separator of another format shows readers that this is tsv
 
     @property
     def _is_ambiguous(self) -> bool:
+        """Whether a reader could still take the file for csv, because a single column has no tabs."""
         return self._has_one_column and (self._is_first or not self._has_escaped_separator)
 
     def form(self) -> Form | None:
@@ -203,9 +218,9 @@ class Tsv(List):
         return super()._blobs(column) if self._settings.blobs else ["\\\\x" + blob.hex() for blob in column]
 
 
-# If all fields were quoted, it would be a file of a spreadsheet. A byte order mark would be removed.
+# Beginnings that mislead a reader: quotes suggest the file of a spreadsheet, and a byte order mark is removed.
 _MISLEADING_TSV = ('"', "\ufeff")
-_OTHER_SEPARATORS = frozenset(",;|")  # separators
+_OTHER_SEPARATORS = frozenset(",;|")
 _ESCAPED_SEPARATORS = {ord(char): f"\\{char}" for char in _OTHER_SEPARATORS}
 _TSV_ESCAPES = (("\\", "\\\\"), ("\t", "\\t"), ("\n", "\\n"), ("\r", "\\r"))
 

@@ -1,6 +1,12 @@
 """Write json (one array of objects, as in sqlite3) and jsonl (one object per line).
 
-The output is always valid UTF-8.
+    json    [{"id":1,"name":"Ada"},
+            {"id":2,"name":null}]
+    jsonl   {"id":1,"name":"Ada"}
+            {"id":2,"name":null}
+
+The output is always valid UTF-8. The classes fill in the attributes and hooks that `Renderer` (renderer.py) explains.
+`form` describes the same format to the optional C module, which writes it faster.
 """
 
 from __future__ import annotations

@@ -1,6 +1,14 @@
-"""Write one value per line.
+r"""Write one value per line.
 
-The modes are line (as in sqlite3) and vertical (like \\x in psql and \\G in mysql).
+The modes are line (as in sqlite3) and vertical (like \x in psql and \G in mysql). They suit rows that are too wide for
+a table:
+
+    line            vertical
+       id = 1       ************************** 1. row **************************
+     name = Ada       id: 1
+                    name: Ada
+
+Both build `_row`, a template with %s for each value, which is then filled for each row (see renderer.py).
 """
 
 from __future__ import annotations

@@ -1,4 +1,12 @@
-"""Write rows as SQL: quote (literals) and insert (statements)."""
+"""Write rows as SQL: quote (literals) and insert (statements).
+
+    quote    1,'Ada',NULL
+    insert   INSERT INTO people VALUES(1,'Ada',NULL);
+
+Dumps are made of this, so SQLite must read back exactly the same values. Where a plain literal cannot ensure that, an
+expression is written: a text with a NUL becomes 'a'||char(0)||'b' under the setting `lossless`, and in an INSERT, a
+tiny REAL becomes a product. Other packages use `expression` and `identifier` to write a single value or name.
+"""
 
 from __future__ import annotations
 
@@ -97,8 +105,9 @@ def expression(value: Value) -> str:
 def _real_literal(x: float) -> str:
     """A REAL with the digits that SQLite needs to read it back.
 
-    Older versions round twice. So they may take the shortest digits for a neighbour if those lie nearly halfway to it,
-    as 33.324268 does. Neither 17 digits ever lie there, nor a number below 1e12 with three decimal places.
+    Older versions round twice. If the shortest digits lie nearly halfway between two doubles, as 33.324268 does, they
+    may read the wrong one. Such a number gets 17 digits, which never lie there. Nor does a number below 1e12 with at
+    most three decimal places.
     """
     text = real_text(x)
     if not isfinite(x) or (abs(x) < 1e12 and "." in text[-4:]):
@@ -113,7 +122,7 @@ def _real_literal(x: float) -> str:
 
 
 def _real_expression(x: float) -> str:
-    """A REAL as a literal, or a tiny one as an application that needs no rounding."""
+    """A REAL as a literal, or a tiny one as a product with a power of two, which needs no rounding."""
     if 0 < abs(x) < _MIN_PLAIN_REAL:
         return f"{_real_literal(x / _TINY_REAL_FACTOR)}*{_real_literal(_TINY_REAL_FACTOR)}"
     return _real_literal(x)
@@ -128,7 +137,7 @@ def _exact_text(text: str, literal: Callable[[str], str]) -> str:
 
 def _text_on_one_line(text: str) -> str:
     """A text as an expression without line breaks: `replace('a\\nb','\\n',char(10))`."""
-    # Choose the marks, which must not occur in the text, before inserting any of them.
+    # Choose the placeholders, which must not occur in the text, before inserting any of them.
     marks = [(char, _unused_mark(text, *usual)) for char, usual in _LINE_BREAK_MARKS if char in text]
     literal = text_literal(text)
     for char, mark in reversed(marks):
@@ -137,7 +146,7 @@ def _text_on_one_line(text: str) -> str:
 
 
 def _unused_mark(text: str, usual: str, octal: str) -> str:
-    """The first of the marks that sqlite3 tries for a line break that does not occur in the text."""
+    """A placeholder for a line break that does not occur in the text. The candidates are those that sqlite3 tries."""
     if usual not in text:
         return usual
     if octal not in text:

@@ -1,4 +1,15 @@
-"""The base of all formats: takes a result set in pages, and returns text."""
+"""Define the base of all formats, which takes a result in pages and writes it as text.
+
+A result may be larger than the memory, so it is written while it arrives. A page is the list of rows that came at once:
+
+    renderer = open_renderer(Settings("csv"), sys.stdout.write)
+    renderer.columns(["id", "name"])
+    renderer.rows([(1, "Ada"), (2, "Grace")])    # for each page
+    renderer.finish()
+
+For the simple formats, an optional C module (wire/_rows.c, "the compiled module") can make the text directly from the
+server's bytes. `form` tells it how, and the caller passes its text to `text` in place of calling `rows`.
+"""
 
 from __future__ import annotations
 
@@ -25,25 +36,28 @@ class Renderer:
     A format overrides the hooks `_prepare`, `_head`, `_page` and `_tail`. `_page` gets all rows of a page, so that it
     can work column by column: a decision for the whole page costs nothing per cell. `_cells` converts them to
     texts with a hook for each type, such as `_integers`. If all values of a column have the same type, which is common,
-    one call converts them.
+    one call converts them. A format also sets these attributes:
+
+    _nul                     how a NUL appears in the format's output. If a page has one, its texts are cut there, like
+                             the C strings that sqlite3 prints. With "", this class cuts nothing
+    keeps_nul                texts are not cut at a NUL if `lossless` is set
+    is_reusable              `columns` can begin another result after `finish`
+    _sanitizes               control characters in cells must be made visible for a terminal
+    _has_blob_literals       a terminal shows a blob as x'00ff'
+    _blob_shown              how many bytes of such a blob are shown; None for all
+    _first, _between, _last  the text before the first row, between two rows, and after the last one
+    _row                     the text of a row with %s for each cell, unless the format has its own `_page`
+    _null                    the text for NULL; None for the one in the settings
     """
 
-    # Replaces a NUL in a text. sqlite3 prints C strings, which end there. "" means never.
     _nul = "\0"
-    # Whether the format can write a NUL if `lossless` is set.
     keeps_nul = False
-    # Whether `columns` can begin another result after `finish`.
     is_reusable = False
-    # Whether cells must be sanitized for a terminal.
     _sanitizes = True
-    # Whether a terminal shows a blob as x'00ff', and how many of its bytes; None for all.
     _has_blob_literals = True
     _blob_shown: int | None = 32
-    # Text before the first row, between two rows, and after the last one.
     _first = _between = _last = ""
-    # The text of a row with %s for each cell, unless the format has its own `_page`.
     _row: str
-    # Stands for NULL; None for the text in the settings.
     _null: str | None = None
 
     def __init__(self, settings: Settings, write: Write) -> None:

@@ -1,4 +1,10 @@
-"""Hold the settings for results: `.mode`, `.headers`, `.separator`, `.nullvalue` and `.width`."""
+"""Hold the settings for results: `.mode`, `.headers`, `.separator`, `.nullvalue` and `.width`.
+
+A mode is a format of results, such as csv or table. Dot-commands and options change a `Settings`, and `open_renderer`
+(renderer.py) picks the renderer for it. The settings affect each other as in sqlite3, so that its scripts give the same
+output. For example, `.mode csv` also sets the separators, and `.mode column` turns the headers on, unless the user has
+chosen with `.headers`.
+"""
 
 from __future__ import annotations
 
@@ -70,8 +76,8 @@ class Settings:
         self.blobs = ""  # "hex", "base64", "text", or "" for the mode's own way (see values.blob_text)
         self.big_integers_as_text = False  # quote integers that many readers round; csv and tsv put ' before them
         self.formulas_as_text = False  # csv and tsv put ' before texts that a spreadsheet would take for formulas
-        # What is written is to be read back. In the modes that can write a NUL, a text goes on behind it, blobs can be
-        # told from texts, and a result without rows has its headers.
+        # The output is meant to be read back, as from `export`. So texts are not cut at a NUL if the mode can write
+        # one, blobs can be told from texts, and a result without rows has its headers.
         self.lossless = False
         self.always_json = False  # a result without rows is an empty array in json, where sqlite3 writes nothing
         self.for_terminal = False  # data cannot steer the terminal: what is not printable appears in a visible form

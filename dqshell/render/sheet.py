@@ -1,7 +1,11 @@
 """Write the rows of a spreadsheet (.xlsx) as the XML of its sheet. Only files have this format.
 
-Spreadsheets have no integers: they keep 15 digits. So a longer one is a text. A text is always a text: it becomes
-neither a formula nor a number nor a date.
+Spreadsheets keep only 15 digits of a number, so a longer integer is written as a text. Texts are marked as such, so
+that a spreadsheet never takes one for a formula, a number or a date. The row (7, "=1+1") becomes:
+
+    <row><c><v>7</v></c><c t="inlineStr"><is><t xml:space="preserve">=1+1</t></is></c></row>
+
+The caller packs this XML into the ZIP archive that an .xlsx file is.
 """
 
 from __future__ import annotations

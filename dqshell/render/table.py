@@ -1,8 +1,19 @@
 """Lay out rows side by side as sqlite3 does, but streaming: column, table, box and markdown.
 
-No value is cut, however narrow the screen is. The rows of the first second, up to SAMPLE_BYTES, determine the widths. A
-result that ends before that looks exactly like in sqlite3. If later rows need more room, a terminal gets a new table.
-Programs expect only one heading, so for them a wider cell moves the cells after it.
+sqlite3 reads all rows before it knows the widths of the columns. We hold back only a sample: the rows of the first
+second, up to SAMPLE_BYTES. A result that ends before that looks exactly like in sqlite3:
+
+    column      table
+    id  name    +----+------+
+    --  ----    | id | name |
+    1   Ada     +----+------+
+                | 1  | Ada  |
+                +----+------+
+
+If later rows need more room, a terminal gets a new table. Programs expect only one heading, so for them a wider cell
+moves the cells after it. No value is cut, however narrow the screen is.
+
+In the code, a rule is the horizontal line between two rows, and a negative width means alignment to the right.
 """
 
 from __future__ import annotations
@@ -33,9 +44,9 @@ _CONTROLS = re.compile("[\x00-\x1f]")
 class ColumnRenderer(Renderer):
     """column: blanks between columns, dashes under the names; also the base of the other three formats.
 
-    `rows` without rows only checks the clock, so that a caller who waits for more rows can have the sample written.
+    `rows` with an empty page only checks the clock, so that a caller who waits for rows can have the sample written.
 
-    At first, rows are measured and wait in `_sample`, until `_write_sample` writes them. Later ones are written at once.
+    At first, rows are measured and wait in `_sample` for `_write_sample`. Later ones are written at once.
     With exact widths, the sample is a temporary file, and takes all rows.
     """
 

@@ -1,4 +1,9 @@
-"""Convert values to text, and make it safe for a terminal."""
+r"""Convert values to text, and make it safe for a terminal.
+
+All formats share these conversions. A database may contain anything, including escape sequences that would clear the
+screen or hide a row. `sanitize` therefore replaces such characters with visible ones: ESC becomes the four characters
+\x1b. Bytes that are not UTF-8 arrive here as lone surrogates (PEP 383), and are shown in the same way.
+"""
 
 from __future__ import annotations
 
@@ -46,8 +51,8 @@ def blob_literal(blob: bytes) -> str:
 def blob_text(blob: bytes, form: str = "") -> str:
     r"""A blob as text in one of the forms of `.mode --blobs`: hex, base64 or text; "exact" is \x and hex digits.
 
-    By default, it is the text that its bytes are. If they are not UTF-8, contain a NUL, or look like an exact blob, it
-    is an exact one. So no two blobs are the same.
+    By default, its bytes are shown as text. If they are not UTF-8, contain a NUL, or begin like the exact form, the
+    exact form is used. So two different blobs never get the same text.
     """
     if form == "text":
         return blob.decode("utf-8", "surrogateescape")
@@ -161,7 +166,7 @@ def safe_rows(page: Iterable[Sequence[Value]], replace_blobs: bool, shown: int |
 
 
 def is_narrow(text: str) -> bool:
-    """Whether each character takes one cell: the first ones that do not are combining characters."""
+    """Whether each character takes one cell of the screen. That is certain below U+0300, where combining ones begin."""
     return text.isascii() or max(text) < "\u0300"
 
 
