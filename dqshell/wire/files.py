@@ -2,6 +2,10 @@
 
 It contains the number of files (u64), and for each its name (text), its size (u64) and its bytes (dqlite src/gateway.c,
 handle_dump). The files are the database and its WAL. Older servers send both empty if the database does not exist.
+
+A dump may be larger than the memory, so `FilesDecoder` passes it on as events. For the database "shop", these may be:
+
+    FileStart("shop", 8192), bytes, bytes, ..., FileEnd(), FileStart("shop-wal", 0), FileEnd()
 """
 
 from __future__ import annotations

@@ -1,7 +1,14 @@
 """Cut the byte stream into frames, and make frames.
 
-A frame has a header of one word (u32 length of the body in words, u8 type, u8 schema, two unused bytes) and a body of
-whole words (dqlite src/message.h). A connection begins with the client's HANDSHAKE, which is not answered.
+TCP delivers bytes in arbitrary pieces, and a frame is one whole message. It has a header of one word, which is 8 bytes,
+and a body of whole words (dqlite src/message.h). This is the request that removes the node 2, in little-endian:
+
+    01 00 00 00   0e     00       00 00    02 00 00 00 00 00 00 00
+    words in      type   schema   unused   the body
+    the body
+
+The schema is the version of the body's layout, and has nothing to do with SQL. messages.py interprets the bodies. A
+connection begins with the client's HANDSHAKE, which is not answered.
 """
 
 from __future__ import annotations

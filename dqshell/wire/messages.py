@@ -3,9 +3,12 @@
     data = encode(QuerySql(0, "SELECT * FROM t WHERE a = ?", (1,)))
     response = decode_response(reader.next_frame())
 
-Each class declares its fields in the order of the wire; see `values.Record`. There are four more requests: CLIENT (1)
-does nothing, HEARTBEAT (2) blocks old servers, INTERRUPT (10) is read only after the query has ended, and CONNECT (11)
-turns the connection into one between two nodes.
+Each class declares its fields in the order of the wire; see `Record` in records.py. `type` is the number in the header
+of its frame (framing.py). driver/node/ sends the requests, and reads the responses.
+
+The protocol has four more requests, which have no class here: CLIENT (1) does nothing, HEARTBEAT (2) blocks old
+servers, INTERRUPT (10) is read only after the query has ended, and CONNECT (11) turns the connection into one between
+two nodes.
 """
 
 from __future__ import annotations

@@ -1,4 +1,11 @@
-"""Encode and decode records, such as messages, whose fields are declared by the annotations of a class."""
+"""Encode and decode records, such as messages, whose fields are declared by the annotations of a class.
+
+messages.py declares each request and response as a subclass of `Record`, so that none needs an encoder or a decoder of
+its own. With the fields `id: U64` and `address: Text`, `Server(1, "10.0.0.1:9001").encode_fields()` returns the id in 8
+little-endian bytes, and then the address with a NUL, padded to a multiple of 8 bytes. `decode_fields` is the inverse.
+
+The annotations are read as texts, such as "U64", and looked up in _KINDS when the class is defined.
+"""
 
 from __future__ import annotations
 

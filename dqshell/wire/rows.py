@@ -3,7 +3,11 @@
 The body of a ROWS response contains the number of columns (u64), their names (texts), and the rows. The last word says
 whether the result set is complete (DONE) or another response follows (PART). A row has a header with 4 bits for the
 type of each column, padded to whole words, and then the values; a NULL also takes a word (dqlite src/query.c,
-src/tuple.c).
+src/tuple.c). A word has 8 bytes. `SELECT 7 AS id, 'Ada' AS name` is answered with these seven words:
+
+    2   "id"   "name"   0x31 (INTEGER is 1, TEXT is 3)   7   "Ada"   DONE
+
+The rows of one response are called a page. driver/node/connection.py receives the responses, and returns a `Rows`.
 
 If the compiled module `_rows` was built, it decodes the rows, or turns them into text directly without creating objects
 (see Form). The code here is the reference, and reports what is wrong with a malformed row.
@@ -78,8 +82,9 @@ def decode_row(body: bytes, at: int, end: int, count: int) -> tuple[Row, int]:
 
 
 class RowDecoder:
-    """Decodes the responses of one result set, one after another. Call `begin` before those of the next one: if it has
-    the same columns, they are known.
+    """Decodes the responses of one result set, one after another.
+
+    Call `begin` before the next result set. If that has the same columns, their names are not decoded again.
 
     `columns` has the names from the first response. Later responses repeat them. Their number must stay the same, but
     the names may differ: if the table was altered after the statement was prepared, SQLite prepares it again on the
@@ -237,7 +242,10 @@ class Rows:
 
 
 def join_rows(result: Rows, width: int) -> None:
-    """Put rows of `width` columns together that the query has split. Call it before any row is read."""
+    """Put rows of `width` columns together that the query has split. Call it before any row is read.
+
+    driver/quirks/split_rows.py makes such queries for rows that have more columns than a server can send.
+    """
     if width <= len(result.columns):
         return
     values: list[Value] = []  # of a row whose other parts are still to come

@@ -4,6 +4,15 @@ Everything is little-endian and aligned to words of 8 bytes. A text ends with a 
 are padded to whole words, with arbitrary bytes (dqlite src/lib/serialize.h).
 
 Text is UTF-8 with `surrogateescape`, because SQLite stores any bytes as text, and they must survive a round trip.
+
+The parameters (7, "Ada") of a request take three words, which `encode_params` makes for messages.py:
+
+    02 01 03 00 00 00 00 00    their number, and their types: INTEGER and TEXT
+    07 00 00 00 00 00 00 00    7
+    41 64 61 00 00 00 00 00    "Ada"
+
+`decode_values` reads the values of a row for rows.py. `Encoded.joined` is a shortcut for bulk inserts, which encodes
+many fields of a text file without making an object for each.
 """
 
 from __future__ import annotations
