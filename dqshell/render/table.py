@@ -1,8 +1,19 @@
 """Lay out rows side by side as sqlite3 does, but streaming: column, table, box and markdown.
 
-No value is cut, however narrow the screen is. The rows of the first second, up to SAMPLE_BYTES, determine the widths. A
-result that ends before that looks exactly like in sqlite3. If later rows need more room, a terminal gets a new table.
-Programs expect only one heading, so for them a wider cell moves the cells after it.
+sqlite3 reads all rows before it knows the widths of the columns. We hold back only a sample: the rows of the first
+second, up to SAMPLE_BYTES. A result that ends before that looks exactly like in sqlite3:
+
+    column      table
+    id  name    +----+------+
+    --  ----    | id | name |
+    1   Ada     +----+------+
+                | 1  | Ada  |
+                +----+------+
+
+If later rows need more room, a terminal gets a new table. Programs expect only one heading, so for them a wider cell
+moves the cells after it. No value is cut, however narrow the screen is.
+
+In the code, a rule is the horizontal line between two rows, and a negative width means alignment to the right.
 """
 
 from __future__ import annotations
@@ -33,9 +44,9 @@ _CONTROLS = re.compile("[\x00-\x1f]")
 class ColumnRenderer(Renderer):
     """column: blanks between columns, dashes under the names; also the base of the other three formats.
 
-    `rows` without rows only checks the clock, so that a caller who waits for more rows can have the sample written.
+    `rows` with an empty page only checks the clock, so that a caller who waits for rows can have the sample written.
 
-    At first, rows are measured and wait in `_sample`, until `_release` writes them. Later ones are written at once.
+    At first, rows are measured and wait in `_sample` for `_write_sample`. Later ones are written at once.
     With exact widths, the sample is a temporary file, and takes all rows.
     """
 
@@ -66,11 +77,11 @@ class ColumnRenderer(Renderer):
         elif rows:
             self._stream(rows)
         if self._is_sampling and self._since is not None and self._has_sampled_enough(clock.monotonic() - self._since):
-            self._release()
+            self._write_sample()
 
     def finish(self) -> None:
         if self._is_sampling and (self._since is not None or self._settings.lossless):
-            self._release()
+            self._write_sample()
         if not self._is_sampling and (tail := self._tail()):
             self._write(tail)
 
@@ -103,7 +114,7 @@ class ColumnRenderer(Renderer):
             return False
         return self._sample.tell() >= SAMPLE_BYTES or seconds >= SAMPLE_SECONDS
 
-    def _release(self) -> None:
+    def _write_sample(self) -> None:
         """Fix the widths, and write the sample."""
         self._widths = self._widths_for([self._heading])  # there may be no rows
         self._lay_out()

@@ -1,4 +1,14 @@
-"""Run all input in one transaction, for `--transaction`."""
+"""Run all input in one transaction, for `--transaction`.
+
+Then a script is applied completely or not at all. The executor sends each statement through `OneTransaction`:
+
+    the input                    what is sent
+    PRAGMA foreign_keys=OFF;     PRAGMA foreign_keys=OFF
+    BEGIN;
+    INSERT INTO t VALUES (1);    BEGIN IMMEDIATE, and then the INSERT
+    COMMIT;
+    (its end)                    COMMIT
+"""
 
 from __future__ import annotations
 
@@ -31,15 +41,15 @@ class OneTransaction:
     input. BEGIN and COMMIT in the input are skipped, so several dumps can be run together. ROLLBACK is refused.
     Savepoints work as usual.
 
-    With commit tokens, a transaction that was lost, and certainly not applied, is run again once from the stored input.
-    That is not done after rows were shown, which may be wrong now, nor if the input is large, nor after a command that
-    rules it out (see commands/sql/resumable.py).
+    With --exactly-once, a transaction that was lost, and certainly not applied, is run again once from the stored
+    input. That is not done after rows were shown, which may be wrong now, nor if the input is large, nor after a
+    command that rules it out (see commands/sql/resumable.py).
     """
 
     def __init__(self, session: Callable[[], Session], console: Console) -> None:
-        self._session = session  # it may be another one until the transaction begins
+        self._session = session  # a function, because the session may be replaced until the transaction begins
         self._console = console
-        self._begun = False
+        self.has_begun = False
         self._has_tried_commit = False
         self._has_noted_skip = False
         # The input so far, for a second attempt; None if there can be none.
@@ -52,25 +62,21 @@ class OneTransaction:
     def is_committed(self) -> bool:
         return self._has_tried_commit and not self._session().transaction.in_progress
 
-    @property
-    def has_begun(self) -> bool:
-        return self._begun
-
     def run_only_once(self) -> None:
-        """Something was done that a second attempt would not repeat exactly."""
+        """Rule out a second attempt, because something was done that it would not repeat exactly."""
         self._kept = None
 
     def begin(self) -> None:
         """Begin the transaction, unless it has begun."""
-        if not self._begun:
+        if not self.has_begun:
             self.run(Statement("BEGIN IMMEDIATE"), ())
-            self._begun = True
+            self.has_begun = True
         elif not self._session().transaction.in_progress:  # after OR ROLLBACK, `.bail off` lets the input go on
             self._kept = None
             self._session().transaction.was_undone("an earlier statement has failed")
 
     def skips(self, statement: Statement) -> bool:
-        """Whether to skip the statement. Raises InterfaceError for a ROLLBACK."""
+        """Whether to skip the statement. Begins the transaction if it needs one. Raises InterfaceError for ROLLBACK."""
         if statement.control == ROLLBACK:
             raise InterfaceError("ROLLBACK is refused in a script with --transaction")
         if statement.control in (BEGIN, COMMIT):
@@ -80,7 +86,7 @@ class OneTransaction:
             return True
         name, value = statement.pragma or ("", None)
         turns_off = name == "foreign_keys" and not turns_on(value or "on")
-        if self._begun and turns_off and self._session().run("PRAGMA foreign_keys").fetchall() == [(1,)]:
+        if self.has_begun and turns_off and self._session().run("PRAGMA foreign_keys").fetchall() == [(1,)]:
             raise InterfaceError(  # rows would be deleted by a cascade that should be off
                 "PRAGMA foreign_keys=OFF has no effect inside the one transaction that --transaction makes",
                 advice="Put it at the beginning, before the transaction starts.",
@@ -105,7 +111,7 @@ class OneTransaction:
             return self._session().run(statement, params)
         self._size += sum(map(len, params.texts)) if isinstance(params, OneRequest) else len(statement.sql)
         # A new connection gets the settings of the old one at once, so they would also apply to earlier statements.
-        changes_rules = self._begun and statement.is_local and (statement.pragma or ("",))[0] in _PRAGMAS_WITH_RULES
+        changes_rules = self.has_begun and statement.is_local and (statement.pragma or ("",))[0] in _PRAGMAS_WITH_RULES
         if statement.yields_rows or changes_rules or self._size > _MAX_KEPT_CHARACTERS:
             self._kept = None
         if self._kept is not None:
@@ -115,7 +121,7 @@ class OneTransaction:
     def _run_again(self, error: TransactionLost, attempts: Attempts) -> None:
         """Run everything so far on the new leader. Raises the error if that is impossible."""
         kept, self._kept = self._kept, None
-        if kept is None or not self._begun:
+        if kept is None or not self.has_begun:
             raise error
         attempts.check(error)
         self._console.notice(f"{error.message}; running all of it again")
@@ -135,7 +141,7 @@ class OneTransaction:
 
     def finish(self, ok: bool) -> None:
         """End the input, and commit if nothing failed. Raises as COMMIT does."""
-        if not self._begun:
+        if not self.has_begun:
             return
         if ok:
             self._has_tried_commit = True

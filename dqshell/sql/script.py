@@ -1,4 +1,16 @@
-"""Split input into SQL statements and dot-commands, piece by piece, so that it can be of any length."""
+"""Split input into SQL statements and dot-commands, piece by piece, so that it can be of any length.
+
+Statements and dot-commands are both called items. A piece is what was read at once: usually several whole lines, or a
+part of a very long one (see script_file.py). The interpreter, and the prompt, feed the pieces to a `Script`:
+
+    .mode csv     a dot-command, because no statement is open
+    SELECT 1 +
+    .5;           a part of the SELECT, although the line begins with a dot
+
+sqltext/splitter.py finds the ends of the statements. This module adds dot-commands, lines of comment that begin with #,
+limits on the size, and two things that dumps need: it recognizes the ROLLBACK at the end of a failed dump, and replaces
+calls of unistr().
+"""
 
 from __future__ import annotations
 
@@ -18,7 +30,6 @@ from . import script_file
 if TYPE_CHECKING:
     from .other_dialects import DialectDetector
 
-
 Item: TypeAlias = "SplitStatement | DotCommand"
 
 MAX_STATEMENT_BYTES = 128 << 20  # servers have handled half of it, slowly
@@ -27,8 +38,8 @@ MAX_STATEMENT_BYTES = 128 << 20  # servers have handled half of it, slowly
 _ENDS_OF_FAILED_DUMPS = ("ROLLBACK; -- due to errors", "ROLLBACK; -- the dump is incomplete")
 FAILED_DUMP = "ROLLBACK /* the dump is incomplete */"
 
-_MARKS = (".", "\\", "#")
-_MARKED_LINE = re.compile(r"\n[ \t]*[.\\#][^\n]*")
+_COMMAND_PREFIXES = (".", "\\", "#")
+_COMMAND_LINE = re.compile(r"\n[ \t]*[.\\#][^\n]*")
 
 
 class DotCommand(NamedTuple):
@@ -67,7 +78,7 @@ class Script:
 
         Raises UnreadableScript, IncompleteStatement and Cancelled, after the items in front of that.
         """
-        origin: DialectDetector | None = None
+        detector: DialectDetector | None = None
         piece: str | bytes = ""
         for piece in pieces:
             raise_if_interrupted()  # there may be no statement for a long time
@@ -80,11 +91,11 @@ class Script:
             except UnreadableScript as error:
                 unreadable = error
             if isinstance(piece, bytes):
-                if origin is None:
+                if detector is None:
                     from .other_dialects import DialectDetector
 
-                    origin = DialectDetector()
-                origin.check(piece, [*items, self._splitter.unfinished])
+                    detector = DialectDetector()
+                detector.check(piece, [*items, self._splitter.unfinished])
             yield piece, items
             if unreadable is not None:
                 raise unreadable
@@ -101,10 +112,9 @@ class Script:
         yield "", [*last]
 
     def feed(self, text: str) -> Iterator[Item]:
-        """The statements and commands that this text completes: whole lines, or a piece of one. Only the last line may
-        lack its newline.
+        """Yield the items that this text completes. Raises UnreadableScript if one is too long.
 
-        Raises UnreadableScript if something is too long.
+        The text consists of whole lines, or is a piece of one. Only the last line may lack its newline.
         """
         first_line = text.find("\n") if self._is_within_line else 0  # the rest of a line is no command
         self._is_within_line = not text.endswith("\n")
@@ -121,7 +131,7 @@ class Script:
             if end == len(text) and len(command.encode()) > script_file.PIECE_BYTES - 4:
                 raise UnreadableScript(f"a dot-command of more than {script_file.PIECE_BYTES >> 20} MiB", line)
             command = command.strip()
-            if command[0] != "#":  # a comment, as in sqlite3
+            if command[0] != "#":  # a line that begins with # is a comment, as in sqlite3
                 yield DotCommand(command_from_locale(command), line)
             begin = end
             if text.startswith("\n", end):  # the splitter is fastest for text that begins with a statement
@@ -152,7 +162,7 @@ class Script:
             )
 
     def feed_bytes(self, data: bytes) -> Iterator[Item]:
-        """The same for UTF-8. Raises UnreadableScript for other encodings."""
+        """Like `feed`, for bytes in UTF-8. Raises UnreadableScript for other encodings."""
         try:
             text = data.decode("utf-8")
         except UnicodeDecodeError as error:
@@ -187,7 +197,7 @@ class Script:
 
 
 def _mark_failed_dumps(statements: Sequence[SplitStatement], text: str, first_line: int) -> None:
-    """Keep what the comment after a dump's ROLLBACK says, because the splitter drops comments between statements."""
+    """Turn the ROLLBACK of a failed dump into FAILED_DUMP. Only its comment tells, and the splitter drops that."""
     ends = {number for number, line in enumerate(text.split("\n"), first_line) if line.strip() in _ENDS_OF_FAILED_DUMPS}
     for statement in statements:
         if statement.line in ends and statement.text == "ROLLBACK":
@@ -203,11 +213,11 @@ def _commands(text: str, begin: int) -> Iterator[tuple[int, int]]:
         begin = text.find("\n")
         yield 0, begin if begin >= 0 else len(text)
     if begin >= 0:
-        yield from ((command.start() + 1, command.end()) for command in _MARKED_LINE.finditer(text, begin))
+        yield from ((command.start() + 1, command.end()) for command in _COMMAND_LINE.finditer(text, begin))
 
 
 def _is_command(line: str) -> bool:
-    return line.lstrip(" \t").startswith(_MARKS)
+    return line.lstrip(" \t").startswith(_COMMAND_PREFIXES)
 
 
 def is_complete(text: str) -> bool:
@@ -222,9 +232,6 @@ def is_complete(text: str) -> bool:
     return not script.is_open
 
 
-# Since version 3.50, sqlite3 dumps texts with control characters as unistr('...'). Servers with an older SQLite have no
-# such function, so we send the text itself.
-
 _UNISTR = "unistr("
 # A call, or anything that could contain its name.
 _CALL = rf"(?i){NO_CODE}|(?<![\w$])unistr\(\s*({CLOSED_STRING})\s*\)"
@@ -232,7 +239,11 @@ _ESCAPE = r"\\(?:(\\)|\+([0-9A-Fa-f]{6})|u?([0-9A-Fa-f]{4})|U([0-9A-Fa-f]{8})|)"
 
 
 def without_unistr(sql: str) -> str:
-    """The statement with texts in place of calls. A query is not changed, because its columns are named after them."""
+    """The statement with a text literal in place of each call of unistr().
+
+    Since version 3.50, sqlite3 dumps texts with control characters as unistr('...'). Servers with an older SQLite have
+    no such function. A query is not changed, because its columns are named after the calls.
+    """
     if _UNISTR not in sql or _is_query(sql):
         return sql
     return re.sub(_CALL, _text_of, sql)

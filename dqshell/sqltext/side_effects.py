@@ -5,7 +5,8 @@ A statement names one table, but may change many:
     CREATE TABLE item(owner REFERENCES person ON DELETE CASCADE);
     CREATE TRIGGER noted AFTER DELETE ON item BEGIN INSERT INTO log VALUES (old.owner); END;
 
-Here, `DELETE FROM person` also deletes from `item`, and inserts into `log`. `INSERT INTO person` does neither.
+Here, `DELETE FROM person` also deletes from `item`, and inserts into `log`. `INSERT INTO person` does neither. The
+driver's work-arounds (driver/quirks/) need this, for example to tell what a failed statement may have left behind.
 
 The answer errs towards too many tables. It does not evaluate the conditions of triggers, and assumes that foreign keys
 and recursive triggers are on. A temporary table and a stored one with the same name count as one. All names are folded.
@@ -118,9 +119,9 @@ class SideEffects:
 
     def may_replace(self, change: RowChange, ask: Ask) -> bool:
         """Whether the change may delete other rows of its table, because they have the same key."""
-        return change.event != "DELETE" and (
-            change.replaces or "REPLACE" in self.conflict_actions_of(change.table, ask)
-        )
+        if change.event == "DELETE":
+            return False
+        return change.replaces or "REPLACE" in self.conflict_actions_of(change.table, ask)
 
     def _caused_by(self, change: RowChange, ask: Ask) -> Iterator[RowChange]:
         if self.may_replace(change, ask):

@@ -1,4 +1,18 @@
-"""Look through the rest of the input, to see whether it needs something that a resumed run would lack."""
+"""Look through the rest of the input, to see whether it needs something that a resumed run would lack.
+
+An item is a statement or a dot-command, and `--resume-from` begins a script at the item `first`. Suppose that this
+script fails at item 2:
+
+    1  CREATE TEMP TABLE ids AS SELECT id FROM t;
+    2  DELETE FROM log;
+    3  DELETE FROM t WHERE id IN ids;
+
+Only item 3 shows that the script cannot be resumed at 2. So commands/sql/resuming.py has the remaining items, and the
+scripts that they `.read`, described to a copy of the ledger (ledger.py), without running them.
+
+If the rest cannot be read yet, it may need anything that the resumed run lacks. That is tolerated only for a guarded
+state, which is one whose absence makes a statement fail, instead of silently doing something else.
+"""
 
 from __future__ import annotations
 
@@ -50,11 +64,11 @@ class LookAhead:
             if pending is None:
                 self._ledger.end(self._ledger.place)
             else:
-                self._look_at([pending], sources[-1].name)
+                self._describe_items([pending], sources[-1].name)
             for source in reversed(sources):
-                self._look_at(source.at_hand(), source.name)
+                self._describe_items(source.at_hand(), source.name)
                 self._check_that_more_matters()
-                self._look_at(source.further(may_wait=pending is not None), source.name)
+                self._describe_items(source.further(may_wait=pending is not None), source.name)
                 self._ledger.end(None)  # of the item that has run this script
             for nested in later:
                 self._enter(nested)
@@ -77,7 +91,7 @@ class LookAhead:
         if self._missed() or not self._unguarded():
             raise _Decided
 
-    def _look_at(self, items: Iterable[Item], script: str) -> None:
+    def _describe_items(self, items: Iterable[Item], script: str) -> None:
         ledger = self._ledger
         for item in items:
             if self._missed() or not ledger.needs.lacking(self._first):
@@ -94,25 +108,25 @@ class LookAhead:
             raise InputNotVisible
         self._depth += 1
         if nested.path:
-            self._look_into(nested.path)
+            self._describe_file(nested.path)
         else:
-            self._look_at(ScriptPieces([f"{nested.text}\n"]).further(may_wait=True), "")
+            self._describe_items(ScriptPieces([f"{nested.text}\n"]).further(may_wait=True), "")
         self._depth -= 1
 
-    def _look_into(self, path: str) -> None:
-        """Look at a file, or at the output of a |COMMAND that only prints files."""
+    def _describe_file(self, path: str) -> None:
+        """Describe the items of a file, or of the output of a |COMMAND that only prints files."""
         is_command = path.startswith("|")
         files = files_printed(path[1:]) if is_command else [path]
         if files is None or not (is_command or os.path.isfile(path)) or any(map(self._may_change, files)):
             raise InputNotVisible
         try:
             with _output_of(path[1:]) if is_command else open_script(path) as file:
-                self._look_at(ScriptPieces(readable(file, path)).further(may_wait=True), path)
+                self._describe_items(ScriptPieces(readable(file, path)).further(may_wait=True), path)
         except Error:
             raise InputNotVisible from None
 
     def _may_change(self, path: str) -> bool:
-        """Whether the file may be another one when its turn comes."""
+        """Whether an item may change the file before its turn comes."""
         ledger = self._ledger
         if ledger.has_written(path, self._first):
             return True
