@@ -1,6 +1,8 @@
-"""From start to first result: `dqshell ... "SELECT 1"` against a bare script that opens a socket and does the same.
+"""From start to first result. Run it by `./dev bench start`.
 
-Run it by `./dev bench start`. Whole processes, in turn; the ratio is taken run by run.
+`dqshell ... "SELECT 1"` is compared with a bare script that opens a socket and does the same. The commands that scripts
+run most often are compared with a Python that only imports click. Whole processes take turns, and each ratio is taken
+run by run.
 """
 
 from __future__ import annotations
@@ -38,12 +40,24 @@ print(struct.unpack_from("<q", ask(9, bytes(8) + text("SELECT 1") + bytes(8)), -
 """
 
 
-def seconds(command: list[str]) -> float:
+def seconds(command: list[str], beginning: str) -> float:
+    """How long a command takes. Its output must have this beginning."""
     begun = time.perf_counter()
     output = subprocess.run(command, check=True, capture_output=True, text=True).stdout
     taken = time.perf_counter() - begun
-    assert output == "1\n", output
+    assert output.startswith(beginning), output
     return taken
+
+
+def compare(commands: dict[str, tuple[list[str], str]]) -> None:
+    """Print the times of these commands, and their ratios to the first."""
+    runs = [[seconds(*command) for command in commands.values()] for _ in range(RUNS + 1)][1:]
+    for name, times in zip(commands, zip(*runs, strict=True), strict=True):
+        ratios = [taken / run[0] for taken, run in zip(times, runs, strict=True)]
+        print(
+            f"{name:12} median {statistics.median(times) * 1000:6.1f} ms, min {min(times) * 1000:6.1f} ms, "
+            f"ratio {statistics.median(ratios):5.2f}"
+        )
 
 
 def main() -> None:
@@ -56,17 +70,21 @@ def main() -> None:
         script.write_text(BARE)
         bare = [sys.executable, str(script), sandbox.addresses[0]]
         program = str(Path(sys.executable).with_name("dqshell"))
-        shell = [program, "-s", ",".join(sandbox.addresses), "demo", "SELECT 1"]
+        servers = ["-s", ",".join(sandbox.addresses)]
+        shell = [program, *servers, "demo", "SELECT 1"]
         way = ["-s", ",".join(secured.addresses), "-c", secured.cert, "-k", secured.key]
-        for each in shell, [program, *way, "demo", "SELECT 1"]:  # a database is there only after it was written to
+        with_tls = [program, *way, "demo", "SELECT 1"]
+        for each in shell, with_tls:  # a database is there only after it was written to
             subprocess.run([*each[:-1], "-q", "CREATE TABLE t (a)"], check=True)
-        commands = {"bare script": bare, "dqshell": shell, "dqshell, TLS": [program, *way, "demo", "SELECT 1"]}
-        runs = [[seconds(command) for command in commands.values()] for _ in range(RUNS + 1)][1:]
-    for name, times in zip(commands, zip(*runs, strict=True), strict=True):
-        ratios = [taken / run[0] for taken, run in zip(times, runs, strict=True)]
-        print(
-            f"{name:12} median {statistics.median(times) * 1000:6.1f} ms, min {min(times) * 1000:6.1f} ms, "
-            f"ratio {statistics.median(ratios):5.2f}"
+        compare({"bare script": (bare, "1\n"), "dqshell": (shell, "1\n"), "dqshell, TLS": (with_tls, "1\n")})
+        compare(
+            {
+                "import click": ([sys.executable, "-c", "import click"], ""),
+                "--version": ([program, "--version"], "dqshell "),
+                "leader": ([program, "leader", *servers], "127.0.0.1:"),
+                "health": ([program, "health", *servers], "green: "),
+                "one query": (shell, "1\n"),
+            }
         )
 
 

@@ -21,8 +21,14 @@ _RESTORES = ("wide", "narrow", "many", "index")
 # The comments name the baseline, and the reason for the limit. A "ceiling" is what the program reaches today, with room
 # for noise. It shows when the program gets slower, but does not claim that it is fast.
 GOALS = {
-    # A bare client. This is a ceiling, which mostly limits what is imported.
-    "start": [("dqshell ", "ratio", "<=", 3.3 * NOISE)],
+    # A bare client, and then a Python that only imports click. These are ceilings, which limit what is imported.
+    "start": [
+        ("dqshell ", "ratio", "<=", 3.3 * NOISE),
+        ("--version", "ratio", "<=", 1.4),
+        ("leader", "ratio", "<=", 2.1),
+        ("health", "ratio", "<=", 3.2),
+        ("one query", "ratio", "<=", 2.2 * NOISE),
+    ],
     # A dry run of the same command. Tab loads that command and asks the nodes, too, and must do no more than that.
     "tab": [("the slowest", "takes", "<=", 1 * NOISE)],
     # A bare prompt. Loading prompt-toolkit must remain most of the wait.
