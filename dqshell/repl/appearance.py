@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from ..cluster.status.node import Node, View
 
 
-_MARKS = {TransactionState.OPEN: "*", TransactionState.LOST: "!"}
+_INDICATORS = {TransactionState.OPEN: "*", TransactionState.LOST: "!"}
 
 
 def prompt(
@@ -28,7 +28,7 @@ def prompt(
     The indicator is `*` for an open transaction, `!` for a lost one, and `?` if the outcome of the last statement is
     `unknown`. `own` is the user's setting. With few `columns`, the prompt is shortened to leave room for typing.
     """
-    indicator = "?" if unknown else _MARKS.get(session.transaction.state, "")
+    indicator = "?" if unknown else _INDICATORS.get(session.transaction.state, "")
     values = {
         "{cluster}": ("class:prompt.database", cluster),
         "{database}": ("class:prompt.database", session.database or "(no database)"),
@@ -67,7 +67,7 @@ _BAD = f"{_BAR}.bad"
 _MIN_CLUSTER_COLUMNS = 30  # columns for the cluster beside a reminder
 
 
-def forgotten(transaction: Transaction, now: float) -> str:
+def transaction_reminder(transaction: Transaction, now: float) -> str:
     """A reminder of a transaction that has been open for long, if it keeps others from writing; otherwise ""."""
     minutes = int((now - transaction.began) / 60)
     if not (transaction.is_open and transaction.blocks_others and minutes):

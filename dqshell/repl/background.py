@@ -44,7 +44,7 @@ class Background:
         self.interpreter = interpreter
         self._names_from: object = None  # the connection on which the catalog was read
         self._wake = Inbox(most=1)
-        self._has_looked = Inbox(most=1)
+        self._has_probed = Inbox(most=1)
         self._is_ended = False
 
     def start(self) -> None:
@@ -55,7 +55,7 @@ class Background:
 
         Raises Cancelled.
         """
-        self._has_looked.take(seconds)
+        self._has_probed.take(seconds)
 
     def stop(self) -> None:
         """Stop using the session, without waiting."""
@@ -63,7 +63,7 @@ class Background:
         self._wake.put(True)
         self.keeper.leave()
 
-    def look_now(self) -> None:
+    def probe_now(self) -> None:
         """Look at the cluster immediately, because it has changed."""
         self.console.view = None
         self._wake.put(True)
@@ -83,13 +83,13 @@ class Background:
                 self.console.refresh()
                 self.keeper.check_connection(view, begun)
                 self.console.refresh()
-            self._has_looked.put(True)
+            self._has_probed.put(True)
             self._wake.take(POLL_SECONDS)
 
-    def look_back(self) -> None:
+    def confirm_reads(self) -> None:
         """Confirm what was read, and report a failure soon."""
         if self.interpreter.session.reads.is_open:
-            start_thread(self.keeper.look_back, ())
+            start_thread(self.keeper.confirm_reads, ())
 
     def read_names(self, anew: bool = False) -> None:
         """Read the schema for completion, if the connection is new, or `anew` after a change."""
@@ -153,23 +153,23 @@ class SessionKeeper:
         """Keep the background from using the session, which will be closed. Does not wait."""
         self._lock.acquire(timeout=0.1)
 
-    def look_back(self) -> None:
+    def confirm_reads(self) -> None:
         """Confirm what was read, and report a failure. The session can be used while the voters are asked."""
         check = None
         with self.using():
             session = self._session()
-            doubt = session.reads.take_lost()
+            reason = session.reads.take_lost()
             try:
-                if not doubt:
+                if not reason:
                     check = session.look_back()
             except DatabaseError as error:
-                doubt = error.message
+                reason = error.message
         if check is not None:
             check.ask()
             with self.using(), session.keeper:
-                doubt = check.doubt()
-        if doubt:
-            self._announce(f"notice: {outdated(doubt)}")
+                reason = check.doubt()
+        if reason:
+            self._announce(f"notice: {outdated(reason)}")
 
     def check_connection(self, view: View, begun: float) -> None:
         """Check the connection after a look at the cluster that started at `begun`.

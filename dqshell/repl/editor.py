@@ -25,11 +25,11 @@ from ..errors import Cancelled, ConfigurationError
 from ..system import clock
 from ..system.interrupts import forget, listen, raise_if_interrupted
 from ..system.keyboard import CTRL_C, Keyboard
-from .appearance import forgotten, text_of, toolbar
+from .appearance import text_of, toolbar, transaction_reminder
 from .colours import InputLexer, style, without_colour
 from .continuation import Continuation
 from .history import SuggestFromHistory, open_history
-from .input import EnterRule, IsCommand, misplaced
+from .input import EnterRule, IsCommand, how_to_leave_statement
 from .key_reader import KeyReader
 from .keys import handle_next_line, handle_waiting_keys, key_bindings
 from .ornaments import GuardedCompleter, GuardedLexer, GuardedSuggestions, Ornaments
@@ -67,7 +67,7 @@ class PlainEditor:
                 is_pasted = was_in_paste or keyboard.is_in_paste
                 if keyboard.has_cut_line or self._rule.ends_input(text, is_pasted):
                     return text
-                if not is_pasted and (message := misplaced(lines[-1])):
+                if not is_pasted and (message := how_to_leave_statement(lines[-1])):
                     self._console.notice(message)
         except (EOFError, Cancelled):
             if b"\n" not in keyboard.waiting:  # half a line is discarded, as the terminal does with its own
@@ -251,7 +251,7 @@ class Editor:
         self._session.bottom_toolbar = shown if has_toolbar else None
 
     def _toolbar(self) -> StyleAndTextTuples:
-        reminder = forgotten(self._interpreter.session.transaction, clock.monotonic())
+        reminder = transaction_reminder(self._interpreter.session.transaction, clock.monotonic())
         return toolbar(self._console.view, self._columns, self._console.waits, reminder)
 
     # Completion.

@@ -51,7 +51,7 @@ class EnterRule:
 
 def is_complete(text: str) -> bool:
     """Whether the input can be run, however it has come."""
-    if is_quit(text) or asks_for_help(text) or is_yes(text) or ended(text) is not None:
+    if is_quit(text) or asks_for_help(text) or is_yes(text) or backslash_ending(text) is not None:
         return True
     script = _fed(f"{text}\n")
     return is_complete_sql(text) or (script.unfinished is not None and is_of_mysql(script.unfinished.text))
@@ -108,7 +108,7 @@ def open_quote(text: str) -> str:
     return kind if kind in ("string", "identifier", "comment") else ""
 
 
-def misplaced(line: str) -> str:
+def how_to_leave_statement(line: str) -> str:
     """How to leave the statement, for somebody who probably wanted to by typing this line; "" otherwise."""
     is_command = is_quit(line) or asks_for_help(line) or re.fullmatch(r"\s*[.\\][a-z]+\s*", line)
     if is_command:
@@ -152,7 +152,7 @@ class BackslashEnding(NamedTuple):
     command: str
 
 
-def ended(text: str) -> BackslashEnding | None:
+def backslash_ending(text: str) -> BackslashEnding | None:
     """The parts of input with such an ending; None for other input."""
     backslash = text.rfind("\\")
     ending = _ENDING.fullmatch(text, backslash) if backslash > 0 else None

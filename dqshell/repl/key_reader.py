@@ -37,7 +37,7 @@ class KeyReader(Input):
         self._decoder = getincrementaldecoder("utf-8")("surrogateescape")
         self._parser = Vt100Parser(self._add_key)
         self._keys: list[KeyPress] = []
-        self._is_within_marks = False
+        self._is_in_brackets = False
         self.is_pasted = False
 
     def read_keys(self) -> list[KeyPress]:
@@ -61,10 +61,10 @@ class KeyReader(Input):
 
     def _next_part(self) -> bytes:
         keyboard = self._keyboard
-        end = (_END_OF_PASTE if self._is_within_marks else _END_OF_LINE).search(keyboard.waiting)
+        end = (_END_OF_PASTE if self._is_in_brackets else _END_OF_LINE).search(keyboard.waiting)
         part = keyboard.take(end.end() if end else len(keyboard.waiting))
-        if self._is_within_marks or part.endswith(_PASTE_BEGINS):
-            self._is_within_marks = True
+        if self._is_in_brackets or part.endswith(_PASTE_BEGINS):
+            self._is_in_brackets = True
             return part
         self.is_pasted = keyboard.is_in_paste or keyboard.has_text
         if end:
@@ -76,7 +76,7 @@ class KeyReader(Input):
 
     def _add_key(self, press: KeyPress) -> None:
         if press.key is Keys.BracketedPaste:
-            self._is_within_marks = False
+            self._is_in_brackets = False
             *above, last = re.split(r"[\r\n]", press.data)
             if above and last.strip():  # that line still needs an Enter
                 self._keyboard.is_in_paste = True

@@ -25,7 +25,7 @@ from prompt_toolkit.key_binding.bindings.named_commands import get_by_name
 from prompt_toolkit.key_binding.vi_state import InputMode
 from prompt_toolkit.keys import Keys
 
-from .input import EnterRule, IsCommand, interruption, is_complete, misplaced, open_quote
+from .input import EnterRule, IsCommand, how_to_leave_statement, interruption, is_complete, open_quote
 
 if TYPE_CHECKING:
     from .key_reader import KeyReader
@@ -45,7 +45,7 @@ def key_bindings(reader: KeyReader, is_command: IsCommand, tell: Callable[[str],
         buffer = event.current_buffer
         text = buffer.text
         if not rule.ends_input(text, reader.is_pasted):
-            message = misplaced(buffer.document.current_line)
+            message = how_to_leave_statement(buffer.document.current_line)
             buffer.newline(copy_margin=False)
             if message and not reader.is_pasted:
                 tell(f"notice: {message}")

@@ -11,7 +11,7 @@ from ..commands.prompt.other_shells import from_mysql, is_of_mysql
 from ..errors import Cancelled, Error, ExitCode, Interrupted
 from ..sql.script import DotCommand, Item
 from ..sqltext.tokens import tokens
-from .input import BackslashEnding, as_text, asks_for_help, ended, is_yes, items_of, unknown_word
+from .input import BackslashEnding, as_text, asks_for_help, backslash_ending, is_yes, items_of, unknown_word
 
 if TYPE_CHECKING:
     from .background import Background
@@ -50,7 +50,7 @@ class Runner:
             _, *topic = text.strip().rstrip(";").split()  # `help mode;`
             command = "\\help" if len(topic) > 1 else ".help"  # `help create table`
             self.run(" ".join([command, *topic]))
-        elif len(items) > 1 or ended(text) or not (word and sql.startswith(word)):
+        elif len(items) > 1 or backslash_ending(text) or not (word and sql.startswith(word)):
             self.run(text)
         elif is_of_mysql(sql):  # as SQL, a read-only session would refuse DESCRIBE
             self._work(items, lambda: interpreter.run_phrase(sql, from_mysql(interpreter, sql)))
@@ -81,7 +81,7 @@ class Runner:
 
     def run(self, text: str) -> bool:
         """Run complete input. Returns False after an error."""
-        if ending := ended(text):
+        if ending := backslash_ending(text):
             return self._work([*ending.before, *items_of(ending.statement)], lambda: self._run_ended(ending))
         items = items_of(text)
         has_many = sum(not isinstance(item, DotCommand) for item in items) > 1  # then errors say which one they mean
@@ -114,7 +114,7 @@ class Runner:
         if self._console.environment.is_ending:
             return False
         if interpreter.session.node is None or interpreter.session.members != members:
-            self._background.look_now()
+            self._background.probe_now()
         self._background.read_names(anew=any(map(self._may_change_schema, items)))
         return has_succeeded
 
@@ -130,7 +130,7 @@ class Runner:
                 self._reconnect(interpreter.exit_code)
                 if self._console.must_be_fresh:
                     interpreter.check_reads()
-            self._background.look_back()
+            self._background.confirm_reads()
         except Cancelled:
             if interpreter.recent.latest is before:  # otherwise its outcome was reported
                 self._console.error(Interrupted("interrupted while looking for the leader"))

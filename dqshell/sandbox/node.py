@@ -174,7 +174,7 @@ def undo_truncation() -> None:
             os.unlink(shorter)
 
 
-def shut_in(library: ctypes.CDLL, node: ctypes.c_void_p, address: str, pair: Sequence[str]) -> object:
+def add_tls_gate(library: ctypes.CDLL, node: ctypes.c_void_p, address: str, pair: Sequence[str]) -> object:
     """Put TLS in front of a node before it starts. The returned object must exist as long as the node."""
     # At the end, so that nothing there hides a module of the standard library.
     sys.path.append(os.path.dirname(os.path.dirname(os.path.dirname(__file__))))
@@ -227,7 +227,7 @@ def run(
         undo_truncation()
         check("create", library.dqlite_node_create(node_id, bind_address, home, ctypes.byref(node)))
         if pair:
-            _callback = shut_in(library, node, address, pair)  # libdqlite calls it, so it must not be freed
+            _callback = add_tls_gate(library, node, address, pair)  # libdqlite calls it, so it must not be freed
         else:
             check("set_bind_address", library.dqlite_node_set_bind_address(node, bind_address))
         if latency_ms:

@@ -11,7 +11,7 @@ from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.repl.background import Background
 from dqshell.repl.console import PromptConsole
-from dqshell.repl.input import EnterRule, is_complete, misplaced
+from dqshell.repl.input import EnterRule, how_to_leave_statement, is_complete
 from dqshell.repl.runner import Runner
 from tests.facts import Facts
 from tests.memory import console, said
@@ -110,7 +110,7 @@ def test_no_character_ends_the_prompt(user: Typist) -> None:
     parts = [*"\xa0\u2003\u2028\ufeff\x85\x1c\x0b\x0c \n;.\\#'", "SELECT 1", "\\g", "help", "--", "use", "x"]
     for _ in range(300):
         text = "".join(chance.choices(parts, k=chance.randint(1, 4)))
-        misplaced(text)
+        how_to_leave_statement(text)
         if EnterRule(bool).ends_input(text, is_pasted=False):
             user.enter(text)
             assert "bug" not in said(user.environment.stderr), repr(text)

@@ -9,7 +9,7 @@ import pytest
 from dqshell.driver import Session
 from dqshell.repl.appearance import prompt, text_of
 from dqshell.repl.continuation import Continuation
-from dqshell.repl.input import ended, is_complete, is_quit
+from dqshell.repl.input import backslash_ending, is_complete, is_quit
 from dqshell.sqltext.statement import Statement
 from tests.addresses import NOBODY
 
@@ -113,11 +113,11 @@ def test_the_words_of_other_shells_lead_out(text: str) -> None:
 
 
 def test_backslash_g_ends_a_statement_and_asks_for_one_column_a_line() -> None:
-    assert ended("SELECT 1\\G") == ended("SELECT 1; \\gx ;") == ([], "SELECT 1", "\\gx")
-    assert ended("SELECT 1\\g") == ([], "SELECT 1", "\\g")
-    assert ended("SELECT -- why\n'a\n  b' \\watch 3") == ([], "SELECT -- why\n'a\n  b'", "\\watch 3")
+    assert backslash_ending("SELECT 1\\G") == backslash_ending("SELECT 1; \\gx ;") == ([], "SELECT 1", "\\gx")
+    assert backslash_ending("SELECT 1\\g") == ([], "SELECT 1", "\\g")
+    assert backslash_ending("SELECT -- why\n'a\n  b' \\watch 3") == ([], "SELECT -- why\n'a\n  b'", "\\watch 3")
     for text in "SELECT 1; -- see \\watch 1", "SELECT 1; DELETE FROM t -- \\g", "SELECT 1;\n.print \\g":
-        assert ended(text) is None, "it is in a comment or a command"
-    assert ended("SELECT 'a\\G") is None, "it is in a string"
-    assert ended("SELECT 1") is None
+        assert backslash_ending(text) is None, "it is in a comment or a command"
+    assert backslash_ending("SELECT 'a\\G") is None, "it is in a string"
+    assert backslash_ending("SELECT 1") is None
     assert is_complete("SELECT 1\\G")

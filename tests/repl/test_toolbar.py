@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from dqshell.cluster.status.node import Node, View
 from dqshell.driver import Session
 from dqshell.errors import NodeUnreachable
-from dqshell.repl.appearance import forgotten, toolbar
+from dqshell.repl.appearance import toolbar, transaction_reminder
 
 if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
@@ -73,7 +73,7 @@ def test_a_forgotten_transaction_that_blocks_others_comes_first(cluster: Sandbox
         transaction = session.transaction
 
         def reminder(minutes: float) -> str:
-            return forgotten(transaction, monotonic() + 60 * minutes)
+            return transaction_reminder(transaction, monotonic() + 60 * minutes)
 
         session.run("CREATE TABLE t(a)")
         assert reminder(9) == ""

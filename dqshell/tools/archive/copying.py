@@ -69,7 +69,7 @@ def copy_new(directory: DataPlace, store: ArchiveStore, copied: ArchiveRun, olde
             _Copier(directory.shown, files, store, copied, oldest).run()
         except _Diverged:
             _log.info("the node's log does not continue the archive; comparing them entry by entry")
-            if _take_back(directory.shown, files, store, copied):
+            if _remove_uncommitted(directory.shown, files, store, copied):
                 _Copier(directory.shown, files, store, copied, oldest, is_compared=True).run()
 
 
@@ -331,7 +331,7 @@ class _Copier:
             self.store.last = mark
 
 
-def _take_back(shown: str, files: Folder, store: ArchiveStore, copied: ArchiveRun) -> bool:
+def _remove_uncommitted(shown: str, files: Folder, store: ArchiveStore, copied: ArchiveRun) -> bool:
     """Remove entries that were never committed, if the node has later ones instead.
 
     Returns whether the node's log continues the archive now. Raises Error.

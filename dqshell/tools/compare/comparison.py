@@ -33,7 +33,7 @@ from .evidence import MISSING_PAGE_HASH, Evidence, NodeVerdict, WriteOutcome
 from .results import BEHIND, DIFFERS, SAME, UNKNOWN, ComparisonResult, describe_difference
 
 _COPY_PAUSE_SECONDS = 0.1
-_COPIES_PER_LOOK = 3  # of the node for each of the leader, whose time is worth more
+_COPIES_PER_ROUND = 3  # of the node for each of the leader, whose time is worth more
 
 
 class _NodeCopy(DatabasePages):
@@ -154,17 +154,18 @@ class NodeComparison:
         was_ready = has_leader and bool(node.hashes)
         evidence = Evidence(node.hashes, leader.hashes, has_leader, lambda: free_pages(leader.read))
         pause = _COPY_PAUSE_SECONDS
-        why_no_mark = ""
+        why_no_write = ""
         while not evidence.is_same:
-            self._look(address, node, leader, evidence, pause)
+            self._copy_round(address, node, leader, evidence, pause)
             time_left = deadline.left
             verdict = evidence.verdict(is_time_over=time_left <= 0)
-            if verdict is NodeVerdict.NEEDS_MARK:
-                mark, why_no_mark = self._write_mark(address, node, _may_overwrite_first_page(evidence, node, leader))
-                evidence.add_mark(mark)
+            if verdict is NodeVerdict.NEEDS_TEST_WRITE:
+                may_overwrite = _may_overwrite_first_page(evidence, node, leader)
+                outcome, why_no_write = self._make_test_write(address, node, may_overwrite)
+                evidence.add_test_write(outcome)
                 verdict = evidence.verdict(is_time_over=time_left <= 0)
-            if verdict is not NodeVerdict.LOOK_AGAIN:
-                _record_verdict(result, verdict, evidence, node, leader, why_no_mark)
+            if verdict is not NodeVerdict.COPY_AGAIN:
+                _record_verdict(result, verdict, evidence, node, leader, why_no_write)
                 break
             if evidence.is_up_to_date:
                 pause = _COPY_PAUSE_SECONDS
@@ -172,18 +173,18 @@ class NodeComparison:
                 pause = _longer_pause(pause, time_left)
         return was_ready
 
-    def _look(self, address: str, node: _NodeCopy, leader: _NodeCopy, evidence: Evidence, pause: float) -> None:
+    def _copy_round(self, address: str, node: _NodeCopy, leader: _NodeCopy, evidence: Evidence, pause: float) -> None:
         """Copy the node several times, and with the last of these the leader. Stop as soon as it is the same."""
-        for number in range(1, _COPIES_PER_LOOK + 1):
+        for number in range(1, _COPIES_PER_ROUND + 1):
             clock.sleep(pause)
-            also_leader = leader if number == _COPIES_PER_LOOK else None
+            also_leader = leader if number == _COPIES_PER_ROUND else None
             has_leader = self._copy_node(address, node, also_leader)
             evidence.add_copy(node.hashes, has_leader)
             if evidence.is_same:
                 return
-        evidence.add_look(node.hashes, leader.hashes)
+        evidence.add_round(node.hashes, leader.hashes)
 
-    def _write_mark(self, address: str, node: _NodeCopy, may_overwrite: bool) -> tuple[WriteOutcome, str]:
+    def _make_test_write(self, address: str, node: _NodeCopy, may_overwrite: bool) -> tuple[WriteOutcome, str]:
         """Write a mark, and give the node --timeout seconds to apply it. Raises _NotCopied.
 
         Returns what became of the mark, and the reason if it was impossible.
@@ -260,7 +261,7 @@ def _may_overwrite_first_page(evidence: Evidence, node: _NodeCopy, leader: _Node
 
 def _longer_pause(pause: float, time_left: float) -> float:
     """The next pause for a node that lags: each copy keeps it busy. The next look must still end near the deadline."""
-    longest = max(time_left / _COPIES_PER_LOOK, _COPY_PAUSE_SECONDS)
+    longest = max(time_left / _COPIES_PER_ROUND, _COPY_PAUSE_SECONDS)
     return min(2 * pause, longest)
 
 
@@ -270,7 +271,7 @@ def _record_verdict(
     evidence: Evidence,
     node: _NodeCopy,
     leader: _NodeCopy,
-    why_no_mark: str,
+    why_no_write: str,
 ) -> None:
     """Put a final verdict into the result."""
     if verdict is NodeVerdict.SAME:
@@ -287,7 +288,7 @@ def _record_verdict(
         where = f" in {', '.join(result.places)}" if result.places else ""
         result.state = UNKNOWN
         result.changes = ()
-        result.problem = f"it has other data{where}, but may only lag: {why_no_mark}. Compare again while others write"
+        result.problem = f"it has other data{where}, but may only lag: {why_no_write}. Compare again while others write"
 
 
 @contextmanager

@@ -40,7 +40,7 @@ from itertools import zip_longest
 
 from .lag import Hashes, LagSigns
 
-CONFIRMING_LOOKS = 5
+CONFIRMING_ROUNDS = 5
 """How many looks confirm a difference. One is not enough: a page may alternate between two contents, and be copied at
 the wrong moments."""
 
@@ -52,8 +52,8 @@ have found their WAL damaged."""
 class NodeVerdict(Enum):
     """What the evidence says about a node. The first two are not final."""
 
-    LOOK_AGAIN = auto()
-    NEEDS_MARK = auto()
+    COPY_AGAIN = auto()
+    NEEDS_TEST_WRITE = auto()
     SAME = auto()
     LAGS = auto()
     DIFFERS = auto()
@@ -82,7 +82,7 @@ class Evidence:
         self._signs = LagSigns(node, leader)
         self._confirmations = 0  # looks at which the node was up to date
         self._is_leader_idle = True
-        self._mark = WriteOutcome.NOT_WRITTEN
+        self._test_write = WriteOutcome.NOT_WRITTEN
         self.has_leader = has_leader
         self.lasting: list[int] = []
         # For each odd page, its hash on the node; None if the node lacks it.
@@ -97,7 +97,7 @@ class Evidence:
     @property
     def is_up_to_date(self) -> bool:
         """Whether the node seems to have applied everything that the leader had at its first copy."""
-        return self._mark is WriteOutcome.APPLIED or self._signs.has_recent_page
+        return self._test_write is WriteOutcome.APPLIED or self._signs.has_recent_page
 
     def add_copy(self, node: Hashes, has_leader: bool) -> None:
         """Clear the pages that the node has written again. One that is gone from it was not written, and stays odd."""
@@ -105,7 +105,7 @@ class Evidence:
         now = {number: _hash_of(node, number) for number in self.odd}
         self.odd = {number: page for number, page in now.items() if page in (None, self.odd[number])}
 
-    def add_look(self, node: Hashes, leader: Hashes) -> None:
+    def add_round(self, node: Hashes, leader: Hashes) -> None:
         """Compare the copy that was added last with one from the leader, made at almost the same moment."""
         self.odd = {number: page for number, page in self.odd.items() if _hash_of(leader, number) != page}
         self._clear_free_pages()
@@ -117,12 +117,12 @@ class Evidence:
         if self.is_up_to_date:
             self._confirmations += 1
 
-    def add_mark(self, mark: WriteOutcome) -> None:
-        self._mark = mark
-        if mark is WriteOutcome.APPLIED:
+    def add_test_write(self, outcome: WriteOutcome) -> None:
+        self._test_write = outcome
+        if outcome is WriteOutcome.APPLIED:
             # The node may have caught up only now, so the earlier looks do not count. If nobody else writes, no page
             # can alternate, and one more look is enough.
-            self._confirmations = CONFIRMING_LOOKS - 1 if self._is_leader_idle else 0
+            self._confirmations = CONFIRMING_ROUNDS - 1 if self._is_leader_idle else 0
 
     def verdict(self, is_time_over: bool) -> NodeVerdict:
         """The verdict after the last look or mark, by the table at the top of this file."""
@@ -132,22 +132,22 @@ class Evidence:
         is_being_confirmed = self.is_up_to_date and bool(self.lasting)
         must_end = is_time_over and not is_being_confirmed
         is_stuck = must_end and not self._signs.is_catching_up
-        if self.lasting and (self._confirmations >= CONFIRMING_LOOKS or is_stuck):
+        if self.lasting and (self._confirmations >= CONFIRMING_ROUNDS or is_stuck):
             return self._verdict_on_suspect(is_time_over)
         if must_end:
             return NodeVerdict.LAGS
-        return NodeVerdict.LOOK_AGAIN
+        return NodeVerdict.COPY_AGAIN
 
     def _verdict_on_suspect(self, is_time_over: bool) -> NodeVerdict:
-        if self._mark is WriteOutcome.NOT_WRITTEN:
-            return NodeVerdict.NEEDS_MARK
-        if self._mark is WriteOutcome.MISSED:
+        if self._test_write is WriteOutcome.NOT_WRITTEN:
+            return NodeVerdict.NEEDS_TEST_WRITE
+        if self._test_write is WriteOutcome.MISSED:
             return NodeVerdict.LAGS
-        if self._mark is WriteOutcome.APPLIED or self._signs.looks_with_new_page >= CONFIRMING_LOOKS:
+        if self._test_write is WriteOutcome.APPLIED or self._signs.rounds_with_new_page >= CONFIRMING_ROUNDS:
             return NodeVerdict.DIFFERS
         if is_time_over:
             return NodeVerdict.DIFFERS_OR_LAGS
-        return NodeVerdict.LOOK_AGAIN
+        return NodeVerdict.COPY_AGAIN
 
     def _clear_free_pages(self) -> None:
         if self.odd:  # otherwise, the free list need not be read

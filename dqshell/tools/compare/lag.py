@@ -28,7 +28,7 @@ class LagSigns:
         self._last_of_node = node
         self._seen: set[tuple[int, int | None]] = set()
         self.has_recent_page = False
-        self.looks_with_new_page = 0
+        self.rounds_with_new_page = 0
         self.is_catching_up = False
 
     def see(self, node: Hashes, leader: Hashes) -> None:
@@ -47,4 +47,4 @@ class LagSigns:
             self._seen.add((number, on_leader))
         self._last_of_node = node
         if has_new_page:
-            self.looks_with_new_page += 1
+            self.rounds_with_new_page += 1

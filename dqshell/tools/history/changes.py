@@ -15,7 +15,7 @@ from ...driver import Value
 from ...sqltext.schema import SchemaObject
 from ...system.interrupts import raise_if_interrupted
 from .btree import LEAVES, OffsetPair, Read, cells, chain, differing_offsets, free_pages, type_of
-from .moment import DatabasePages, Moment, earlier_places
+from .moment import DatabasePages, Moment, earlier_parents
 from .schema import OBJECTS, SCHEMA_ROOT_PAGE, Schema, TableDecoder, UnreadableRows, read_table, version
 from .touched import Side, TouchedRows, identity_of
 from .trees import OverflowOwners, Trees
@@ -35,7 +35,7 @@ def rows_at(moment: Moment, database: str) -> RowChanges:
     pages = moment.of(database)
     if moment.is_complete:
         return RowChanges(pages)
-    return RowChanges(pages, earlier_places(moment, database))
+    return RowChanges(pages, earlier_parents(moment, database))
 
 
 @dataclass(frozen=True)
@@ -65,16 +65,16 @@ Sift = Callable[["RowChanges", TouchedRows, Read], list[Change] | None]
 class RowChanges:
     """Finds the changed rows of one database, transaction by transaction, beginning with the state in `pages`.
 
-    `places` is given if some pages are unknown. It has the parents that were found in another way (`earlier_places`).
+    `parents` is given if some pages are unknown. It has the parents that were found in another way (`earlier_parents`).
     """
 
-    def __init__(self, pages: DatabasePages, places: Mapping[int, int] | None = None) -> None:
+    def __init__(self, pages: DatabasePages, parents: Mapping[int, int] | None = None) -> None:
         self.pages = pages
         self.tables: dict[str, TableDecoder] = {}  # by their SQL
-        self.is_complete = places is None
+        self.is_complete = parents is None
         self._format = pages.page_size, 1  # the size of pages, and the number of the encoding
         self.schema = self.read_schema(pages.read)
-        self.trees = Trees(places)
+        self.trees = Trees(parents)
         self.trees.add(self.schema.roots, pages.read)
         self.overflow_owners = OverflowOwners(self.trees)
 

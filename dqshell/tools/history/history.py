@@ -212,7 +212,7 @@ class _HistoryReader:
             if is_known:
                 rows = RowChanges(moment.of(database))
             elif database in self._unreadable:
-                rows = RowChanges(moment.of(database), places={})
+                rows = RowChanges(moment.of(database), parents={})
             else:
                 rows = rows_at(moment, database)
             self._rows[database] = rows

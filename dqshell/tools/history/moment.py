@@ -272,7 +272,7 @@ class Moment(Collector):
             pages.write(number, page)
 
 
-def earlier_places(moment: Moment, database: str) -> dict[int, int]:
+def earlier_parents(moment: Moment, database: str) -> dict[int, int]:
     """Find the parent page of those pages whose place in a tree is not known at this moment.
 
     Before the oldest snapshot, a page is unknown until an entry writes it, and so are the pages below it. But no page

@@ -18,13 +18,13 @@ _NO_PAGES: frozenset[int] = frozenset()
 class Trees:
     """The b-trees of a database: for each page, the page above it. The page above a root is the root itself.
 
-    `places` has the parents of pages whose inner page cannot be read.
+    `parents` has the parents of pages whose inner page cannot be read.
     """
 
-    def __init__(self, places: Mapping[int, int] | None = None) -> None:
+    def __init__(self, parents: Mapping[int, int] | None = None) -> None:
         self._above = array("I")  # the parent of each page, by number; 0 if it is in no tree
         self._below: dict[int, set[int]] = {}  # the pages below some inner pages, as they were written last
-        for number, above in (places or {}).items():
+        for number, above in (parents or {}).items():
             self._set(number, above)
 
     def add(self, roots: Iterable[int], read: Read) -> None:

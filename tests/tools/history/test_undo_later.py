@@ -55,11 +55,11 @@ def spy(monkeypatch, module, name):
 def break_between_4_and_6(rowid=3, **table):
     identity = RowIdentity(SimpleNamespace(last=9, table=lambda _: later.LaterTable(**table)), None)
     keyless = CurrentTable("t", "", {}, (), False, "rowid", ())
-    return identity.broken(keyless, UndoneRow("t", 3, rowid, {"v": 0}, {"v": 1}, 1), 4, 6)
+    return identity.row_break(keyless, UndoneRow("t", 3, rowid, {"v": 0}, {"v": 1}, 1), 4, 6)
 
 
 @pytest.mark.parametrize(
-    ("table", "word", "is_doubt"),
+    ("table", "word", "is_uncertain"),
     [
         (lambda entry: {"rows": {("t", 3): [(entry, Change("t", "delete", 3, {"v": 1}, None))]}}, "deleted", False),
         (lambda entry: {"rows": {("t", 3): [(entry, Change("t", "insert", 3, None, {"v": 1}))]}}, "inserted", False),
@@ -69,9 +69,9 @@ def break_between_4_and_6(rowid=3, **table):
     ],
     ids=["deleted", "inserted", "new table", "renumbered", "unknown"],
 )
-def test_only_an_entry_strictly_between_two_others_breaks_the_life_of_a_row(table, word, is_doubt):
+def test_only_an_entry_strictly_between_two_others_breaks_the_life_of_a_row(table, word, is_uncertain):
     found = [break_between_4_and_6(**table(entry)) for entry in (4, 5, 6)]
-    assert found == [None, (Facts("entry 5", word), is_doubt), None]
+    assert found == [None, (Facts("entry 5", word), is_uncertain), None]
 
 
 @pytest.mark.parametrize(("rowid", "first_moved", "has_moved"), [(3, 3, True), (3, 4, False), (None, 1, False)])

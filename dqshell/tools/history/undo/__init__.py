@@ -36,7 +36,7 @@ from .later import LaterEntries
 from .merges import MergeFinder
 from .parents import ParentChecks
 from .plan import make_plan
-from .rehearsal import CHECK_EACH_ROW, find_advice, succeeds, without_doubts
+from .rehearsal import CHECK_EACH_ROW, find_advice, succeeds, without_uncertain
 from .result import with_advice
 from .rows import Span, UndoneChanges, read_undone
 from .script import FINDS_MERGED, UndoScript
@@ -50,16 +50,16 @@ _log = Logger(__name__)
 def undo(log: Log, undone: UndoneChanges, *, partial: bool = False) -> Sequence[str]:
     """The lines of the script. `partial`: take back the rows that allow it, and name the others. Raises Error."""
     lines = _write_script(log, undone, partial=partial, may_merge=partial)
-    sure = without_doubts(lines)
-    has_doubts = partial and len(sure) < len(lines)
-    if not (has_doubts or FINDS_MERGED in lines) or _would_succeed(log, undone, lines):
+    sure = without_uncertain(lines)
+    has_uncertain = partial and len(sure) < len(lines)
+    if not (has_uncertain or FINDS_MERGED in lines) or _would_succeed(log, undone, lines):
         return lines
     # A trigger or a constraint may reject an old value beside a later one. That must not cost the other rows.
     if FINDS_MERGED in lines:
         plain = _write_script(log, undone, partial=True, may_merge=False)
         if _would_succeed(log, undone, plain):
             return plain
-    if has_doubts and _would_succeed(log, undone, sure):
+    if has_uncertain and _would_succeed(log, undone, sure):
         return with_advice(lines, CHECK_EACH_ROW)
     return lines
 
@@ -81,10 +81,10 @@ def _write_script(log: Log, undone: UndoneChanges, *, partial: bool, may_merge: 
         open_copy(rest, undone.database, rest.last) as copy,
         closing(Signatures(rest, undone.database, undone.entries[0])) as signed,
     ):
-        present = CurrentDatabase(copy.connection)
-        later = LaterEntries(rest, undone, present, signed)
-        identity = RowIdentity(later, present)
-        plan = make_plan(undone, present, later, identity, partial=partial)
+        current = CurrentDatabase(copy.connection)
+        later = LaterEntries(rest, undone, current, signed)
+        identity = RowIdentity(later, current)
+        plan = make_plan(undone, current, later, identity, partial=partial)
         _log.debug(
             "read the log up to entry %d; the plan changes %d tables, and has %d conflicts",
             plan.log_end,
@@ -92,10 +92,10 @@ def _write_script(log: Log, undone: UndoneChanges, *, partial: bool, may_merge: 
             len(plan.conflicts),
         )
         application = application_of(undone.tables)
-        parents = ParentChecks(identity, present, application)
-        merges = MergeFinder(plan, present, later, application, is_on=may_merge)
-        checks = Checks(plan, present, identity, parents, merges, partial=partial)
-        return list(UndoScript(plan, present, checks, merges, partial=partial).lines())
+        parents = ParentChecks(identity, current, application)
+        merges = MergeFinder(plan, current, later, application, is_on=may_merge)
+        checks = Checks(plan, current, identity, parents, merges, partial=partial)
+        return list(UndoScript(plan, current, checks, merges, partial=partial).lines())
 
 
 def undo_with_advice(log: Log, undone: UndoneChanges, command: Callable[..., str]) -> Sequence[str]:

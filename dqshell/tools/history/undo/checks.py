@@ -10,7 +10,7 @@ from ....render.literals import expression, identifier
 from ....render.values import sanitize
 from ....sqltext.quoting import fold
 from .current_schema import CurrentDatabase, CurrentTable, Reference
-from .identity import RowIdentity, doubt, may_be_another
+from .identity import RowIdentity, may_be_another, possible_id_reuse
 from .merges import MergeFinder, is_merged
 from .parents import Check, ParentChecks
 from .plan import UndoPlan
@@ -38,7 +38,7 @@ class Checks:
     def __init__(
         self,
         plan: UndoPlan,
-        present: CurrentDatabase,
+        current: CurrentDatabase,
         identity: RowIdentity,
         parents: ParentChecks,
         merges: MergeFinder,
@@ -47,7 +47,7 @@ class Checks:
     ) -> None:
         self._plan = plan
         self._identity = identity
-        self._present = present
+        self._current = current
         self._parents = parents
         self._merges = merges
         self._partial = partial
@@ -56,8 +56,8 @@ class Checks:
         self._needs: list[tuple[UndoneRow, UndoneRow]] = []
         self._may_be_replaced: dict[Reference, list[UndoneRow]] = {}
 
-    def of_others(self) -> Iterator[tuple[str, Check]]:
-        """Yield the checks of what the rows depend on, each with its name. Call `of` for all rows first."""
+    def for_related_rows(self) -> Iterator[tuple[str, Check]]:
+        """Yield the checks of what the rows depend on, each with its name. Call `for_row` for all rows first."""
         yield from self._parents.checks()
         for reference, rows in self._may_be_replaced.items():
             keys = [values_of(row.after, reference.to) or () for row in rows]
@@ -67,10 +67,10 @@ class Checks:
             why = (
                 f"references to updated rows were added or removed after entry {self._plan.log_end}, where the log ends"
             )
-            yield _children(reference), Check(why, f"({count}) != {self._present.rows(count)[0][0]}")
+            yield _children(reference), Check(why, f"({count}) != {self._current.rows(count)[0][0]}")
 
     def needs(self) -> list[tuple[str, str]]:
-        """Pairs of names, of which the first fails if the second does. Call `of_others` first."""
+        """Pairs of names, of which the first fails if the second does. Call `for_related_rows` first."""
         pairs = [(self._label(row), self._label(other)) for row, other in self._needs]
         for reference, rows in self._may_be_replaced.items():
             pairs += [(self._label(row), _children(reference)) for row in rows]
@@ -79,15 +79,15 @@ class Checks:
     def _label(self, row: UndoneRow) -> str:
         return label(self._tables[row.table].table, row)
 
-    def of(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
+    def for_row(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
         """Yield the checks of a row. The first that holds is its reason."""
         if row.conflict:
             yield Check(row.conflict, self._unless_merged(table, row, "1"))
-        yield from self._check_life(table, row)
+        yield from self._check_identity(table, row)
         if table.name not in self._plan.created:  # such a table does not exist yet when the checks run
             yield from self._check_as_left(table, row)
             yield from self._check_unique_values(table, row)
-        for reference in self._present.references:
+        for reference in self._current.references:
             if reference.child == table.name:
                 yield from self._check_parent(reference, row)
             if reference.parent == table.name:
@@ -96,14 +96,14 @@ class Checks:
         if self._partial:
             self._guess_parents(table, row)
 
-    def _check_life(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
+    def _check_identity(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
         """Check that the row which has this key is the one that the transactions have changed."""
         until = self._identity.end if row.after else row.changes[-1][0]
-        found = self._identity.broken(table, row, row.entry, until)
+        found = self._identity.row_break(table, row, row.entry, until)
         if found:
-            yield Check(found.why, self._unless_back(table, row, "1"), found.is_doubt)
-        if found is None or found.is_doubt:
-            self._parents.follow_all(self._label(row), table, row, row.entry)
+            yield Check(found.why, self._unless_back(table, row, "1"), found.is_uncertain)
+        if found is None or found.is_uncertain:
+            self._parents.depend_on_parents(self._label(row), table, row, row.entry)
 
     def _check_as_left(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
         """Check that a row is still as the transactions left it; or if they have deleted it, that its key is free."""
@@ -157,7 +157,7 @@ class Checks:
         key = values_of(row.before, reference.columns)
         if key is None:
             return
-        table = self._present.table(reference.parent)
+        table = self._current.table(reference.parent)
         assert table
         undone_parents = self._rows_with(reference.parent, reference.to, key, after=False)
         if key == values_of(row.after, reference.columns) and not row.is_replaced:
@@ -168,11 +168,11 @@ class Checks:
         if undone_parents:  # the parent is taken back, too; until then, another row may have got the key
             self._depend(row, undone_parents)
             parent = undone_parents[0]
-            if lost := self._identity.lost(reference, parent, row.entry, parent.entry):
-                yield Check(f"it refers to {name}, and {lost.why}", is_doubt=lost.is_doubt)
+            if lost := self._identity.parent_break(reference, parent, row.entry, parent.entry):
+                yield Check(f"it refers to {name}, and {lost.why}", is_uncertain=lost.is_uncertain)
             return
         goes = self._rows_with(table.name, reference.to, key, after=True)
-        if goes or not self._parents.follow(self._label(row), reference, key, row.entry):
+        if goes or not self._parents.depend_on(self._label(row), reference, key, row.entry):
             yield Check(f"it refers to {name}, which is gone")
 
     def _check_children(self, table: CurrentTable, reference: Reference, row: UndoneRow) -> Iterator[Check]:
@@ -204,24 +204,24 @@ class Checks:
         key = values_of(row.before, reference.to)
         if key is None:
             return
-        in_doubt = False
+        may_be_replaced = False
         for entry, change in row.changes:
             if values_of(change.after, reference.to) != key:
                 if self._identity.children(reference, key).left > entry:
                     yield Check(f"a newer row of {reference.child} refers to another row with its key")
                 break
             if self._identity.may_replace(table, change):
-                in_doubt = True
+                may_be_replaced = True
                 matters = self._identity.children(reference, key).changed > entry
-                if matters and not self._identity.is_held(table, entry, change):
-                    why = f"its rows in {reference.child} have changed since, and {doubt(entry).why}"
-                    yield Check(why, is_doubt=True)
-        if in_doubt and values_of(row.after, reference.to) and reference.child not in self._plan.created:
+                if matters and not self._identity.has_untouched_child(table, entry, change):
+                    why = f"its rows in {reference.child} have changed since, and {possible_id_reuse(entry).why}"
+                    yield Check(why, is_uncertain=True)
+        if may_be_replaced and values_of(row.after, reference.to) and reference.child not in self._plan.created:
             self._may_be_replaced.setdefault(reference, []).append(row)
 
     def _guess_parents(self, table: CurrentTable, row: UndoneRow) -> None:
         """Let a row stay with a deleted one that it seems to refer to, although no foreign key says so."""
-        references = [reference for reference in self._present.references if reference.child == table.name]
+        references = [reference for reference in self._current.references if reference.child == table.name]
         declared = {column for reference in references for column in reference.columns}
         for column in row.changed:
             value = (row.before or {})[column]

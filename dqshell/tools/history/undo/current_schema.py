@@ -56,7 +56,7 @@ class CurrentTable:
     uniques: tuple[dict[str, str], ...]  # for each unique index that covers all rows, the collation of each column
 
     @cached_property
-    def counts_ids(self) -> bool:
+    def has_autoincrement(self) -> bool:
         """Whether SQLite never gives the id of a deleted row to another."""
         return self.is_keyed_by_rowid and Definition(self.sql).has_autoincrement
 

@@ -8,7 +8,7 @@ The log has only the result of each transaction. If one deletes a row and SQLite
 like an update. So an update leaves a doubt, unless one of these holds:
 
     the key is no number, or has AUTOINCREMENT     SQLite does not give it out by itself
-    the row keeps its marks (see `marks_of`)       they name the row as a key does
+    the row keeps its marks (see `natural_keys`)       they name the row as a key does
     it has no marks, and a greater id lives on     SQLite reuses only the greatest ids
     an untouched table refers to the row           its foreign key would not have let the row go
 """
@@ -32,18 +32,18 @@ class IdentityBreak(NamedTuple):
     """Why a key may not mean the same row any more."""
 
     why: str
-    is_doubt: bool = False  # whether the log cannot tell
+    is_uncertain: bool = False  # whether the log cannot tell
 
 
 class RowIdentity:
     """Follows rows through the entries that are not taken back. Methods raise Error."""
 
-    def __init__(self, later: LaterEntries, present: CurrentDatabase) -> None:
+    def __init__(self, later: LaterEntries, current: CurrentDatabase) -> None:
         self._later = later
-        self._present = present
+        self._current = current
         self.end = later.last + 1
 
-    def broken(self, table: CurrentTable, row: UndoneRow, since: int, until: int) -> IdentityBreak | None:
+    def row_break(self, table: CurrentTable, row: UndoneRow, since: int, until: int) -> IdentityBreak | None:
         """Tell whether the row has lived from one entry to another. Its values do not count."""
         later = self._later.table(table.name)
         steps = later.of(row, since, until)
@@ -61,9 +61,9 @@ class RowIdentity:
                 return IdentityBreak(f"entry {entry} gave other rowids to the rows of its table")
         if returns:
             why = f"the log cannot tell whether entry {returns[-1]} put it back, or added another with the same values"
-            return IdentityBreak(why, is_doubt=True)
-        if not table.counts_ids and (entry := _first_between(later.unknown, since, until)):
-            return IdentityBreak(f"the log cannot tell what entry {entry} did to it", is_doubt=True)
+            return IdentityBreak(why, is_uncertain=True)
+        if not table.has_autoincrement and (entry := _first_between(later.unknown, since, until)):
+            return IdentityBreak(f"the log cannot tell what entry {entry} did to it", is_uncertain=True)
         return None
 
     def is_gone(self, row: UndoneRow) -> bool:
@@ -71,12 +71,12 @@ class RowIdentity:
         steps = self._later.table(row.table).of(row, row.changes[-1][0], self.end)
         return any(change.after is None for _, change in steps)
 
-    def lost(self, reference: Reference, parent: UndoneRow, since: int, until: int) -> IdentityBreak | None:
+    def parent_break(self, reference: Reference, parent: UndoneRow, since: int, until: int) -> IdentityBreak | None:
         """Tell whether a foreign key has meant this row from one entry to another."""
-        table = self._present.table(reference.parent)
+        table = self._current.table(reference.parent)
         assert table
-        found = self.broken(table, parent, since, until)
-        if found and not found.is_doubt:
+        found = self.row_break(table, parent, since, until)
+        if found and not found.is_uncertain:
             return found
 
         def moves(change: Change) -> bool:
@@ -90,11 +90,11 @@ class RowIdentity:
             return found
         if entry := self.last_change(parent, reference.to, since, until):
             return IdentityBreak(
-                f"the log cannot tell whether entry {entry} gave the same row its {columns} back", is_doubt=True
+                f"the log cannot tell whether entry {entry} gave the same row its {columns} back", is_uncertain=True
             )
         for entry, change in steps:
-            if self.may_replace(table, change) and not self.is_held(table, entry, change):
-                return doubt(entry)
+            if self.may_replace(table, change) and not self.has_untouched_child(table, entry, change):
+                return possible_id_reuse(entry)
         return None
 
     def last_change(self, row: UndoneRow, columns: tuple[str, ...], since: int, until: int) -> int:
@@ -110,9 +110,9 @@ class RowIdentity:
     def may_replace(self, table: CurrentTable, update: Change) -> bool:
         """Whether an update may have been the end of one row and the beginning of another, to judge by its table."""
         before = without(update.before, self._later.timestamps[table.name].moving)
-        if table.counts_ids or not may_be_another(table, before, update.after):
+        if table.has_autoincrement or not may_be_another(table, before, update.after):
             return False
-        return bool(marks_of(table, before)) or not self._is_below_another(table, before[table.keys[0]])
+        return bool(natural_keys(table, before)) or not self._is_below_another(table, before[table.keys[0]])
 
     def _is_below_another(self, table: CurrentTable, id: Value) -> bool:
         """Whether a row with a greater id has been there all the time. Only the next few are looked at."""
@@ -121,10 +121,10 @@ class RowIdentity:
         changed = self._later.table(table.name).rows
         return any(
             not self._later.is_undone(table.name, key) and (table.name, key) not in changed
-            for [key] in self._present.rows(sql, id)
+            for [key] in self._current.rows(sql, id)
         )
 
-    def is_held(self, table: CurrentTable, entry: int, update: Change) -> bool:
+    def has_untouched_child(self, table: CurrentTable, entry: int, update: Change) -> bool:
         """Whether a row that this entry has certainly not touched refers to the updated one."""
         return any(
             reference.parent == table.name and loosely(key) in keys
@@ -148,9 +148,9 @@ def _first_between(entries: Iterable[int], since: int, until: int) -> int:
     return next((entry for entry in entries if since < entry < until), 0)
 
 
-def doubt(entry: int) -> IdentityBreak:
+def possible_id_reuse(entry: int) -> IdentityBreak:
     return IdentityBreak(
-        f"the log cannot tell whether entry {entry} updated it, or gave its id to another row", is_doubt=True
+        f"the log cannot tell whether entry {entry} updated it, or gave its id to another row", is_uncertain=True
     )
 
 
@@ -160,10 +160,10 @@ def may_be_another(table: CurrentTable, before: Fields | None, after: Fields | N
         return False
     # A column that one of them lacks was added, dropped or renamed.
     changed = {name for name, value in before.items() if after.get(name, value) != value}
-    return bool(changed) and all(changed & names for names in marks_of(table, before))
+    return bool(changed) and all(changed & names for names in natural_keys(table, before))
 
 
-def marks_of(table: CurrentTable, row: Fields) -> list[set[str]]:
+def natural_keys(table: CurrentTable, row: Fields) -> list[set[str]]:
     """The sets of columns by which a row is known beside its id: each unique value, or else all texts but times."""
     uniques = [set(unique) for unique in table.uniques if tuple(unique) != table.keys and values_of(row, unique)]
     texts = {name for name, value in row.items() if isinstance(value, (str, bytes)) and not time_of(value)}

@@ -82,14 +82,14 @@ class LaterChildren:
 class LaterEntries:
     """Reads the log only when asked. `log` must reach to the end. Methods raise Error."""
 
-    def __init__(self, log: Log, undone: UndoneChanges, present: CurrentDatabase, signed: Signatures) -> None:
+    def __init__(self, log: Log, undone: UndoneChanges, current: CurrentDatabase, signed: Signatures) -> None:
         self.last = log.last
-        self.timestamps = find_timestamps(present)
+        self.timestamps = find_timestamps(current)
         self._signed = signed
         self._undone_in_order = [0, *undone.entries]
         self._log = log
         self._database = undone.database
-        self._present = present
+        self._current = current
         self._undone = set(undone.entries)
         events = [event for event in log.events if event.frames and event.frames.database == undone.database]
         entries = [event.index for event in events if undone.entries[0] < event.index <= log.last]
@@ -112,7 +112,7 @@ class LaterEntries:
     def _concerned(self) -> set[str]:
         """The tables that may be asked for, so that the log is read once for all of them."""
         names = {table for table, _ in self._undone_rows}
-        return names.union(*[(reference.child, reference.parent) for reference in self._present.references])
+        return names.union(*[(reference.child, reference.parent) for reference in self._current.references])
 
     def _read(self, names: Iterable[str], only: str | None) -> None:
         tables = {name: LaterTable(ignored=self._ignored(name)) for name in names}
@@ -134,10 +134,10 @@ class LaterEntries:
 
     def _ignored(self, name: str) -> set[str]:
         """The moving timestamps of a table, and its generated columns, which may depend on them."""
-        moving, table = self.timestamps[name].moving, self._present.table(name)
+        moving, table = self.timestamps[name].moving, self._current.table(name)
         if not (moving and table):
             return set()
-        return {column.name for column in self._present.schema.columns(name)} - (table.columns.keys() - moving)
+        return {column.name for column in self._current.schema.columns(name)} - (table.columns.keys() - moving)
 
     def _note(self, table: LaterTable, entry: int, change: Change) -> None:
         if change.change in (UNKNOWN, UNREADABLE):
@@ -152,9 +152,9 @@ class LaterEntries:
 
     def _cancel(self, table: LaterTable, steps: list[_Step], entry: int, change: Change) -> bool:
         """If a change certainly puts a row back, remove the steps that it reverses, and return True."""
-        current = self._present.table(change.table)
+        definition = self._current.table(change.table)
         # With AUTOINCREMENT, a new row gets another id, unless the table is new, too.
-        has_own_id = change.before is None and current and current.counts_ids and not table.new
+        has_own_id = change.before is None and definition and definition.has_autoincrement and not table.new
         if not (has_own_id or entry in self._signed):
             return False
         # What an entry that we take back has found must stay visible.

@@ -6,7 +6,7 @@ Such a row cannot be recognized by all its values. identity.py finds the entries
 also have given its id to another row within one transaction, or after the log's end. So one of these must hold:
 
     the key is no number, or has AUTOINCREMENT     SQLite does not give it out by itself
-    the row keeps its marks (see `marks_of`)       they name the row as a key does
+    the row keeps its marks (see `natural_keys`)       they name the row as a key does
 
 A mark that another row has or had, such as a status, does not count. Nor does a row with a greater id prove anything:
 many programs save a list by deleting and inserting all its rows, which then get each other's ids.
@@ -23,7 +23,7 @@ from ....wording import counted
 from ..changes import UPDATE, Change, changed_columns
 from ..lines import masked, shown_value
 from .current_schema import CurrentDatabase, CurrentTable
-from .identity import marks_of
+from .identity import natural_keys
 from .later import LaterEntries
 from .parents import Check
 from .plan import UndoPlan
@@ -51,14 +51,14 @@ class MergeFinder:
     def __init__(
         self,
         plan: UndoPlan,
-        present: CurrentDatabase,
+        current: CurrentDatabase,
         later: LaterEntries,
         application: Application | None,
         *,
         is_on: bool,
     ) -> None:
         self._application = application
-        self._present = present
+        self._current = current
         self._later = later
         self._shared: dict[tuple[str, tuple[str, ...]], set[Hashable]] = {}  # by table and columns
         self.rows: dict[UndoneRow, MergedColumns] = {}
@@ -100,12 +100,12 @@ class MergeFinder:
         return f"{untouched} AND NOT {exists(table.name, is_as_left(table, row))}"
 
     def _foreign_keys(self, table: CurrentTable) -> list[tuple[str, ...]]:
-        return [reference.columns for reference in self._present.references if reference.child == table.name]
+        return [reference.columns for reference in self._current.references if reference.child == table.name]
 
     def checks(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
         """Check that one of the `rows`, if it is merged, is not another row with the same id."""
         (column, id), *more = key_of(table, row).items()
-        if table.counts_ids or more or not isinstance(id, int):
+        if table.has_autoincrement or more or not isinstance(id, int):
             return
         columns = self.rows[row].columns
         if any(columns.intersection(unique) and values_of(row.after, unique) for unique in table.uniques):
@@ -113,13 +113,13 @@ class MergeFinder:
         merged = is_merged(table, row)
         too_late = f"it was changed after entry {self._later.last}, where the log ends, and may be another row"
         if column == table.rowid:  # VACUUM changes such rowids, and the version
-            yield Check(too_late, f"{merged} AND (SELECT * FROM pragma_schema_version) != {self._present.version}")
+            yield Check(too_late, f"{merged} AND (SELECT * FROM pragma_schema_version) != {self._current.version}")
         signs = " OR ".join(self._signs_of_identity(table, row, column)) or "0"
         may_be_another = f"{merged} AND NOT {exists(table.name, f'{has_key(table, row)} AND ({signs})')}"
         if self._later_changes(row):
             values = self._old_values_in_words(table, row)
             why = f"the log cannot tell whether it is still the row that had {values}, or another with its id"
-            yield Check(why, may_be_another, is_doubt=True)
+            yield Check(why, may_be_another, is_uncertain=True)
         else:
             yield Check(too_late, may_be_another)
 
@@ -133,8 +133,8 @@ class MergeFinder:
         others = [name for name in old if name not in set_back]
         # What differs now comes first, or another row could agree with all that is shown of a wide one.
         changed = _updated_by(self._later_changes(row).values())
-        marks = {name for mark in marks_of(table, old) for name in mark}
-        others.sort(key=lambda name: (name not in changed, name not in marks))
+        keys = {name for key in natural_keys(table, old) for name in key}
+        others.sort(key=lambda name: (name not in changed, name not in keys))
         shown = only(old, others[:_MAX_SHOWN_VALUES] + set_back[:_MAX_SHOWN_VALUES])
         text = ", ".join(f"{identifier(name)} {shown_value(value)}" for name, value in shown.items())
         if left_out := len(old) - len(shown):
@@ -147,17 +147,17 @@ class MergeFinder:
         others = only(row.before, table.columns.keys() - ignored)
         if not others:
             return
-        marks = [tuple(sorted(mark)) for mark in marks_of(table, others)]
-        own_marks = [mark for mark in marks if values_of(others, mark) not in self._shared_values(table, mark)]
-        for mark in own_marks or [tuple(others)]:
-            yield has_values(table, only(others, mark))
+        keys = [tuple(sorted(key)) for key in natural_keys(table, others)]
+        own_keys = [key for key in keys if values_of(others, key) not in self._shared_values(table, key)]
+        for key in own_keys or [tuple(others)]:
+            yield has_values(table, only(others, key))
 
     def _shared_values(self, table: CurrentTable, columns: tuple[str, ...]) -> set[Hashable]:
         """The values of these columns that name no row: several rows have them, or one has lost them since."""
         if (table.name, columns) not in self._shared:
             names = ", ".join(f"{identifier(name)} COLLATE BINARY" for name in columns)
             sql = f"SELECT {names} FROM {identifier(table.name)} GROUP BY {names} HAVING count(*) > 1"
-            shared: set[Hashable] = set(map(tuple, self._present.rows(sql)))
+            shared: set[Hashable] = set(map(tuple, self._current.rows(sql)))
             for steps in filter(None, self._later.table(table.name).rows.values()):
                 _, last = steps[-1]
                 shared |= {values_of(change.before, columns) for _, change in steps} - {values_of(last.after, columns)}

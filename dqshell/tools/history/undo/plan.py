@@ -54,31 +54,31 @@ class UndoPlan:
 
 
 def make_plan(
-    undone: UndoneChanges, present: CurrentDatabase, later: LaterEntries, identity: RowIdentity, *, partial: bool
+    undone: UndoneChanges, current: CurrentDatabase, later: LaterEntries, identity: RowIdentity, *, partial: bool
 ) -> UndoPlan:
-    """Make the plan, and change the schema of `present` as it will."""
-    plan = UndoPlan(undone, identity.end - 1, present.schema.objects("table", "trigger"), later.timestamps)
+    """Make the plan, and change the schema of `current` as it will."""
+    plan = UndoPlan(undone, identity.end - 1, current.schema.objects("table", "trigger"), later.timestamps)
     rows: dict[str, list[UndoneRow]] = {}
     is_only_time = all(row.changes_only(later.timestamps[row.table].moving) for row in undone.rows)
     for row in undone.rows:
         rows.setdefault(row.table, []).append(_with_current_timestamps(row, later, is_only_time))
-    _plan_schema(plan, present, rows, partial)
-    tables, virtual = _classify_tables(plan, present, rows)
-    logs = _plan_logs(plan, present, identity, tables, rows)
-    _check_unchanged(plan, present, identity)
+    _plan_schema(plan, current, rows, partial)
+    tables, virtual = _classify_tables(plan, current, rows)
+    logs = _plan_logs(plan, current, identity, tables, rows)
+    _check_unchanged(plan, current, identity)
     by_triggers = {}
     reached: set[str] = set()
     for name, table in tables.items():
-        by_triggers[name], by_foreign_keys = _side_effects(table, rows[name], present)
+        by_triggers[name], by_foreign_keys = _side_effects(table, rows[name], current)
         reached |= by_triggers[name] | by_foreign_keys
-    for name in order_tables({name: rows[name] for name in tables}, by_triggers, present.references):
-        ordered, aside = order_rows(tables[name], rows[name], present.references)
+    for name in order_tables({name: rows[name] for name in tables}, by_triggers, current.references):
+        ordered, aside = order_rows(tables[name], rows[name], current.references)
         plan.changed.append(TablePlan(tables[name], ordered, aside, is_log=name in logs))
     for name in sorted(virtual - reached):
         plan.conflicts.append((name, "it is a virtual table, and no trigger undoes its changes"))
-    for name in sorted((reached & present.virtual) - virtual):
+    for name in sorted((reached & current.virtual) - virtual):
         plan.conflicts.append((name, "it is a virtual table that a trigger would change"))
-    watched = [present.table(name) for name in sorted(reached) if not _virtual_owner(name, present)]
+    watched = [current.table(name) for name in sorted(reached) if not _virtual_owner(name, current)]
     plan.watched = [table for table in watched if table]
     # Where rows come back, one that a trigger adds may double one of them.
     restored = {name for name in tables if any(row.before for row in rows[name])}
@@ -114,7 +114,7 @@ def _may_sign(table: CurrentTable, row: UndoneRow, later: LaterEntries, partial:
 
 def _plan_logs(
     plan: UndoPlan,
-    present: CurrentDatabase,
+    current: CurrentDatabase,
     identity: RowIdentity,
     tables: dict[str, CurrentTable],
     rows: dict[str, list[UndoneRow]],
@@ -123,10 +123,10 @@ def _plan_logs(
     triggered: set[str] = set()
     for name, table in tables.items():
         for statement in _statements(table, deletes=True, inserts=True, updated=table.columns):
-            triggered |= present.reached(statement)[0] - {name}
+            triggered |= current.reached(statement)[0] - {name}
     logs = {name for name in tables if name in triggered and not any(row.before for row in rows[name])}
     for name in sorted(logs):
-        if present.forbids_deleting(name):
+        if current.forbids_deleting(name):
             plan.kept_logs.append(name)
             del tables[name]
         else:  # old rows of a log are removed all the time
@@ -134,48 +134,48 @@ def _plan_logs(
     return logs
 
 
-def _check_unchanged(plan: UndoPlan, present: CurrentDatabase, identity: RowIdentity) -> None:
+def _check_unchanged(plan: UndoPlan, current: CurrentDatabase, identity: RowIdentity) -> None:
     """Find the keys that only seem to be as before the transactions, because another row had them in between."""
     for row in plan.undone.unchanged:
-        table = present.table(row.table)
-        if table and (found := identity.broken(table, row, row.entry, row.changes[-1][0])):
+        table = current.table(row.table)
+        if table and (found := identity.row_break(table, row, row.entry, row.changes[-1][0])):
             plan.conflicts.append((row.table, f"one of its rows seems to be as it was, but {found.why}"))
 
 
-def _side_effects(table: CurrentTable, rows: list[UndoneRow], present: CurrentDatabase) -> tuple[set[str], set[str]]:
+def _side_effects(table: CurrentTable, rows: list[UndoneRow], current: CurrentDatabase) -> tuple[set[str], set[str]]:
     """The tables that may be written to when these rows are taken back: by triggers, and by foreign keys."""
     by_triggers: set[str] = set()
     by_foreign_keys: set[str] = set()
     for statement in _sample_statements(table, rows):
-        triggered, others = present.reached(statement)
+        triggered, others = current.reached(statement)
         by_triggers |= triggered
         by_foreign_keys |= others
     # SQLite also names the table of the statement itself, which counts only if it refers to itself.
-    if not any(reference.child == reference.parent == table.name for reference in present.references):
+    if not any(reference.child == reference.parent == table.name for reference in current.references):
         by_foreign_keys.discard(table.name)
     return by_triggers, by_foreign_keys
 
 
-def _plan_schema(plan: UndoPlan, present: CurrentDatabase, rows: dict[str, list[UndoneRow]], partial: bool) -> None:
+def _plan_schema(plan: UndoPlan, current: CurrentDatabase, rows: dict[str, list[UndoneRow]], partial: bool) -> None:
     """Plan to drop what is new, and to create what was dropped. Removes the rows of tables that go, or cannot come."""
     definitions = plan.undone.definitions
     new_names = {definition.key for definition in definitions if definition.before is None}
     # Tables come last: a new one counts as used until its new indexes and triggers are dropped.
     for definition in sorted(definitions, key=lambda definition: _kind(definition) == "table"):
         name = str(definition.key)
-        if _virtual_owner(name, present):  # it comes and goes with its virtual table
+        if _virtual_owner(name, current):  # it comes and goes with its virtual table
             continue
-        if why := _why_irreversible(definition, present, partial):
+        if why := _why_irreversible(definition, current, partial):
             plan.conflicts.append((name, why))
-        elif why := _why_outdated(definition, present, new_names):
+        elif why := _why_outdated(definition, current, new_names):
             plan.conflicts.append((name, why))
             if _kind(definition) == "table":
                 rows.pop(name, None)
         else:
             if definition.after:
-                _plan_drop(plan, present, definition, rows)
+                _plan_drop(plan, current, definition, rows)
             if definition.before:
-                _plan_creation(plan, present, definition, str(definition.before["sql"]))
+                _plan_creation(plan, current, definition, str(definition.before["sql"]))
 
 
 def _kind(definition: UndoneRow) -> str:
@@ -183,7 +183,7 @@ def _kind(definition: UndoneRow) -> str:
     return str((definition.after or definition.before or {})["type"])
 
 
-def _why_irreversible(definition: UndoneRow, present: CurrentDatabase, partial: bool) -> str:
+def _why_irreversible(definition: UndoneRow, current: CurrentDatabase, partial: bool) -> str:
     """Why an undo does not drop what the transactions have created or altered; "" if it may."""
     if not definition.after:
         return ""
@@ -191,58 +191,58 @@ def _why_irreversible(definition: UndoneRow, present: CurrentDatabase, partial: 
     if partial:
         return reason
     is_altered_table = _kind(definition) == "table" and definition.before
-    if is_altered_table or str(definition.key) in present.virtual:
+    if is_altered_table or str(definition.key) in current.virtual:
         return f"{reason}, which cannot be undone"
     return ""
 
 
-def _why_outdated(definition: UndoneRow, present: CurrentDatabase, new_names: Container[object]) -> str:
+def _why_outdated(definition: UndoneRow, current: CurrentDatabase, new_names: Container[object]) -> str:
     """How later transactions have changed this part of the schema; "" if it is as ours left it."""
     kind, name, after = _kind(definition), str(definition.key), definition.after
     if not after:
-        if present.definition(kind, name) is None:
+        if current.definition(kind, name) is None:
             return ""
         return f"the {kind} exists again"
-    is_used = kind == "table" and _is_used(name, present, new_names)  # a trigger may have the name of a table
-    if present.definition(kind, after["name"]) != after["sql"] or is_used:
+    is_used = kind == "table" and _is_used(name, current, new_names)  # a trigger may have the name of a table
+    if current.definition(kind, after["name"]) != after["sql"] or is_used:
         return f"the {kind} was changed since"
     return ""
 
 
 def _plan_drop(
-    plan: UndoPlan, present: CurrentDatabase, definition: UndoneRow, rows: dict[str, list[UndoneRow]]
+    plan: UndoPlan, current: CurrentDatabase, definition: UndoneRow, rows: dict[str, list[UndoneRow]]
 ) -> None:
     kind, name = _kind(definition), str(definition.key)
-    if kind == "table" and (table := present.table(name)):
+    if kind == "table" and (table := current.table(name)):
         plan.dropped.append(TablePlan(table, rows.pop(name, [])))
     sql = f"DROP {kind.upper()} {identifier(name)}"
     plan.first.append(sql)
-    present.change(sql)
+    current.change(sql)
 
 
-def _plan_creation(plan: UndoPlan, present: CurrentDatabase, definition: UndoneRow, sql: str) -> None:
+def _plan_creation(plan: UndoPlan, current: CurrentDatabase, definition: UndoneRow, sql: str) -> None:
     if _kind(definition) != "table":
         plan.last.append(sql)  # after the rows, so that no trigger runs for them
         return
     name = str(definition.key)
     plan.created.add(name)
     plan.first.append(sql)
-    present.change(sql)
+    current.change(sql)
     # The table comes back with its counter, so that AUTOINCREMENT does not give out an old id again.
     if count := plan.undone.counters.get(name):
         plan.first.append(f"INSERT INTO sqlite_sequence VALUES ({expression(name)}, {count})")
 
 
-def _is_used(name: str, present: CurrentDatabase, new_names: Container[object]) -> bool:
+def _is_used(name: str, current: CurrentDatabase, new_names: Container[object]) -> bool:
     """Whether a later index, trigger or foreign key belongs to this table."""
     # The index behind a constraint has no SQL, and is a part of the table itself.
-    if any(entry.sql for entry in present.schema.objects("index", "trigger", table=name)):
+    if any(entry.sql for entry in current.schema.objects("index", "trigger", table=name)):
         return True
-    return any(reference.parent == name and reference.child not in new_names for reference in present.references)
+    return any(reference.parent == name and reference.child not in new_names for reference in current.references)
 
 
 def _classify_tables(
-    plan: UndoPlan, present: CurrentDatabase, rows: dict[str, list[UndoneRow]]
+    plan: UndoPlan, current: CurrentDatabase, rows: dict[str, list[UndoneRow]]
 ) -> tuple[dict[str, CurrentTable], set[str]]:
     """Return the tables whose rows statements can take back, and the names of the virtual tables that were changed.
 
@@ -251,23 +251,23 @@ def _classify_tables(
     tables = {}
     virtual = set()
     for name, table_rows in rows.items():
-        table = present.table(name)
-        if owner := _virtual_owner(name, present):  # to change only some of these rows would damage it
+        table = current.table(name)
+        if owner := _virtual_owner(name, current):  # to change only some of these rows would damage it
             virtual.add(owner)
             if table and name.endswith(_COMPARED_SUFFIXES):
                 plan.shadows.append(TablePlan(table, table_rows))
         elif table is None:
             plan.conflicts.append((name, "the table was dropped or renamed since"))
-        elif gone := _missing_column(table, table_rows, present):
+        elif gone := _missing_column(table, table_rows, current):
             plan.conflicts.append((name, f"the table has no column {gone} any more"))
         else:
             tables[name] = table
     return tables, virtual
 
 
-def _missing_column(table: CurrentTable, rows: list[UndoneRow], present: CurrentDatabase) -> str:
+def _missing_column(table: CurrentTable, rows: list[UndoneRow], current: CurrentDatabase) -> str:
     """Name a column that these rows have, and the table no longer has; "" if there is none."""
-    existing = {column.name for column in present.schema.columns(table.name)}
+    existing = {column.name for column in current.schema.columns(table.name)}
     for row in rows:
         for name in chain(row.before or (), row.after or ()):
             if name not in existing:
@@ -275,10 +275,10 @@ def _missing_column(table: CurrentTable, rows: list[UndoneRow], present: Current
     return ""
 
 
-def _virtual_owner(name: str, present: CurrentDatabase) -> str:
+def _virtual_owner(name: str, current: CurrentDatabase) -> str:
     """Name the virtual table of which this is a shadow table; "" if it is none."""
     owner, _, part = name.rpartition("_")
-    if owner in present.virtual and fold(part) in _SHADOW_SUFFIXES:
+    if owner in current.virtual and fold(part) in _SHADOW_SUFFIXES:
         return owner
     return ""
 

@@ -23,19 +23,19 @@ def find_advice(
     """Say what to do if the script `whole` fails. `command` adds options to the command that has printed it."""
     if succeeds(copy, whole):
         return _OUTDATED
-    sure = without_doubts(whole)
+    sure = without_uncertain(whole)
     if len(sure) < len(whole) and succeeds(copy, sure):
         return f"If you know that these are the same rows, run the SQL from `{command()} | grep -v '{IN_DOUBT}$'`."
     lines = partial()
     if succeeds(copy, lines):
         return f"To undo as much as possible, run the SQL from `{command('--partial')}`."
-    sure = without_doubts(lines)
+    sure = without_uncertain(lines)
     if len(sure) < len(lines) and succeeds(copy, sure):
         return f"To see which rows can be undone once you have checked them, run the SQL from `{command('--partial')}`."
     return ""
 
 
-def without_doubts(lines: Sequence[str]) -> list[str]:
+def without_uncertain(lines: Sequence[str]) -> list[str]:
     return [line for line in lines if not line.endswith(IN_DOUBT)]
 
 

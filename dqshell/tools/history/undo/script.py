@@ -50,14 +50,14 @@ class UndoScript:
     """Writes the SQL script for a plan, line by line."""
 
     def __init__(
-        self, plan: UndoPlan, present: CurrentDatabase, checks: Checks, merges: MergeFinder, *, partial: bool
+        self, plan: UndoPlan, current: CurrentDatabase, checks: Checks, merges: MergeFinder, *, partial: bool
     ) -> None:
         self._plan = plan
-        self._present = present
+        self._current = current
         self._checks = checks
         self._merges = merges
         self._partial = partial
-        self._doubts: list[str] = []  # findings that only say that the log cannot tell
+        self._uncertain: list[str] = []  # findings that only say that the log cannot tell
         self._watched = {table.name for table in plan.watched}
         self._tables = {table_plan.table.name: table_plan.table for table_plan in [*plan.changed, *plan.dropped]}
         self._result = ResultCheck(plan, merges.rows, partial=partial)
@@ -81,9 +81,9 @@ class UndoScript:
         yield from self._sign()
         yield from self._find_merged()
         yield from record("undo_stays", self._check_rows())
-        if self._doubts:
+        if self._uncertain:
             yield "-- If you know that a row is still the same one, remove its line here."
-        for finding in self._doubts:
+        for finding in self._uncertain:
             query = f"SELECT column1, column2 FROM (VALUES {finding}) WHERE column3"
             yield f"INSERT OR IGNORE INTO undo_stays {query}; -- {IN_DOUBT}"
         yield from self._hold_dependents()
@@ -110,7 +110,7 @@ class UndoScript:
     def _sign(self) -> Iterator[str]:
         """Sign before any trigger can roll back, so that it never happens outside the transaction."""
         if self._plan.is_signed:
-            [[known]] = self._present.rows("PRAGMA application_id")
+            [[known]] = self._current.rows("PRAGMA application_id")
             differs = f"(SELECT * FROM pragma_application_id) != {known}"
             yield from record("undo_stays", [with_reason(THE_SCHEMA, "its application id has changed", differs)])
             yield signature(known)
@@ -124,7 +124,7 @@ class UndoScript:
         for table_plan in plan.changed:
             if any(row.after for row in table_plan.rows):
                 losing.add(table_plan.table.name)
-        referring = {reference.child for reference in self._present.references if reference.parent in losing}
+        referring = {reference.child for reference in self._current.references if reference.parent in losing}
         if not names:
             return
         known = [
@@ -158,19 +158,19 @@ class UndoScript:
             yield self._stays(expression(name), why)
         for table_plan in [*plan.dropped, *plan.changed]:
             for row in table_plan.rows:
-                for check in self._checks.of(table_plan.table, row):
+                for check in self._checks.for_row(table_plan.table, row):
                     finding = self._stays(label(table_plan.table, row), check.why, check.condition)
-                    yield from self._unless_in_doubt(check, finding)
-        for name, check in self._checks.of_others():
-            yield from self._unless_in_doubt(check, with_reason(name, check.why, check.condition))
+                    yield from self._unless_uncertain(check, finding)
+        for name, check in self._checks.for_related_rows():
+            yield from self._unless_uncertain(check, with_reason(name, check.why, check.condition))
         for table_plan in plan.dropped:
             has_more = f"(SELECT count(*) FROM {identifier(table_plan.table.name)}) > {len(table_plan.rows)}"
             yield self._stays(expression(table_plan.table.name), "rows were added to the new table since", has_more)
 
-    def _unless_in_doubt(self, check: Check, finding: str) -> Iterator[str]:
+    def _unless_uncertain(self, check: Check, finding: str) -> Iterator[str]:
         """Yield a finding, or keep it for a statement of its own, which a user who knows better can remove."""
-        if check.is_doubt:
-            self._doubts.append(finding)
+        if check.is_uncertain:
+            self._uncertain.append(finding)
         else:
             yield finding
 
@@ -190,7 +190,7 @@ class UndoScript:
         policy = self._conflict_policy(table)
         if not self._partial:
             yield from self._put_aside(plan, policy)
-        is_parent = any(reference.parent == table.name for reference in self._present.references)
+        is_parent = any(reference.parent == table.name for reference in self._current.references)
         may_skip = self._partial and not self._triggers_reach_others(table)
         # The checks have compared the values of each row. Triggers may have changed them since, so only its key counts.
         for row in plan.rows:
@@ -209,7 +209,7 @@ class UndoScript:
     def _triggers_reach_others(self, table: CurrentTable) -> bool:
         """Whether an UPDATE of this table may fire a trigger that writes to another."""
         changes = ", ".join(f"{identifier(column)} = random()" for column in table.columns)
-        by_triggers, _ = self._present.reached(f"UPDATE {identifier(table.name)} SET {changes}")
+        by_triggers, _ = self._current.reached(f"UPDATE {identifier(table.name)} SET {changes}")
         return bool(by_triggers - {table.name})
 
     def _conflict_policy(self, table: CurrentTable) -> str:

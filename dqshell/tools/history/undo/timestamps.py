@@ -21,12 +21,12 @@ class Timestamps(NamedTuple):
     others: tuple[str, ...] = ()  # all that triggers set, to whatever value, except the moving ones
 
 
-def find_timestamps(present: CurrentDatabase) -> defaultdict[str, Timestamps]:
+def find_timestamps(current: CurrentDatabase) -> defaultdict[str, Timestamps]:
     """Return the timestamps by the name of their table."""
     # By the folded names of a table and a column: the table and event of each trigger, and whether it sets the time.
     setters: dict[str, dict[str, list[tuple[str, str, bool]]]] = {}
     guarded = set()  # tables in which a trigger may refuse an UPDATE
-    for entry in present.schema.objects("trigger"):
+    for entry in current.schema.objects("trigger"):
         trigger = Trigger(entry.sql)
         if trigger.event == "UPDATE" and conflict_actions(entry.sql):
             guarded.add(fold(entry.table))
@@ -36,18 +36,18 @@ def find_timestamps(present: CurrentDatabase) -> defaultdict[str, Timestamps]:
                 columns = setters.setdefault(fold(step.target.name), {})
                 columns.setdefault(column, []).append((fold(entry.table), trigger.event, is_time))
     found: defaultdict[str, Timestamps] = defaultdict(Timestamps)
-    for name in present.names():
-        if fold(name) in setters and (table := present.table(name)):
-            found[name] = _of_table(present, table, setters[fold(name)], fold(name) in guarded)
+    for name in current.names():
+        if fold(name) in setters and (table := current.table(name)):
+            found[name] = _of_table(current, table, setters[fold(name)], fold(name) in guarded)
     return found
 
 
 def _of_table(
-    present: CurrentDatabase, table: CurrentTable, setters: dict[str, list[tuple[str, str, bool]]], is_guarded: bool
+    current: CurrentDatabase, table: CurrentTable, setters: dict[str, list[tuple[str, str, bool]]], is_guarded: bool
 ) -> Timestamps:
     own = fold(table.name)
     # A time that another table's trigger sets is data, such as the end of a user's sessions, unless that is a child.
-    family = {own} | {fold(reference.child) for reference in present.references if reference.parent == table.name}
+    family = {own} | {fold(reference.child) for reference in current.references if reference.parent == table.name}
     identifying = set(table.keys).union(*table.uniques)
     times, moving = [], []
     for column in table.columns:
@@ -58,7 +58,7 @@ def _of_table(
                 moving.append(column)
     resettable = []
     for column in times:
-        writes = present.writes(f"UPDATE {identifier(table.name)} SET {identifier(column)} = random()")
+        writes = current.writes(f"UPDATE {identifier(table.name)} SET {identifier(column)} = random()")
         harmless = {(table.name, other) for other in moving if other != column}
         if not is_guarded and harmless >= {(write.table, write.column) for write in writes if write.is_triggered}:
             resettable.append(column)
