@@ -60,9 +60,8 @@ class SchemaNames:
     def _link(self, table: str, columns: Sequence[str], other: str, its_columns: Sequence[str]) -> None:
         # REFERENCES may spell a table differently, or name one that is not there.
         for _, name in matching(self.relations, other.lower(), exact=True):
-            self._links.setdefault(table.lower(), []).append(
-                TableLink(name, list(zip(columns, its_columns, strict=True)))
-            )
+            link = TableLink(name, list(zip(columns, its_columns, strict=True)))
+            self._links.setdefault(table.lower(), []).append(link)
 
     def links_of(self, table: str) -> list[TableLink]:
         """The foreign keys from and to a table."""

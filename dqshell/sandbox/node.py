@@ -237,10 +237,8 @@ def run(
             check("set_busy_timeout", library.dqlite_node_set_busy_timeout(node, 0))
         if library.dqlite_version_number() in FATAL_SNAPSHOTS:
             # The second number (changes kept after a snapshot) must not be less than the first.
-            check(
-                "set_snapshot_params",
-                library.dqlite_node_set_snapshot_params(node, ENTRIES_PER_RARE_SNAPSHOT, ENTRIES_PER_RARE_SNAPSHOT),
-            )
+            code = library.dqlite_node_set_snapshot_params(node, ENTRIES_PER_RARE_SNAPSHOT, ENTRIES_PER_RARE_SNAPSHOT)
+            check("set_snapshot_params", code)
         check("start", library.dqlite_node_start(node))
         print("ready", flush=True)
         signal.sigwait(signals)

@@ -313,9 +313,8 @@ class _Copier:
     def write_snapshot(self, snapshot: SnapshotName) -> None:
         """Copy a snapshot if it is sound, because --keep removes everything before it."""
         time = min(self.files.modified(snapshot.file), now())
-        mark = TimeMark(
-            snapshot.index, time, snapshot.term, since=snapshot.index + 1, sum=0
-        )  # a checksum of no entries
+        # A snapshot has no entries, so its checksum covers none.
+        mark = TimeMark(snapshot.index, time, snapshot.term, since=snapshot.index + 1, sum=0)
         for name in (snapshot.file, snapshot.file + META):
             with self.files.source(name) as source:
                 try:

@@ -219,13 +219,10 @@ class ArchiveStore:
         """
         first_young = END_INDEX
         for segment in self.files.segments():
-            marks = [
-                mark
-                for mark in self.files.marks(segment.file)
-                if time + SLACK_SECONDS < mark.time <= now() + SLACK_SECONDS
-            ]
-            if marks:
-                first_young = marks[0].entry
+            marks = self.files.marks(segment.file)
+            young = [mark for mark in marks if time + SLACK_SECONDS < mark.time <= now() + SLACK_SECONDS]
+            if young:
+                first_young = young[0].entry
                 break
         older = [snapshot for snapshot in self.files.snapshots() if snapshot.index < first_young]
         return max([snapshot.index for snapshot in older if self.files.modified(snapshot.file) <= time], default=0)

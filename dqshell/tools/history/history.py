@@ -244,9 +244,8 @@ def _timed_from(log: Log) -> int:
     first = run[0].first if run else log.first
     end = first + _MAX_NODE_LOG_ENTRIES  # of the entries that the first copy may have brought
     spans = zip(log.ends[1:], log.times, log.times[1:], strict=False)
-    return max(
-        [index + 1 for index, begin, time in spans if index < end and time - begin > _VAGUE_INTERVAL_SECONDS], default=0
-    )
+    vague_ends = [index for index, begin, time in spans if index < end and time - begin > _VAGUE_INTERVAL_SECONDS]
+    return max(vague_ends) + 1 if vague_ends else 0
 
 
 def cluster_history(log: Log) -> Iterator[HistoryEntry]:

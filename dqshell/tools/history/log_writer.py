@@ -69,11 +69,8 @@ class Amendment:
                         advice="Do it in several smaller steps.",
                     )
         if SCHEMA_ROOT_PAGE in pages:  # the copy was changed with a journal, but on a node the header must say WAL
-            pages[SCHEMA_ROOT_PAGE] = (
-                pages[SCHEMA_ROOT_PAGE][:JOURNAL_MODE_OFFSET]
-                + b"\2\2"
-                + pages[SCHEMA_ROOT_PAGE][JOURNAL_MODE_OFFSET + 2 :]
-            )
+            first = pages[SCHEMA_ROOT_PAGE]
+            pages[SCHEMA_ROOT_PAGE] = first[:JOURNAL_MODE_OFFSET] + b"\2\2" + first[JOURNAL_MODE_OFFSET + 2 :]
         return pages
 
     def changes(self) -> Sequence[Change]:

@@ -64,9 +64,8 @@ class Checks:
             listed = ", ".join(f"({', '.join(map(expression, key))})" for key in keys)
             columns = ", ".join(map(identifier, reference.columns))
             count = f"SELECT count(*) FROM {identifier(reference.child)} WHERE ({columns}) IN (VALUES {listed})"
-            why = (
-                f"references to updated rows were added or removed after entry {self._plan.log_end}, where the log ends"
-            )
+            end = self._plan.log_end
+            why = f"references to updated rows were added or removed after entry {end}, where the log ends"
             yield _children(reference), Check(why, f"({count}) != {self._current.rows(count)[0][0]}")
 
     def needs(self) -> list[tuple[str, str]]:

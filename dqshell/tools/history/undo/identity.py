@@ -56,8 +56,8 @@ class RowIdentity:
         if entry := _first_between(sorted(set(later.new) - set(returns)), since, until):
             return IdentityBreak(f"entry {entry} replaced its table")
         if table.rowid in key_of(table, row):
-            moving = [entry for entry, rowid in later.renumbered.items() if rowid <= (row.rowid or 0)]
-            if entry := _first_between(moving, since, until):
+            renumbering = [entry for entry, rowid in later.renumbered.items() if rowid <= (row.rowid or 0)]
+            if entry := _first_between(renumbering, since, until):
                 return IdentityBreak(f"entry {entry} gave other rowids to the rows of its table")
         if returns:
             why = f"the log cannot tell whether entry {returns[-1]} put it back, or added another with the same values"
@@ -89,9 +89,8 @@ class RowIdentity:
         if found:
             return found
         if entry := self.last_change(parent, reference.to, since, until):
-            return IdentityBreak(
-                f"the log cannot tell whether entry {entry} gave the same row its {columns} back", is_uncertain=True
-            )
+            why = f"the log cannot tell whether entry {entry} gave the same row its {columns} back"
+            return IdentityBreak(why, is_uncertain=True)
         for entry, change in steps:
             if self.may_replace(table, change) and not self.has_untouched_child(table, entry, change):
                 return possible_id_reuse(entry)
@@ -149,9 +148,8 @@ def _first_between(entries: Iterable[int], since: int, until: int) -> int:
 
 
 def possible_id_reuse(entry: int) -> IdentityBreak:
-    return IdentityBreak(
-        f"the log cannot tell whether entry {entry} updated it, or gave its id to another row", is_uncertain=True
-    )
+    why = f"the log cannot tell whether entry {entry} updated it, or gave its id to another row"
+    return IdentityBreak(why, is_uncertain=True)
 
 
 def may_be_another(table: CurrentTable, before: Fields | None, after: Fields | None) -> bool:

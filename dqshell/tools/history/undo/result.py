@@ -13,18 +13,7 @@ from .findings import THE_SCHEMA, make_finding, record, with_reason
 from .merges import MergedColumns, is_merged
 from .plan import UndoPlan
 from .rows import UndoneRow
-from .terms import (
-    equals,
-    exists,
-    has_key,
-    has_values,
-    is_back,
-    is_row,
-    label,
-    label_in_trigger,
-    only,
-    without,
-)
+from .terms import equals, exists, has_key, has_values, is_back, is_row, label, label_in_trigger, only, without
 
 _FAILED = "nothing was undone: see the list above"
 _NOTHING_TO_UNDO = "nothing was undone: each row is listed above, or has its old values already"
@@ -154,9 +143,8 @@ class ResultCheck:
     def _timestamp_notices(self) -> Iterator[str]:
         """Name the timestamps that do not have their old values, in any row."""
         timestamps = self._plan.timestamps
-        if not any(
-            timestamps[name].moving for name in [*self._watched, *(one.table.name for one in self._plan.changed)]
-        ):
+        names = [*self._watched, *(one.table.name for one in self._plan.changed)]
+        if not any(timestamps[name].moving for name in names):
             return
         findings = []
         for plan in self._plan.changed:

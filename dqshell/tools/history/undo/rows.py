@@ -40,9 +40,7 @@ class UndoneRow:
         before = self.before or {}
         if not self.after:
             return list(before)
-        return [
-            column for column in changed_columns(before, self.after) if column in before and column not in self.kept
-        ]
+        return [name for name in changed_columns(before, self.after) if name in before and name not in self.kept]
 
     def changes_only(self, columns: Sequence[str]) -> bool:
         return bool(self.before and self.after) and set(self.changed) <= set(columns)

@@ -31,16 +31,7 @@ from .plan import TablePlan, UndoPlan
 from .result import ResultCheck
 from .rows import UndoneRow
 from .signature import signature
-from .terms import (
-    equals,
-    exists,
-    has_key,
-    is_back,
-    is_row,
-    key_of,
-    label,
-    without,
-)
+from .terms import equals, exists, has_key, is_back, is_row, key_of, label, without
 
 FINDS_MERGED = "CREATE TEMP TABLE undo_merged(what PRIMARY KEY, why);"
 IN_DOUBT = "in doubt"  # the manual tells users to look for this comment
@@ -105,7 +96,7 @@ class UndoScript:
         """Return the finding that `subject` cannot be taken back if the condition holds."""
         if self._partial:
             return make_finding(subject, f" stays as it is: {why}", condition)
-        return make_finding(subject, f": {why}", condition)
+        return with_reason(subject, why, condition)
 
     def _sign(self) -> Iterator[str]:
         """Sign before any trigger can roll back, so that it never happens outside the transaction."""
