@@ -1,24 +1,30 @@
-"""Write the SQL that undoes transactions, completely or not at all.
+"""Write the SQL script that undoes transactions, for `dqshell history --undo`.
 
-    rows            what the transactions have changed, taken together
-    current_schema  the tables as they are at the end of the log: keys, references, and what triggers reach
+A node's log tells the old and the new values of each changed row. If entry 10 ran `UPDATE users SET role = 'guest'
+WHERE id = 7`, the script sets the role back to 'admin'. The hard part is that the database has changed since: user 7
+may have been edited, or deleted and replaced by another user with the same id. So the script has checks. A whole undo
+rolls back if any check fails. A partial undo (--partial) skips and lists the rows whose checks fail.
+
+The log decides whether a key still means the same row. The cluster may have changed after the log's end, so the script
+also compares the rows itself, inside its transaction. Where the log cannot tell, the check is *uncertain*: it gets a
+line of its own, ending with "-- in doubt", which a user who knows better can remove.
+
+    rows            the net changes of the undone transactions
+    current_schema  the tables as they are at the end of the log: keys, foreign keys, and what triggers write to
     timestamps      the columns that triggers set to the current time
     signature       which entries are earlier undos
     later           what the other entries have changed, up to the end of the log
     identity        whether a key still means the same row
-    parents         the checks of the rows that are referred to
+    parents         the checks of the rows that foreign keys refer to
     merges          the rows that a partial undo sets back although their other columns have changed
     order           an order of the changes that suits triggers, foreign keys and unique values
     terms           the SQL for one row: its name, its key, its values
-    checks          the conditions under which a row cannot be taken back
-    plan            puts these together
+    checks          the conditions under which a row cannot be undone
+    plan            what the script creates, drops and changes
     script          the statements
-    result          those of them that check the result, and commit or roll back
-    findings        how both note what they find
-    rehearsal       whether they would succeed, and what to advise if they fail
-
-The log decides which row is which. The cluster may have changed after the log's end, so the script also compares the
-rows itself, inside its transaction.
+    result          the statements that check the result, and commit or roll back
+    findings        the statements that record failed checks
+    rehearsal       whether a script would succeed, and what to advise if it fails
 """
 
 from __future__ import annotations
@@ -48,7 +54,7 @@ _log = Logger(__name__)
 
 
 def undo(log: Log, undone: UndoneChanges, *, partial: bool = False) -> Sequence[str]:
-    """The lines of the script. `partial`: take back the rows that allow it, and name the others. Raises Error."""
+    """Return the lines of the script. `partial`: undo the rows that allow it, and list the others. Raises Error."""
     lines = _write_script(log, undone, partial=partial, may_merge=partial)
     sure = without_uncertain(lines)
     has_uncertain = partial and len(sure) < len(lines)

@@ -1,4 +1,20 @@
-"""Write the conditions under which the change of a row cannot be undone. They are tested before anything is changed."""
+"""Write the checks that an undo script runs for each row before it changes anything.
+
+To write old values back can destroy later work, or violate a constraint. A `Check` has a reason, and the SQL condition
+under which that reason applies. For example:
+
+    the undone entry      a later entry                 the reason
+    updated user 7        updated user 7 again          it was changed or deleted since
+    deleted user 'bob'    gave that unique name away    another row has its name
+    inserted author 8     inserted a book by author 8   a newer row of books refers to it
+
+Rows also depend on each other: a deleted book can come back only if its deleted author does. `needs` lists such pairs,
+so that a partial undo, which skips the rows whose checks fail, also skips the rows that depend on them.
+
+`row.before` and `row.after` are the values before and after the undone transactions. A check is *uncertain* if the log
+cannot tell whether an id still means the same row (identity.py). A row is *merged* if a partial undo sets back only
+some of its columns, and keeps later changes of the others (merges.py). script.py turns the checks into statements.
+"""
 
 from __future__ import annotations
 
@@ -57,7 +73,7 @@ class Checks:
         self._may_be_replaced: dict[Reference, list[UndoneRow]] = {}
 
     def for_related_rows(self) -> Iterator[tuple[str, Check]]:
-        """Yield the checks of what the rows depend on, each with its name. Call `for_row` for all rows first."""
+        """Yield the checks of parent rows and child tables, each with its name. Call `for_row` for all rows first."""
         yield from self._parents.checks()
         for reference, rows in self._may_be_replaced.items():
             keys = [values_of(row.after, reference.to) or () for row in rows]
@@ -69,7 +85,7 @@ class Checks:
             yield _children(reference), Check(why, f"({count}) != {self._current.rows(count)[0][0]}")
 
     def needs(self) -> list[tuple[str, str]]:
-        """Pairs of names, of which the first fails if the second does. Call `for_related_rows` first."""
+        """Return pairs of names, of which the first is skipped if the second is. Call `for_related_rows` first."""
         pairs = [(self._label(row), self._label(other)) for row, other in self._needs]
         for reference, rows in self._may_be_replaced.items():
             pairs += [(self._label(row), _children(reference)) for row in rows]
@@ -79,7 +95,7 @@ class Checks:
         return label(self._tables[row.table].table, row)
 
     def for_row(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
-        """Yield the checks of a row. The first that holds is its reason."""
+        """Yield the checks of a row. The script reports the first one whose condition is true."""
         if row.conflict:
             yield Check(row.conflict, self._unless_merged(table, row, "1"))
         yield from self._check_identity(table, row)
@@ -123,6 +139,7 @@ class Checks:
             yield Check("a row with its values exists", f"{taken} AND {exists(table.name, same)}")
 
     def _unless_merged(self, table: CurrentTable, row: UndoneRow, condition: str) -> str:
+        """Narrow a condition so that it is false for a merged row, whose later changes are allowed."""
         if row in self._merges.rows:
             return f"{condition} AND NOT {is_merged(table, row)}"
         return condition
@@ -140,7 +157,7 @@ class Checks:
             is_key = tuple(unique) == table.keys and set(unique.values()) == {"BINARY"}  # that is checked already
             if values is None or is_key or values == values_of(row.after, unique):
                 continue
-            # If a row that is taken back has the value now, it gives it up in time (see order.py).
+            # If a row that is undone has the value now, it gives it up in time (see order.py).
             if holders := self._rows_with(table.name, tuple(unique), values, after=True):
                 self._depend(row, holders)
                 continue
@@ -164,7 +181,7 @@ class Checks:
             self._depend(row, [other for other in undone_parents if _may_be_another(table, other)])
             return
         name = f"{identifier(reference.parent)} {sanitize(', '.join(map(expression, key)))}"
-        if undone_parents:  # the parent is taken back, too; until then, another row may have got the key
+        if undone_parents:  # the parent is undone, too; until then, another row may have got the key
             self._depend(row, undone_parents)
             parent = undone_parents[0]
             if lost := self._identity.parent_break(reference, parent, row.entry, parent.entry):
@@ -175,7 +192,7 @@ class Checks:
             yield Check(f"it refers to {name}, which is gone")
 
     def _check_children(self, table: CurrentTable, reference: Reference, row: UndoneRow) -> Iterator[Check]:
-        """Check that no later row refers to a row that goes."""
+        """Check that no newer row refers to a row that the undo deletes, or replaces by its predecessor."""
         key = values_of(row.after, reference.to)
         if key is None or reference.child in self._plan.created:
             return
@@ -192,14 +209,18 @@ class Checks:
         )
         parent_row = f"(SELECT * FROM {parent} WHERE {matches(reference.to, key)}) p"
         newer = f"SELECT 1 FROM {parent_row} JOIN {identifier(reference.child)} c ON {same}"
-        # The children that are taken back are known. Any further one came later, and would lose its parent.
+        # The children that are undone are known. Any further one came later, and would lose its parent.
         if children:
             known = ", ".join(map(self._label, children))
             newer += f" WHERE {label_in_trigger(self._tables[reference.child].table, 'c')} NOT IN ({known})"
         yield Check(f"a newer row of {reference.child} refers to it", f"EXISTS ({newer})")
 
     def _check_successor(self, table: CurrentTable, reference: Reference, row: UndoneRow) -> Iterator[Check]:
-        """Check that a row which comes back does not get the children of another one that had its key meanwhile."""
+        """Check that a restored row does not get the children of another row that had its key meanwhile.
+
+        Author 7 was deleted, a new author got the id 7, and a book was added for the new one. If the old author 7 came
+        back, that book would refer to the wrong person.
+        """
         key = values_of(row.before, reference.to)
         if key is None:
             return
@@ -219,7 +240,11 @@ class Checks:
             self._may_be_replaced.setdefault(reference, []).append(row)
 
     def _guess_parents(self, table: CurrentTable, row: UndoneRow) -> None:
-        """Let a row stay with a deleted one that it seems to refer to, although no foreign key says so."""
+        """Make a row depend on a deleted row that it seems to refer to, although no foreign key says so.
+
+        The guess goes by names: `author_id` = 7 may mean a deleted row with the key 7. If a partial undo cannot restore
+        that row, it skips this one, too.
+        """
         references = [reference for reference in self._current.references if reference.child == table.name]
         declared = {column for reference in references for column in reference.columns}
         for column in row.changed:
@@ -232,13 +257,13 @@ class Checks:
                     self._depend(row, [parent for parent in candidates if parent.after is None])
 
     def _depend(self, row: UndoneRow, others: Sequence[UndoneRow]) -> None:
-        """Note that a row can be taken back only if these others are, too."""
+        """Note that a row can be undone only if these others are, too."""
         self._needs += [(row, other) for other in others]
 
     def _rows_with(
         self, table: str, columns: tuple[str, ...], values: Sequence[Value], *, after: bool
     ) -> list[UndoneRow]:
-        """Return the rows that are taken back and have these values: `after` the transactions, or else before them."""
+        """Return the rows that are undone and have these values: `after` the transactions, or else before them."""
         if table not in self._tables:
             return []
         index = self._indexes.get((table, columns, after))

@@ -1,4 +1,11 @@
-"""Ask SQLite about a database as it is at the end of the log: its keys, references, and what its triggers reach."""
+"""Ask SQLite about a database as it is at the end of the log: its keys, foreign keys, and what its triggers write to.
+
+An undo script runs on today's tables, so it must be planned for today's constraints and triggers. The other modules of
+undo/ learn about these from `CurrentDatabase`, which queries a private copy that was rebuilt from the log.
+
+For example, if a trigger records deleted users in the table `audit`, then `reached("DELETE FROM users")` returns
+({"audit"}, {"users"}). SQLite only compiles the statement for that, and does not run it.
+"""
 
 from __future__ import annotations
 
@@ -68,7 +75,7 @@ class CurrentTable:
 
 @dataclass(frozen=True)
 class Reference:
-    """A foreign key: `columns` of the table `child` refer to `to` of the table `parent`."""
+    """A foreign key: `columns` of the table `child` refer to the columns `to` of the table `parent`."""
 
     child: str
     columns: tuple[str, ...]
@@ -179,7 +186,7 @@ class CurrentDatabase:
     def find(
         self, table: CurrentTable, columns: Sequence[str], values: Sequence[Value]
     ) -> tuple[int | None, Fields] | None:
-        """Return a row that has these values in these columns, after its rowid if no column has that; or None."""
+        """Find a row by the values of some columns. Returns its rowid, if no column has that, and all its values."""
         # As literals, because sqlite3 cannot bind a text that is not UTF-8.
         where = " AND ".join(
             f"{quoted(name)} = {expression(value)}" for name, value in zip(columns, values, strict=True)
@@ -211,7 +218,7 @@ class CurrentDatabase:
         return False
 
     def reached(self, statement: str) -> tuple[set[str], set[str]]:
-        """Return the tables that a statement may write to: those by triggers, and those by itself or foreign keys."""
+        """Return the tables that a statement may write to: through triggers; and directly or through foreign keys."""
         writes = self.writes(statement)
         by_triggers = {write.table for write in writes if write.is_triggered}
         return by_triggers, {write.table for write in writes if not write.is_triggered}

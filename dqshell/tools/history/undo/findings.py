@@ -1,4 +1,13 @@
-"""Write the statements with which an undo script notes its findings in a temporary table."""
+"""Write the statements with which an undo script records its failed checks in a temporary table.
+
+The script is plain SQL, which has no IF. So a *finding* is a row of three values: a subject, a text, and a condition.
+The statement stores the first two only if the condition is true:
+
+    INSERT OR IGNORE INTO undo_stays SELECT column1, column2 FROM (VALUES
+      ('users 7', ': it is gone', NOT EXISTS (SELECT 1 FROM users WHERE id IS 7))) WHERE column3;
+
+At its end, the script lists what is stored, here "users 7: it is gone". script.py and result.py supply the findings.
+"""
 
 from __future__ import annotations
 

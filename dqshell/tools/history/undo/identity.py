@@ -1,16 +1,24 @@
-"""Tell from the log whether a key still means the same row.
+"""Tell from the log whether a key still means the same row, so that an undo does not change the wrong one.
 
-It does if the row has lived without a break: no entry has deleted it, changed its key, or replaced its table. A row
-that comes afterwards is another one, unless an undo has put it back (see later.py). If it only has all the same values,
-that leaves a doubt.
+SQLite reuses ids. Here, an undo of entry 10 must not give Ann's old role to Eve:
 
-The log has only the result of each transaction. If one deletes a row and SQLite gives the id to a new one, that looks
-like an update. So an update leaves a doubt, unless one of these holds:
+    entry 10   UPDATE users SET role = 'guest' WHERE id = 7     -- Ann
+    entry 11   DELETE FROM users WHERE id = 7
+    entry 12   INSERT INTO users(name) VALUES ('eve')           -- gets the id 7
 
-    the key is no number, or has AUTOINCREMENT     SQLite does not give it out by itself
-    the row keeps its marks (see `natural_keys`)       they name the row as a key does
-    it has no marks, and a greater id lives on     SQLite reuses only the greatest ids
-    an untouched table refers to the row           its foreign key would not have let the row go
+A key means the same row if no entry in between has deleted the row, changed its key, or replaced its table. Otherwise
+there is an `IdentityBreak`. A deletion that an earlier undo has reversed does not count (see later.py). If entry 12 had
+inserted a row with exactly Ann's values, the break would be *uncertain*: the log cannot tell whether that row is Ann.
+
+The log has only the result of each transaction. If 11 and 12 were one transaction, it would look like an UPDATE of
+row 7. So for a row that others refer to, an update is an uncertain break, too, unless one of these holds:
+
+    the key is no number, or has AUTOINCREMENT       SQLite does not reuse such a key by itself
+    a natural key, such as the name, is unchanged    it identifies the row as well as the id does (see `natural_keys`)
+    it has no natural key, and a greater id stayed   SQLite reuses only the greatest ids
+    a row of an unchanged table refers to it         that foreign key would not have allowed the deletion
+
+checks.py and parents.py turn the breaks into checks of the undo script.
 """
 
 from __future__ import annotations
@@ -36,7 +44,10 @@ class IdentityBreak(NamedTuple):
 
 
 class RowIdentity:
-    """Follows rows through the entries that are not taken back. Methods raise Error."""
+    """Follows rows through the entries that are not undone. Methods raise Error.
+
+    `since` and `until` are entries, and only those strictly between them count. `end` follows the log's last entry.
+    """
 
     def __init__(self, later: LaterEntries, current: CurrentDatabase) -> None:
         self._later = later
@@ -44,7 +55,7 @@ class RowIdentity:
         self.end = later.last + 1
 
     def row_break(self, table: CurrentTable, row: UndoneRow, since: int, until: int) -> IdentityBreak | None:
-        """Tell whether the row has lived from one entry to another. Its values do not count."""
+        """Return why the key may not have meant the same row throughout, or None. Updates do not count."""
         later = self._later.table(table.name)
         steps = later.of(row, since, until)
         returns = _seeming_returns(later, steps)
@@ -72,7 +83,10 @@ class RowIdentity:
         return any(change.after is None for _, change in steps)
 
     def parent_break(self, reference: Reference, parent: UndoneRow, since: int, until: int) -> IdentityBreak | None:
-        """Tell whether a foreign key has meant this row from one entry to another."""
+        """Return why a foreign key may not have referred to this parent row throughout, or None.
+
+        Beyond `row_break`, a change of the referenced columns counts, and so does an update that may hide a reused id.
+        """
         table = self._current.table(reference.parent)
         assert table
         found = self.row_break(table, parent, since, until)
@@ -107,7 +121,7 @@ class RowIdentity:
         return self._later.children(reference, key)
 
     def may_replace(self, table: CurrentTable, update: Change) -> bool:
-        """Whether an update may have been the end of one row and the beginning of another, to judge by its table."""
+        """Whether what looks like an update may have been a DELETE, and an INSERT that reused the id."""
         before = without(update.before, self._later.timestamps[table.name].moving)
         if table.has_autoincrement or not may_be_another(table, before, update.after):
             return False
@@ -124,7 +138,7 @@ class RowIdentity:
         )
 
     def has_untouched_child(self, table: CurrentTable, entry: int, update: Change) -> bool:
-        """Whether a row that this entry has certainly not touched refers to the updated one."""
+        """Whether a row that this entry has not changed refers to the updated row, which rules out its deletion."""
         return any(
             reference.parent == table.name and loosely(key) in keys
             for reference, keys in self._later.untouched(entry).items()
@@ -162,7 +176,11 @@ def may_be_another(table: CurrentTable, before: Fields | None, after: Fields | N
 
 
 def natural_keys(table: CurrentTable, row: Fields) -> list[set[str]]:
-    """The sets of columns by which a row is known beside its id: each unique value, or else all texts but times."""
+    """Return the sets of columns that identify a row apart from its id, such as [{"name"}, {"email"}].
+
+    These are its unique indexes in which it has no NULL. Without any, all its texts and blobs together serve as one
+    natural key, except those that are times.
+    """
     uniques = [set(unique) for unique in table.uniques if tuple(unique) != table.keys and values_of(row, unique)]
     texts = {name for name, value in row.items() if isinstance(value, (str, bytes)) and not time_of(value)}
     if uniques or not texts:

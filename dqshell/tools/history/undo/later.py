@@ -1,6 +1,17 @@
 """Read the changes of the entries that are not undone, from the first undone entry to the end of the log.
 
-A change that an earlier undo has taken back is left out, and so is that undo: the row is as if neither had happened.
+An undo must know what has happened to its rows since. Earlier undos would confuse that:
+
+    entry 10   UPDATE users SET role = 'guest' WHERE id = 7
+    entry 11   DELETE FROM users WHERE id = 7                   -- a mistake
+    entry 12   the undo of entry 11, which inserts the row again
+
+Entry 10 can still be undone, although row 7 seems to be a new row. So a change and its reversal cancel each other, and
+both are left out. That needs certainty that it is the same row: either the reversing entry is *signed*, which means
+that it is recognizable as an undo (signature.py), or it inserts an id that AUTOINCREMENT would not give out again.
+
+A *step* is a change of one row, with the index of its entry. When two versions of a row are compared, *moving*
+timestamps such as updated_at are ignored, because triggers set them anew (timestamps.py). The main user is identity.py.
 """
 
 from __future__ import annotations
@@ -62,7 +73,7 @@ class LaterTable:
         return False
 
     def lasting(self, steps: Sequence[_Step], matters: Callable[[Change], bool]) -> list[_Step]:
-        """Return the steps that matter, without those after which the row has got all its earlier values again."""
+        """Return the steps for which `matters` is true, except those that a later step has exactly reversed."""
         left: list[_Step] = []
         for entry, change in steps:
             may_reverse = matters(change) or (left and matters(left[-1][1]))
@@ -73,10 +84,10 @@ class LaterTable:
 
 @dataclass
 class LaterChildren:
-    """The last entries that have concerned the rows that refer to one key; 0 if none has."""
+    """The last entries that have changed the child rows of one parent key; 0 if none has."""
 
-    changed: int = 0  # it has inserted, updated or deleted one
-    left: int = 0  # it was the last to change one that still referred to the key afterwards
+    changed: int = 0  # the last entry that inserted, updated or deleted a child
+    left: int = 0  # the last entry that changed a row which is still a child at the end of the log
 
 
 class LaterEntries:
@@ -157,7 +168,7 @@ class LaterEntries:
         has_own_id = change.before is None and definition and definition.has_autoincrement and not table.new
         if not (has_own_id or entry in self._signed):
             return False
-        # What an entry that we take back has found must stay visible.
+        # Steps before the latest undone entry must not be cancelled, because that entry saw their result.
         since = self._undone_in_order[bisect(self._undone_in_order, entry) - 1]
         if table.is_same(change.before, change.after):  # only a timestamp, which tells nothing about earlier rows
             if steps and steps[-1][0] > since and steps[-1][1].before == change.after:
@@ -166,7 +177,11 @@ class LaterEntries:
         return table.cancel(steps, change, since)
 
     def is_unmistakable(self, row: UndoneRow) -> bool:
-        """Whether a later undo, which sees only the values, would know which row ours has put back under this key."""
+        """Whether this undo may be signed, as far as this row is concerned.
+
+        A future undo will match our change with the newest step that began with the same values (`LaterTable.cancel`).
+        That must be the step which we reverse, and not a later one.
+        """
         table = self.table(row.table)
         steps = sorted([*row.changes, *table.of(row, row.entry, self.last + 1)], key=lambda step: step[0])
         steps = [step for step in steps if not table.is_same(step[1].before, step[1].after)]
@@ -177,7 +192,7 @@ class LaterEntries:
         return not any(table.is_same(change.before, row.before) for _, change in steps[1:])
 
     def is_undone(self, table: str, key: Key) -> bool:
-        """Whether an entry that is taken back has changed the row with this key."""
+        """Whether an entry that is undone has changed the row with this key."""
         return (table, key) in self._undone_rows
 
     def children(self, reference: Reference, key: Iterable[Value]) -> LaterChildren:
@@ -187,7 +202,7 @@ class LaterEntries:
 
     def untouched(self, entry: int) -> dict[Reference, set[_Values]]:
         """The values of the foreign keys at this entry, in those tables of which it has written no page."""
-        if entry in self._signed:  # they prove nothing: an undo exchanges a row for its predecessor with an UPDATE
+        if entry in self._signed:  # an undo replaces a row by UPDATE, which the children do not prevent
             return {}
         if entry not in self._untouched and len(self._untouched) < _MAX_REBUILT_ENTRIES:
             [frames] = [event.frames for event in self._log.events if event.index == entry]

@@ -1,15 +1,20 @@
 """Let a partial undo set back the updated columns of a row whose other columns have changed since.
 
-The script itself finds these rows, and notes them in undo_merged, because they go on changing after the log's end.
+    entry 10   UPDATE users SET role = 'guest' WHERE id = 7     -- it was 'admin'
+    entry 11   UPDATE users SET logins = 1 WHERE id = 7
 
-Such a row cannot be recognized by all its values. identity.py finds the entries that have deleted it. But SQLite may
+A whole undo of entry 10 refuses, because the row has changed. With --partial, the row is *merged*: it gets the role
+'admin' back, and keeps logins = 1. This module finds the candidates. The script decides which of them are merged, and
+notes those in its temporary table undo_merged, because rows go on changing after the log's end.
+
+A merged row cannot be recognized by all its values. identity.py finds the entries that have deleted it. But SQLite may
 also have given its id to another row within one transaction, or after the log's end. So one of these must hold:
 
-    the key is no number, or has AUTOINCREMENT     SQLite does not give it out by itself
-    the row keeps its marks (see `natural_keys`)       they name the row as a key does
+    the key is no number, or has AUTOINCREMENT      SQLite does not reuse such a key by itself
+    a natural key, such as the name, is unchanged   it identifies the row as well as the id does (see `natural_keys`)
 
-A mark that another row has or had, such as a status, does not count. Nor does a row with a greater id prove anything:
-many programs save a list by deleting and inserting all its rows, which then get each other's ids.
+A value that another row has or had, such as a status, does not count as a natural key. Nor does a row with a greater id
+prove anything: many programs save a list by deleting and inserting all its rows, which then get each other's ids.
 """
 
 from __future__ import annotations
@@ -36,8 +41,8 @@ _MAX_SHOWN_VALUES = 4  # of the columns that would be set back, and again of the
 class MergedColumns(NamedTuple):
     """The columns that a row gets back if others have changed since."""
 
-    columns: set[str]  # all of them must be untouched
-    triggered: set[str]  # triggers set these, too, such as a version; each keeps a later value
+    columns: set[str]  # these are set back; none of them may have changed since
+    triggered: set[str]  # triggers also set these, such as a version; each is set back only if it is unchanged since
 
 
 def is_merged(table: CurrentTable, row: UndoneRow) -> str:
@@ -153,7 +158,7 @@ class MergeFinder:
             yield has_values(table, only(others, key))
 
     def _shared_values(self, table: CurrentTable, columns: tuple[str, ...]) -> set[Hashable]:
-        """The values of these columns that name no row: several rows have them, or one has lost them since."""
+        """The values of these columns that identify no row: several rows have them, or a row had them earlier."""
         if (table.name, columns) not in self._shared:
             names = ", ".join(f"{identifier(name)} COLLATE BINARY" for name in columns)
             sql = f"SELECT {names} FROM {identifier(table.name)} GROUP BY {names} HAVING count(*) > 1"

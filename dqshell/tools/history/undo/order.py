@@ -1,4 +1,11 @@
-"""Order the changes so that triggers, foreign keys and unique values are not in the way."""
+"""Order the statements of an undo so that triggers, foreign keys and unique values are not in the way.
+
+Suppose that a transaction deleted user 6, 'bob', and renamed user 7 from 'ann' to 'bob'. If names are unique, the undo
+must rename user 7 before it inserts user 6. If two rows have exchanged their names, no order works. Then one of them is
+*put aside*: the script first gives it a random value.
+
+`row.before` has the old values that a row gets back, and `row.after` those that it has now. plan.py uses both orders.
+"""
 
 from __future__ import annotations
 
@@ -13,11 +20,12 @@ from .terms import loosely, values_of
 def order_tables(
     rows: Mapping[str, Sequence[UndoneRow]], by_triggers: Mapping[str, set[str]], references: Sequence[Reference]
 ) -> list[str]:
-    """The tables in the order in which to change them. If two rules conflict, the earlier one counts.
+    """The tables in the order in which to change them. If two rules conflict, the earlier one wins.
 
-    1. A table comes before those that its triggers write to. Then a row that a trigger has taken back is found so.
+    1. A table comes before those that its triggers write to. A trigger may already restore rows there, and
+       the statements for those rows then have nothing left to do.
     2. If a table loses or changes rows, those that refer to it come first, so that nothing cascades.
-    3. Otherwise it comes before them, because their triggers may look for it.
+    3. Otherwise a parent table comes before its children, because their triggers may look for the parent row.
     """
     relevant = [reference for reference in references if reference.child in rows and reference.parent in rows]
     losing = {name for name in rows if any(row.after for row in rows[name])}
@@ -39,7 +47,7 @@ def order_rows(
 ) -> tuple[list[UndoneRow], list[UndoneRow]]:
     """The rows of a table in order, and those of them whose unique values must be put aside first.
 
-    A row gives up a unique value before another gets it. A new row goes after those that refer to it.
+    A row gives up a unique value before another gets it. A new row is deleted after those that refer to it.
     """
     rows = sorted(rows, key=_phase)
     graph: dict[UndoneRow, list[UndoneRow]] = {row: [] for row in rows}  # for each row, those that come before it
@@ -56,7 +64,7 @@ def order_rows(
 
 
 def _phase(row: UndoneRow) -> int:
-    """Rank a row by the statement that takes it back: DELETE, then UPDATE, then INSERT.
+    """Rank a row by the statement that undoes it: DELETE, then UPDATE, then INSERT.
 
     In this order, unique values are free when they are needed.
     """

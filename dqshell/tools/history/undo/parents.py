@@ -1,8 +1,17 @@
-"""Check the parent rows that an undo's rows refer to by foreign keys, and the parents of those in turn.
+"""Check that the foreign keys of the rows of an undo still refer to the same parent rows.
 
-The log tells whether they are the same up to its end (identity.py). The script then checks that they are still as the
-log has left them. A row counts even if the foreign key to it is not taken back: a transaction that replaces a parent
-may insert a child that equals the old one, and then the log shows no change of the child.
+SQLite only checks that some parent has the key. Here, an undo of entry 10 would make Ann's book one of Eve's:
+
+    entry 10   DELETE FROM books WHERE id = 5               -- its author is 7, Ann
+    entry 11   DELETE FROM authors WHERE id = 7
+    entry 12   INSERT INTO authors(name) VALUES ('Eve')     -- gets the id 7
+
+So the book *depends* on the author, who gets two checks. The log tells whether author 7 has been the same row up to the
+log's end (identity.py). The script then checks that this row has not changed after that end. The parents of the author
+are checked in the same way. checks.py names the rows to begin with.
+
+A parent matters even if the undo does not change the foreign key: a transaction that replaces a parent may insert a
+child that equals the old one, and then the log shows no change of the child (see `depend_on_parents`).
 """
 
 from __future__ import annotations
@@ -27,7 +36,7 @@ class Check(NamedTuple):
 
     why: str
     condition: str = "1"
-    is_uncertain: bool = False  # whether it only says that the log cannot tell
+    is_uncertain: bool = False  # whether the log cannot tell if the row is still the same one
 
 
 class ParentChecks:
@@ -42,7 +51,10 @@ class ParentChecks:
         self.needs: list[tuple[str, str]] = []  # the first row of a pair fails if the second does
 
     def depend_on(self, child: str, reference: Reference, key: Sequence[Value], since: int) -> bool:
-        """Let a row depend on the one that has had this key since an entry. Returns whether a row has it at all."""
+        """Note that `child` can be undone only if `key` has meant the same parent row from the entry `since` on.
+
+        Returns whether any row has that key at the end of the log.
+        """
         if (reference, key, since) not in self._names:
             table = self._current.table(reference.parent)
             assert table
@@ -57,7 +69,13 @@ class ParentChecks:
         return bool(name)
 
     def depend_on_parents(self, name: str, table: CurrentTable, row: UndoneRow, since: int) -> None:
-        """Let a row depend on the parents that it has now, as far as its own identity does."""
+        """Make a row depend on all its current parents, because a replaced parent may mean a replaced row.
+
+        One transaction may delete user 7 with the setting (7, 'theme', 'dark'), and insert a new user 7 with an equal
+        setting. The log shows no change of the setting, so only the check of the user can reveal that it is a new row.
+        Each parent is checked from the entry `since` on, or from the last entry that set the foreign key if that is
+        later.
+        """
         if table.has_autoincrement:  # another row would have another id
             return
         for reference in self._current.references:
@@ -67,10 +85,10 @@ class ParentChecks:
                 self.depend_on(name, reference, key, max(since, moved_later, *moves))
 
     def checks(self) -> Iterator[tuple[str, Check]]:
-        """Yield the checks of all rows that are followed, each with the name of its row."""
+        """Yield the checks of all parent rows that something depends on, each with the name of its row."""
         end = self._identity.end
         compared = set()
-        for name, reference, parent, since in self._required:  # the list grows meanwhile
+        for name, reference, parent, since in self._required:  # `depend_on_parents` adds to this list
             table = self._current.table(parent.table)
             assert table
             if lost := self._identity.parent_break(reference, parent, since, end):
@@ -82,7 +100,7 @@ class ParentChecks:
             self.depend_on_parents(name, table, parent, since)
 
     def _steady_values(self, table: str, fields: Fields) -> Fields:
-        """The values that the script compares. Times change all the time, and secrets must not get into it."""
+        """The values that the script compares: no times, which keep changing, no long values, and no secrets."""
         return {
             name: value
             for name, value in fields.items()
@@ -93,6 +111,6 @@ class ParentChecks:
 
 
 def _as_row(table: CurrentTable, rowid: int | None, fields: Fields) -> UndoneRow:
-    """Return a row of the present in the form that the log gives it."""
+    """Wrap a row of the current database in an UndoneRow without changes, as identity.py and terms.py expect."""
     key = tuple([fields[name] for name in table.keys]) or (rowid,)
     return UndoneRow(table.name, key if len(key) > 1 else key[0], rowid, fields, fields, entry=0)

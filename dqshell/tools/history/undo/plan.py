@@ -1,4 +1,19 @@
-"""Decide what an undo creates, drops and changes, in which order, and which tables it has to watch."""
+"""Decide what an undo creates, drops and changes, in which order, and which tables it has to watch.
+
+The plan is made from the net changes of the undone transactions (rows.py), and script.py turns it into SQL. For an undo
+of `DROP TABLE tags`, it has:
+
+    first     CREATE TABLE tags(name)
+    changed   the rows of tags, to be inserted
+    last      CREATE INDEX by_name ON tags(name)
+
+What cannot be undone at all, such as a change of a table that was dropped since, goes into `conflicts`.
+
+The statements of an undo fire triggers and foreign key actions like any others. The tables that these may write to are
+*watched*: the script checks that none of their other rows change. A *log* is a table like `audit`, which triggers write
+to, and in which the transactions have only added rows. A *moving* timestamp is a column like updated_at, which a
+trigger keeps up to date (timestamps.py).
+"""
 
 from __future__ import annotations
 
@@ -24,7 +39,7 @@ _COMPARED_SUFFIXES = "content", "docsize"  # the others differ even if the same 
 
 @dataclass
 class TablePlan:
-    """The rows of one table that are taken back."""
+    """The rows of one table that are undone."""
 
     table: CurrentTable
     rows: list[UndoneRow]  # in the order of their statements
@@ -41,10 +56,10 @@ class UndoPlan:
     definitions: list[SchemaObject]  # the tables and triggers at the end of the log
     timestamps: Mapping[str, Timestamps]  # for any table
     is_signed: bool = False  # whether later undos may rely on this one (see signature.py)
-    conflicts: list[tuple[str, str]] = field(default_factory=list)  # what cannot be taken back, and why
+    conflicts: list[tuple[str, str]] = field(default_factory=list)  # what cannot be undone, and why
     first: list[str] = field(default_factory=list)  # statements that change the schema before the rows
     last: list[str] = field(default_factory=list)  # and after them
-    changed: list[TablePlan] = field(default_factory=list)  # tables whose rows are taken back, in order
+    changed: list[TablePlan] = field(default_factory=list)  # tables whose rows are undone, in order
     dropped: list[TablePlan] = field(default_factory=list)  # new tables, which must have just these rows
     created: set[str] = field(default_factory=set)  # tables that come back
     shadows: list[TablePlan] = field(default_factory=list)  # behind virtual tables; only triggers may change them
@@ -88,9 +103,10 @@ def make_plan(
 
 
 def _with_current_timestamps(row: UndoneRow, later: LaterEntries, is_only_time: bool) -> UndoneRow:
-    """Expect a row with the timestamps that it has at the end of the log, if nothing else in it differs.
+    """Return the row with its latest timestamps in `after`, if later entries have changed nothing else in it.
 
-    `is_only_time`: the transactions have changed nothing but timestamps.
+    So a newer updated_at alone does not prevent the undo. `is_only_time`: the undone transactions have changed nothing
+    but timestamps.
     """
     moving, last = later.timestamps[row.table].moving, row.changes[-1][0]
     if not (moving and row.after):
@@ -108,6 +124,7 @@ def _with_current_timestamps(row: UndoneRow, later: LaterEntries, is_only_time: 
 
 
 def _may_sign(table: CurrentTable, row: UndoneRow, later: LaterEntries, partial: bool) -> bool:
+    """Whether this row allows the undo to be recognized as one by future undos (see signature.py)."""
     may_get_another_rowid = partial and row.after is None and table.rowid in key_of(table, row)
     return not may_get_another_rowid and later.is_unmistakable(row)
 
@@ -119,7 +136,10 @@ def _plan_logs(
     tables: dict[str, CurrentTable],
     rows: dict[str, list[UndoneRow]],
 ) -> set[str]:
-    """Return the tables in which triggers have kept a log of the transactions. Removes its rows that need not go."""
+    """Return the tables in which triggers have kept a log of the transactions.
+
+    Removes from `tables` the logs in which a trigger forbids deleting, and from `rows` the log rows that are gone.
+    """
     triggered: set[str] = set()
     for name, table in tables.items():
         for statement in _statements(table, deletes=True, inserts=True, updated=table.columns):
@@ -143,7 +163,7 @@ def _check_unchanged(plan: UndoPlan, current: CurrentDatabase, identity: RowIden
 
 
 def _side_effects(table: CurrentTable, rows: list[UndoneRow], current: CurrentDatabase) -> tuple[set[str], set[str]]:
-    """The tables that may be written to when these rows are taken back: by triggers, and by foreign keys."""
+    """The tables that may be written to when these rows are undone: by triggers, and by foreign keys."""
     by_triggers: set[str] = set()
     by_foreign_keys: set[str] = set()
     for statement in _sample_statements(table, rows):
@@ -157,7 +177,10 @@ def _side_effects(table: CurrentTable, rows: list[UndoneRow], current: CurrentDa
 
 
 def _plan_schema(plan: UndoPlan, current: CurrentDatabase, rows: dict[str, list[UndoneRow]], partial: bool) -> None:
-    """Plan to drop what is new, and to create what was dropped. Removes the rows of tables that go, or cannot come."""
+    """Plan to drop what is new, and to create what was dropped.
+
+    Removes from `rows` the tables that the undo drops, and those that later entries have altered or created again.
+    """
     definitions = plan.undone.definitions
     new_names = {definition.key for definition in definitions if definition.before is None}
     # Tables come last: a new one counts as used until its new indexes and triggers are dropped.
@@ -244,7 +267,7 @@ def _is_used(name: str, current: CurrentDatabase, new_names: Container[object]) 
 def _classify_tables(
     plan: UndoPlan, current: CurrentDatabase, rows: dict[str, list[UndoneRow]]
 ) -> tuple[dict[str, CurrentTable], set[str]]:
-    """Return the tables whose rows statements can take back, and the names of the virtual tables that were changed.
+    """Return the tables whose rows statements can undo, and the names of the virtual tables that were changed.
 
     Any other table becomes a conflict in the plan.
     """

@@ -1,4 +1,16 @@
-"""Try scripts on a private copy of the database, so that an undo prints and advises only what works."""
+"""Try scripts on a private copy of the database, so that an undo prints and advises only what works.
+
+The user runs the script of `history --undo` later, so its advice for a failure must be written into it in advance. The
+first variant that succeeds on the copy decides:
+
+    the script that succeeds                    the advice
+    the whole undo                              generate the SQL again, because the database must have changed
+    the same without its uncertain checks       remove those lines, if you know that the rows are the same
+    the partial undo, which skips some rows     use --partial
+    the same without its uncertain checks       use --partial to see which rows you must check
+
+A check is *uncertain* if the log cannot tell whether an id still means the same row. Its line ends with "-- in doubt".
+"""
 
 from __future__ import annotations
 

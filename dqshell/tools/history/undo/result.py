@@ -1,4 +1,18 @@
-"""Write the statements that watch what an undo changes, and decide whether it commits. script.py lists their tables."""
+"""Write the statements that check what an undo has really changed, and that commit it or roll it back.
+
+Triggers and foreign keys can make an undo do more or less than its statements say. Suppose that the undo deletes a
+user, and a trigger counts each deletion in the table `stats`. Then the database is not as it was before, and the script
+lists "stats 1: a trigger or a foreign key changes it, too". A whole undo rolls back then. A partial undo lists its
+findings, too, but rolls back only if it has restored nothing, or if the schema is not the expected one.
+
+To notice side effects, temporary triggers record each change of the *watched* tables, which are those that triggers or
+foreign keys may write to. An UPDATE adds two rows to undo_written: the old version with the count -1, and the new one
+with +1. If the counts of each version add up to 0, the row is as it was.
+
+Two side effects get only a notice. Triggers may add rows to *growing* tables, such as an audit log. And *moving*
+timestamps, such as updated_at, may get a new time. Each of these has its own rows in undo_written, with the column's
+name in `stamp`. script.py calls this module, and describes the other temporary tables.
+"""
 
 from __future__ import annotations
 
@@ -105,7 +119,7 @@ class ResultCheck:
                 yield with_reason(label(table, row), why, differs)
 
     def _check_others(self) -> Iterator[str]:
-        """Find the rows that have changed, and were not to."""
+        """Yield the statement that finds rows which have changed, although they are no part of the undo."""
         if not self._watched:
             return
         # Their timestamps may move on. But one that is NULL, such as deleted_at, says that something has not happened.
@@ -116,7 +130,7 @@ class ResultCheck:
         )
 
     def _other_rows(self, kind: str = "stamp IS NULL") -> str:
-        """The query for the versions of rows that have come (`net` > 0) or gone, and are not taken back."""
+        """The query for the versions of rows that have come (`net` > 0) or gone, and are not undone."""
         watched = [table_plan for table_plan in self._plan.changed if table_plan.table.name in self._watched]
         ours = [label(table_plan.table, row) for table_plan in watched for row in table_plan.rows]
         names = ", ".join(map(expression, sorted(self._watched)))
@@ -129,7 +143,7 @@ class ResultCheck:
         """Name the tables that have more rows than before the transactions, because triggers keep a log in them."""
         for name in self._plan.kept_logs:
             notice = f"notice: the new rows of {identifier(name)} stay: a trigger forbids deleting them"
-            # It fails after a rollback.
+            # The FROM clause makes the statement fail after a rollback, so that the notice is not shown then.
             yield f"SELECT {expression(notice)} AS notice FROM (SELECT count(*) FROM undo_stays);"
         if self._growing():
             # The gain of an updated row is 0. A row that REPLACE has written seems new, so those are subtracted.

@@ -1,4 +1,14 @@
-"""Find what some transactions have changed, taken together: each row as it was before the first, and after the last."""
+"""Find the net changes of the transactions to undo: each row as it was before the first, and after the last.
+
+This is the first stage of `history --undo`. If entries 10 to 12 are undone:
+
+    entry 10   user 7: role 'admin' -> 'guest'      one UndoneRow, with before = 'admin' and after = 'owner'
+    entry 11   user 7: role 'guest' -> 'owner'
+    entry 12   user 8 is inserted                   one UndoneRow, with before = None
+
+A row that ends as it began needs no statement, and is listed as `unchanged`. Within a range of entries, *noise* is left
+out: transactions that only update the heartbeat of an application such as LXD.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +39,7 @@ class UndoneRow:
     before: Fields | None  # before the first of the transactions; None if they have inserted it
     after: Fields | None  # after the last of them; None if they have deleted it
     entry: int  # the first one that changed it
-    conflict: str = ""  # why it cannot be taken back, if the log already shows that
+    conflict: str = ""  # why it cannot be undone, if the log already shows that
     is_replaced: bool = False  # whether it was deleted, and another row got its key
     changes: list[tuple[int, Change]] = field(default_factory=list)  # by these transactions, each with its entry
     kept: tuple[str, ...] = ()  # timestamps that a later entry has set, and that therefore are not set back
@@ -48,7 +58,7 @@ class UndoneRow:
 
 @dataclass
 class UndoneChanges:
-    """The transactions that are to be taken back, and their net effect on rows and definitions."""
+    """The transactions that are to be undone, and their net effect on rows and definitions."""
 
     database: str
     entries: list[int] = field(default_factory=list)
@@ -97,7 +107,7 @@ def _add_entry(undone: UndoneChanges, by_identity: dict[Hashable, UndoneRow], st
     undone.entries.append(index)
     undone.tables |= step.tables
     for change in step.changes:
-        if change.table != SESSIONS:  # its rows say what was applied
+        if change.table != SESSIONS:  # dqshell's commit tokens record what was applied, so they are never undone
             _add_change(by_identity, change, index, undone.definitions if change.change == SCHEMA else undone.rows)
 
 

@@ -1,12 +1,24 @@
-"""Write the statements of an undo: checks, changes, checks of the result, and the verdict.
+"""Write the SQL script for an undo plan: checks, changes, checks of the result, and the commit or rollback.
 
-The script keeps its findings in temporary tables:
+`history --undo` only prints the script, and the user runs it later. So the script must find out by itself whether it is
+still safe, in plain SQL. Much shortened, it looks like this:
 
-    undo_stays    what cannot be taken back, found before anything is changed
+    BEGIN IMMEDIATE;
+    INSERT INTO undo_stays ...;     -- 'users 7', if that row has changed since
+    UPDATE users SET role = 'admin' WHERE id IS 7 AND NOT EXISTS (SELECT 1 FROM undo_stays);
+    INSERT INTO undo_differs ...;   -- 'users 7', if that row does not have its old values now
+    DELETE FROM undo_stays ...;     -- the *verdict*: a temporary trigger rolls back if anything was found
+    COMMIT;
+
+In a partial undo, a row that fails a check *stays* as it is, and the others are undone. A check is *uncertain* if the
+log cannot tell whether an id still means the same row. The script keeps its findings in temporary tables:
+
+    undo_stays    what cannot be undone, found before anything is changed
     undo_merged   the rows of a partial undo in which only other columns have changed since
     undo_differs  what is not as before the transactions, found afterwards
-    undo_written  each version of a row that went (-1) or came (+1), in tables that triggers or foreign keys write to,
-                  and in all that a partial undo changes. Each moving timestamp has versions of its own.
+    undo_written  each version of a row that went (-1) or came (+1), in the *watched* tables, which triggers or foreign
+                  keys write to, and in all that a partial undo changes. Each *moving* timestamp, which is a column like
+                  updated_at that a trigger sets, has versions of its own.
     undo_stamped  the timestamps that do not have their old values in the end
 
 Only the verdict, just before COMMIT, rolls back. So a program that goes on after errors commits nothing either. If a
@@ -48,7 +60,7 @@ class UndoScript:
         self._checks = checks
         self._merges = merges
         self._partial = partial
-        self._uncertain: list[str] = []  # findings that only say that the log cannot tell
+        self._uncertain: list[str] = []  # the findings of uncertain checks
         self._watched = {table.name for table in plan.watched}
         self._tables = {table_plan.table.name: table_plan.table for table_plan in [*plan.changed, *plan.dropped]}
         self._result = ResultCheck(plan, merges.rows, partial=partial)
@@ -93,13 +105,16 @@ class UndoScript:
         yield "COMMIT;"
 
     def _stays(self, subject: str, why: str, condition: str = "1") -> str:
-        """Return the finding that `subject` cannot be taken back if the condition holds."""
+        """Return the finding that `subject` cannot be undone if the condition holds."""
         if self._partial:
             return make_finding(subject, f" stays as it is: {why}", condition)
         return with_reason(subject, why, condition)
 
     def _sign(self) -> Iterator[str]:
-        """Sign before any trigger can roll back, so that it never happens outside the transaction."""
+        """Yield the PRAGMA by which future undos recognize this one in the log (see signature.py).
+
+        It comes before any trigger can roll back, so that it never runs outside the transaction.
+        """
         if self._plan.is_signed:
             [[known]] = self._current.rows("PRAGMA application_id")
             differs = f"(SELECT * FROM pragma_application_id) != {known}"
@@ -143,7 +158,7 @@ class UndoScript:
             yield from record("undo_merged", findings)
 
     def _check_rows(self) -> Iterator[str]:
-        """Yield the findings that keep rows from being taken back. They are tested before anything is changed."""
+        """Yield the findings that keep rows from being undone. They are tested before anything is changed."""
         plan = self._plan
         for name, why in plan.conflicts:
             yield self._stays(expression(name), why)
@@ -166,7 +181,7 @@ class UndoScript:
             yield finding
 
     def _hold_dependents(self) -> Iterator[str]:
-        """Let each row stay that needs one that stays."""
+        """In a partial undo, also skip each row that depends on a skipped one, such as the books of an author."""
         if self._partial and (needs := self._checks.needs()):
             pairs = ", ".join(f"({row}, {other})" for row, other in needs)
             yield (
@@ -206,8 +221,9 @@ class UndoScript:
     def _conflict_policy(self, table: CurrentTable) -> str:
         """Return the OR clause that follows INSERT and UPDATE.
 
-        IGNORE leaves the naming of a refused row to the check of the result. But any policy overrides those in
-        triggers, which matters if the result may differ. Then there is one only to override the table's own.
+        A whole undo uses OR IGNORE, so that a row which violates a constraint is named by the check of the result. But
+        any such clause overrides those inside triggers. That matters in a partial undo, which commits even if the
+        result differs. So it gets a clause only where the table's own ON CONFLICT must be overridden.
         """
         if not self._partial:
             return " OR IGNORE"

@@ -1,8 +1,11 @@
-"""Mark the log entry of an undo as such, and recognize marked entries.
+"""Make the log entry of an undo recognizable as an undo (*sign* it), and recognize signed entries.
 
-By its values, a row that an undo has put back cannot be told from a new one that looks the same. A record in the
-database would be left behind in the application's data. So the script sets the application id to the value that it has.
-That changes nothing, but puts the unchanged first page into the entry, which a change of rows alone does not do.
+Suppose that entry 11 deletes user 7, and entry 12 inserts a user 7 with the same values. If entry 12 is an undo, that
+is the same user, and older changes of the row can still be undone (later.py). But the values do not tell an undo from a
+new row that looks the same, and a record in the database would be left behind in the application's data.
+
+So the script runs `PRAGMA application_id=N` with the value that the database already has. That changes nothing, but
+puts the unchanged first page into the entry, which a change of rows alone does not do.
 
 If the undo allocates or frees pages, the first page changes anyway, and the entry counts as unsigned.
 """
@@ -13,7 +16,7 @@ from ....data_directory.header import AUTO_VACUUM_OFFSET, CHANGE_COUNTER_OFFSET,
 from ..log import Log, LogEvent
 from ..moment import Moment
 
-_WRITER = slice(92, 100)  # of the first page; like the counter, SQLite sets it whenever it writes that page
+_WRITER = slice(92, 100)  # version fields in the header; SQLite sets them whenever it writes the first page
 
 
 def signature(application_id: int) -> str:
@@ -29,9 +32,9 @@ class Signatures:
         self._first = first
         self._moment: Moment | None = None
         self._known: dict[int, bool] = {}
-        # Each entry that has written the first page, after the one that did so before it.
+        # For each entry that has written the first page: the previous entry that did so, and the entry itself.
         self._writes: dict[int, tuple[LogEvent | None, LogEvent]] = {}
-        # A change on stopped nodes always has the first page. It follows the members, in a term of its own.
+        # A change on stopped nodes (log_writer.py) always has the first page. It follows a term's first member list.
         offline = {event.index + 1 for event in log.events if event.elected and event.members}
         previous = None
         for event in log.events:

@@ -1,4 +1,14 @@
-"""Write the SQL for one row: its name in messages, the condition for its key, and that for its values."""
+"""Write the pieces of SQL that an undo script needs for one row: its name, and conditions on its key and values.
+
+If the undone transaction has changed the score of user 7 from 10 (`row.before`) to 0 (`row.after`):
+
+    label        'users 7'
+    has_key      id IS 7
+    is_as_left   id IS 7 AND score IS 0
+    is_back      EXISTS (SELECT 1 FROM users WHERE id IS 7 AND score IS 10)
+
+The comparisons are exact: unlike SQL's `=`, they tell 5 from 5.0, and 'ann' from 'Ann' in a NOCASE column.
+"""
 
 from __future__ import annotations
 
@@ -137,7 +147,7 @@ def _label_expression(table: CurrentTable, values: Sequence[str]) -> str:
 
 
 def loosely(values: Iterable[Value]) -> tuple[object, ...]:
-    """These values in a form that is equal if a type or a collation could make SQLite find them equal."""
+    """Normalize values so that they are equal wherever SQLite could find them equal, as 5.0 and '5' or 'A' and 'a'."""
     return tuple(map(_loosely, values))
 
 

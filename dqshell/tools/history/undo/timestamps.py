@@ -1,4 +1,15 @@
-"""Find the columns that triggers set to the current time, such as updated_at."""
+"""Find the columns that triggers set to the current time, such as updated_at.
+
+An undo checks that each row has its old values in the end. But its own UPDATE fires triggers like this one:
+
+    CREATE TRIGGER touch AFTER UPDATE ON users BEGIN
+        UPDATE users SET updated_at = CURRENT_TIMESTAMP, version = version + 1 WHERE id = new.id;
+    END
+
+Here, updated_at is *moving*: it may differ after an undo, which then only prints a notice. `version` is no time, so it
+is among the *others*, which must get their old values back. With `AFTER UPDATE OF name`, updated_at would also be
+*resettable*: one more UPDATE of that column alone can set it back, because that does not fire the trigger again.
+"""
 
 from __future__ import annotations
 
