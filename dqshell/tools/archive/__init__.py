@@ -1,14 +1,15 @@
 """Keep the history of a cluster's databases for longer than its nodes do.
 
+A node deletes old segments, and with them the history. Each run of `dqshell archive` copies what is new before that.
 An archive is a folder with the files of a data directory, compressed: metadata, snapshots, and segments of the log. So
 the code that reads a node's directory reads an archive, too (see recovery/packed.py).
 
     copying        copies the new entries and snapshots of a node
     member         keeps the application's own files of that node, such as its certificates
-    setbacks       which of those must not replace the saved ones
+    setbacks       decides which of those are damaged, and must not replace the saved ones
     store          writes, merges and removes the files of an archive
     retention      whether runs are frequent enough, and what --keep removes
-    survey         tells what an archive has and lacks
+    summary        tells what an archive has and lacks
     checking       proves that every moment can be rebuilt
     accepted_gaps  remembers the gaps that no longer count as a failure
 
@@ -23,7 +24,7 @@ These situations are recognised, because a backup must neither lose nor mix anyt
     a file of the archive is lost                  it is copied again if the node still has its entries; otherwise each
                                                    run reports the gap, until it is accepted
     a clock was wrong                              times that are out of order are not used (recovery/file_times.py)
-    the node took back what was not committed,     the archive takes back the same entries
+    the node dropped uncommitted entries           the archive drops the same entries
     after an election
     the node was wiped, and joined again           like any node: its new log continues the archive, or there is a gap
     the node is behind, or was cut off             nothing changes, and a notice says so

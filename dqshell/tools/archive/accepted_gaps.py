@@ -1,4 +1,9 @@
-"""Remember the gaps of an archive that its owner has accepted, so that they no longer make runs fail."""
+"""Remember the gaps of an archive that its owner has accepted, so that they no longer make runs fail.
+
+If the node deleted entries 812 to 990 before they were copied, the archive lacks them for good. Each run of
+`dqshell archive` then reports this gap as a failure. `--accept-gaps` writes the line "812-990" to a file in the
+archive. From then on, only a gap that is not within such a line counts as a failure.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,13 @@
-"""Verify that the databases can be rebuilt for every point in time that an archive covers."""
+"""Verify that the databases can be rebuilt for every point in time that an archive covers.
+
+This is `dqshell archive --verify`. An archive consists of *runs*, or parts: sequences of segments without a gap. A
+*base* is a snapshot from which the entries of a run can be replayed. For a run of the entries 900 to 3000 with
+snapshots at 1024 and 2048, we rebuild the databases from 1024 up to 2048, and from 2048 up to 3000, and let SQLite
+check both results.
+
+The header of each archived file also has *time marks*, which say up to which entry the log went at which time. These
+must name entries of that file.
+"""
 
 from __future__ import annotations
 
@@ -91,9 +100,9 @@ def _check_run(
 
 
 def _check_files(files: PackedFolder, run: Sequence[ClosedSegment], base: int) -> Iterator[str]:
-    """Yield what is wrong with what no moment needs: the segments before the snapshot `base`, and the marks."""
+    """Yield the damage that rebuilding would not notice: in segments before the snapshot `base`, and in time marks."""
     for segment in run:
-        if not segment.file:  # it stands for a snapshot without entries
+        if not segment.file:  # a placeholder for a snapshot without entries
             continue
         try:
             ends = [mark.entry for mark in files.marks(segment.file)]

@@ -1,4 +1,17 @@
-"""Copy a node's new entries and snapshots from its files to an archive. The node may run, and gets no request."""
+"""Copy a node's new entries and snapshots from its files to an archive. The node may run, and gets no request.
+
+This is one run of `dqshell archive`. The danger is to append entries that do not continue the archived ones. So the
+archive ends with a *mark* (`TimeMark`): its last entry, with the term and a checksum. If that is entry 500:
+
+    the node has                                   what happens
+    the same entry 500, and entries up to 620      501 to 620 are copied
+    only entries from 700 on                       they are copied with a snapshot; 501 to 699 are reported as a gap
+    the same entries, but only up to 480           nothing; a notice says that the node lags behind
+    another entry 500, of a later term             the archive's entry is replaced, if it may have been uncommitted
+    other entries in place of committed ones       an error: this is another cluster, or a restored one
+
+store.py writes the files. `store.files.runs()` are the archive's sequences of segments without a gap.
+"""
 
 from __future__ import annotations
 

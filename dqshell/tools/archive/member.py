@@ -1,4 +1,16 @@
-"""Keep the files that make up a member in its archive. Only their latest usable state is kept."""
+"""Save the application's own files of a cluster member in its archive, such as its certificates and its address.
+
+The log has only the databases. To bring back a lost machine of MicroK8s or LXD, one also needs files like cluster.crt.
+So each run of `dqshell archive` copies them to member.tar.gz in the archive. Only their latest usable state is kept:
+
+    the file on the member                 the archive
+    has changed, and is sound              gets the new version
+    is damaged, such as an empty key       keeps the earlier version, and the run fails (see setbacks.py)
+    is secret, such as a private key       gets it only with --with-keys; otherwise it is listed as *withheld*
+
+The application says which files it has, by patterns below its *root* folder (applications/member_files.py). A *free*
+folder is one in which users may put anything, so unreadable or very large files in it are left out.
+"""
 
 from __future__ import annotations
 
@@ -94,7 +106,7 @@ class LiveMember:
             return self._notes(old, new, with_keys, path)
 
     def _recognise(self, old: SavedMember) -> None:
-        """Let the archive tell whose directory this is, because the files that would tell may be the lost ones."""
+        """Take the application from the archive if it is not recognised here, since the telling files may be lost."""
         if self._application is PLAIN and old.application.files.root_of(self._directory) == old.root:
             self._application, self._has_files = old.application, True
 

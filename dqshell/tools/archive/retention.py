@@ -1,4 +1,8 @@
-"""Tell whether a node keeps its entries until the next run, and remove what an archive need not keep."""
+"""Tell whether a node keeps its entries until the next run of `dqshell archive`, and remove what is older than --keep.
+
+A node keeps only its newest entries. If these cover 10 minutes, then a run every 15 minutes leaves gaps in the archive.
+The warning allows for twice the present load, so in this case it comes for any interval above 5 minutes.
+"""
 
 from __future__ import annotations
 

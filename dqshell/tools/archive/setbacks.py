@@ -1,16 +1,21 @@
 """Decide which archived files of a member must not be replaced, because the present ones are damaged or missing.
 
-the present file                                      the saved one
-is sound, or at least as good as the saved one        is replaced
-is empty, and neither vital nor of a known form       is replaced, like a list of tokens that are used up
-is a file of arguments that has only got shorter      is replaced, because a user may end it anywhere
-is empty, cut short, damaged, or something else       stays
-is a key or certificate that does not fit the other   stays
-is missing, and the application never removes it      stays
-is missing, but the other half of its pair is there   stays, unless it is in a folder of the user's
-is missing otherwise                                  is removed
+`dqshell archive` keeps one copy of the application's files on a cluster member, such as its certificates (member.py).
+If a full disk has emptied cluster.key, the next run must not overwrite the only good copy. A present file that is worse
+than the saved one is a *setback*:
 
-If one half of a pair stays, so does the other, because an old key is of no use with a new certificate.
+    the present file                                      the saved one
+    is sound, or at least as good as the saved one        is replaced
+    is empty, and neither vital nor of a known form       is replaced, like a list of tokens that are used up
+    is a file of arguments that has only got shorter      is replaced, because a user may end it anywhere
+    is empty, cut short, damaged, or something else       stays
+    is a key or certificate that does not fit the other   stays
+    is missing, and the application never removes it      stays
+    is missing, but the other half of its pair is there   stays, unless it is in a folder of the user's
+    is missing otherwise                                  is removed
+
+A *pair* is a key and its certificate. If one half of it stays, so does the other, because an old key is of no use with
+a new certificate. A file is *vital* if the member is known to depend on it. recovery/member_flaws.py judges each file.
 """
 
 from __future__ import annotations

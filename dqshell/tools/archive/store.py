@@ -1,4 +1,15 @@
-"""Write, merge and remove the files of an archive. A file gets its name when it is complete and synced."""
+"""Write, merge and remove the files of an archive. A file gets its name when it is complete and synced.
+
+An archive is a folder with compressed copies of a node's segments and snapshots. copying.py decides what goes into it.
+Each run adds the new entries as a segment, so frequent runs make many small files, which `tidy` merges:
+
+    0000000000000501-0000000000000520.packed
+    0000000000000521-0000000000000533.packed    ->    0000000000000501-0000000000000533.packed
+
+The header of a file has *marks* (`TimeMark`). Each says up to which entry the log went at which time, and has a
+checksum by which the next run recognises the same log. It also has an *outline*, which lists the entries of a segment
+without their pages (history/outline.py).
+"""
 
 from __future__ import annotations
 
@@ -215,7 +226,7 @@ class ArchiveStore:
     def _base_for(self, time: float) -> int:
         """The entry of the last snapshot that is older than this time, or 0.
 
-        One wrong time must not remove what is young. So the segments before the snapshot must be as old.
+        One wrong timestamp must not remove recent history. So the segments before the snapshot must be that old, too.
         """
         first_young = END_INDEX
         for segment in self.files.segments():

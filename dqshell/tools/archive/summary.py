@@ -1,4 +1,8 @@
-"""Tell what an archive has and lacks, from the names and the first lines of its files."""
+"""Tell what an archive has and lacks, from the names and the first lines of its files.
+
+`dqshell archive --status` shows this. An archive with the entries 1 to 811 and 991 to 3000 has two *parts*, and the gap
+812 to 990. After a gap, the databases can be rebuilt only from a snapshot on, which is the *base* of that part.
+"""
 
 from __future__ import annotations
 

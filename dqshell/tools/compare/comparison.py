@@ -1,6 +1,12 @@
 """Find out whether running nodes have the same data as their leader, while others write.
 
-Each node is copied again and again, until the copies allow a verdict: evidence.py explains how it is reached.
+This is `dqshell compare` for a running cluster. A single copy from each node proves nothing, because a follower applies
+each transaction a little later than the leader. So the database is copied in *rounds*, each with three copies from the
+node and one from the leader, until the hashes of their pages allow a verdict.
+
+Suppose that page 7 differs. If the node rewrites it in the next round, it no longer counts. If it stays different, we
+make a *test write* on the leader. A node that has applied this write has applied everything before it. So if page 7
+still differs then, the node has other data. This module does the I/O, and evidence.py has the exact rules.
 """
 
 from __future__ import annotations
@@ -83,7 +89,7 @@ class _NodeCopy(DatabasePages):
 class NodeComparison:
     """Compares a database on running nodes with the leader's.
 
-    `connect` makes a connection to the leader. If the `options` are read-only, no mark (a test write) is written.
+    `connect` makes a connection to the leader. If the `options` are read-only, no test write is made.
     """
 
     def __init__(
@@ -132,8 +138,8 @@ class NodeComparison:
                     was_ready = self._compare(result, node, leader, deadline)
                 if was_ready or result.state != SAME:
                     return result
-                # A node that has just started writes pages from its own log, which may be damaged, and that has cleared
-                # them. So it is compared again, now that it has applied that log.
+                # A node that has just started writes pages from its own log, which may be damaged. Those pages would
+                # pass for updates from the leader. So it is compared again, now that it has applied that log.
                 if deadline.has_passed:
                     result.state, result.problem = BEHIND, "it was still catching up"
                     return result
@@ -185,9 +191,9 @@ class NodeComparison:
         evidence.add_round(node.hashes, leader.hashes)
 
     def _make_test_write(self, address: str, node: _NodeCopy, may_overwrite: bool) -> tuple[WriteOutcome, str]:
-        """Write a mark, and give the node --timeout seconds to apply it. Raises _NotCopied.
+        """Make a test write, and give the node --timeout seconds to apply it. Raises _NotCopied.
 
-        Returns what became of the mark, and the reason if it was impossible.
+        Returns what became of the write, and the reason if it was impossible.
         """
 
         def first_page() -> bytes:
@@ -253,14 +259,17 @@ class _Behind(_NotCopied):
 
 
 def _may_overwrite_first_page(evidence: Evidence, node: _NodeCopy, leader: _NodeCopy) -> bool:
-    """A mark replaces the node's first page. That must leave other evidence, and not tell the node a wrong size."""
+    """Whether a test write is allowed, although it replaces the node's first page.
+
+    If that page differs, it must not be the only evidence, and both databases must have the size that it records.
+    """
     if 1 not in evidence.odd:
         return True
     return evidence.lasting != [1] and len(node.hashes) == len(leader.hashes)
 
 
 def _longer_pause(pause: float, time_left: float) -> float:
-    """The next pause for a node that lags: each copy keeps it busy. The next look must still end near the deadline."""
+    """The next pause for a node that lags: each copy keeps it busy. The next round must still end near the deadline."""
     longest = max(time_left / _COPIES_PER_ROUND, _COPY_PAUSE_SECONDS)
     return min(2 * pause, longest)
 

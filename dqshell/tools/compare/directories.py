@@ -1,4 +1,9 @@
-"""Find out whether stopped nodes have the same data. They are compared at the same log entry, so lag plays no part."""
+"""Find out whether stopped nodes have the same data. They are compared at the same log entry, so lag plays no part.
+
+This is `dqshell compare` for data directories. If one log ends with entry 500 and the other with 520, both databases
+are rebuilt as of entry 500, and compared page by page. Free pages do not count. Logs that have *parted*, because their
+nodes went on as separate clusters after a recovery, are reported as different even if they agree up to that point.
+"""
 
 from __future__ import annotations
 

@@ -10,26 +10,29 @@ The pages that differ in the first two copies are *odd*. No page becomes odd lat
   - the leader has the same content; or
   - it is free on the leader, so that nothing reads it.
 
-If none is left, the node is the SAME. An odd page is *lasting* if the leader, too, still has it as in its first copy.
+For example, if the pages are A B X on the node and A B C on the leader, page 3 is odd. It is cleared if the node's
+next copy is A B D, or if the leader's is A B X. If no odd page is left, the node is the SAME.
+
+An odd page is *lasting* if the leader, too, still has it as in its first copy.
 Only lasting pages count against the node: of a page that keeps changing, it may hold a version that we never saw.
 
-A lasting page looks the same whether the node has lost a change or still waits for it. A *mark* tells which: it is a
-test write, and a node that has applied it has applied everything before it (see cluster/readiness/catch_up.py). It is
-written only for a node that is *suspect*: lasting pages have survived several looks at which the node was up to date,
-or the time is over and the node is not catching up. A look is one more copy from the leader, with some from the node.
+A lasting page looks the same whether the node has lost a change or still waits for it. A *test write* tells which,
+because a node that has applied it has applied everything before it (see cluster/readiness/catch_up.py). It is made only
+for a node that is *suspect*: lasting pages have survived several rounds in which the node was up to date, or the time
+is over and the node is not catching up. A *round* is one more copy from the leader, with some from the node.
 
-    suspect  mark         further condition                             verdict
-    no                    there is time left                            LOOK_AGAIN
-    no                    it is up to date, and has lasting pages       LOOK_AGAIN, even after the time
+    suspect  test write   further condition                             verdict
+    no                    there is time left                            COPY_AGAIN
+    no                    it is up to date, and has lasting pages       COPY_AGAIN, even after the time
     no                    otherwise                                     LAGS
-    yes      NOT_WRITTEN                                                NEEDS_MARK
+    yes      NOT_WRITTEN                                                NEEDS_TEST_WRITE
     yes      MISSED                                                     LAGS
     yes      APPLIED                                                    DIFFERS
-    yes      IMPOSSIBLE   the writes of others prove as much as a mark  DIFFERS
-    yes      IMPOSSIBLE   there is time left                            LOOK_AGAIN
+    yes      IMPOSSIBLE   others' writes prove it does not lag          DIFFERS
+    yes      IMPOSSIBLE   there is time left                            COPY_AGAIN
     yes      IMPOSSIBLE   otherwise                                     DIFFERS_OR_LAGS
 
-This module does no I/O. comparison.py makes the copies, and writes the mark.
+This module does no I/O. comparison.py makes the copies, and the test write.
 """
 
 from __future__ import annotations
@@ -41,7 +44,7 @@ from itertools import zip_longest
 from .lag import Hashes, LagSigns
 
 CONFIRMING_ROUNDS = 5
-"""How many looks confirm a difference. One is not enough: a page may alternate between two contents, and be copied at
+"""How many rounds confirm a difference. One is not enough: a page may alternate between two contents, and be copied at
 the wrong moments."""
 
 MISSING_PAGE_HASH = 0
@@ -80,7 +83,7 @@ class Evidence:
         self._first = leader
         self._free_pages = free_pages
         self._signs = LagSigns(node, leader)
-        self._confirmations = 0  # looks at which the node was up to date
+        self._confirmations = 0  # rounds in which the node was up to date
         self._is_leader_idle = True
         self._test_write = WriteOutcome.NOT_WRITTEN
         self.has_leader = has_leader
@@ -120,15 +123,15 @@ class Evidence:
     def add_test_write(self, outcome: WriteOutcome) -> None:
         self._test_write = outcome
         if outcome is WriteOutcome.APPLIED:
-            # The node may have caught up only now, so the earlier looks do not count. If nobody else writes, no page
-            # can alternate, and one more look is enough.
+            # The node may have caught up only now, so the earlier rounds do not count. If nobody else writes, no page
+            # can alternate, and one more round is enough.
             self._confirmations = CONFIRMING_ROUNDS - 1 if self._is_leader_idle else 0
 
     def verdict(self, is_time_over: bool) -> NodeVerdict:
-        """The verdict after the last look or mark, by the table at the top of this file."""
+        """The verdict after the last round or test write, by the table at the top of this file."""
         if self.is_same:
             return NodeVerdict.SAME
-        # A node that is up to date does not lag. So the deadline does not cut short the looks that are still needed.
+        # A node that is up to date does not lag. So the deadline does not cut short the rounds that are still needed.
         is_being_confirmed = self.is_up_to_date and bool(self.lasting)
         must_end = is_time_over and not is_being_confirmed
         is_stuck = must_end and not self._signs.is_catching_up

@@ -2,7 +2,11 @@
 
 Copies alone cannot always tell: a changed row looks the same whether the node has lost the change or still waits for
 it, perhaps behind megabytes for another database. But nodes apply the log in order. So a node that has something which
-was written after our first look has everything that we saw then.
+was written after our first copy of the leader has everything that this copy had.
+
+For example, the leader's pages are A B C at first, and A B D later. A node with A X D has the newer page D. So it does
+not lag, and its X is a real difference. evidence.py draws such conclusions. In each *round*, it passes on the hashes of
+the pages in one more copy of the node and of the leader.
 """
 
 from __future__ import annotations
@@ -16,11 +20,12 @@ Hashes = Sequence[int]  # of the pages of a copy
 class LagSigns:
     """What the writes of others show about a node's lag. `node` and `leader` are the first copies.
 
-    has_recent_page      at the last look, the node had a page that the leader has written since its first copy
-    looks_with_new_page  how many looks found it with such a page whose content no earlier look had seen
-    is_catching_up       between the last two looks, it wrote a page that the leader has had from the beginning
+    has_recent_page       in the last round, the node had a page that the leader has written since its first copy
+    rounds_with_new_page  how many rounds found it with such a page whose content no earlier round had seen
+    is_catching_up        between the last two rounds, it wrote a page that the leader has had from the beginning
 
-    The first can be true by chance, if a page alternates between two contents. So only the second can replace a mark.
+    The first can be true by chance, if a page alternates between two contents. So only the second is proof enough
+    to do without a test write of our own.
     """
 
     def __init__(self, node: Hashes, leader: Hashes) -> None:

@@ -1,4 +1,8 @@
-"""The result of comparing one node with another, with the tables and rows that differ."""
+"""Describe the result of comparing one node with another, with the tables and rows that differ.
+
+`dqshell compare` finds differing pages, but "page 7 differs" tells a user little. `describe_difference` adds that the
+page belongs to the table `users`, and which of its rows differ. It uses the code that reads the history for that.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +16,7 @@ from ..history.moment import DatabasePages
 from ..history.schema import SCHEMA_ROOT_PAGE, UnreadableRows
 
 SAME, DIFFERS, BEHIND, UNKNOWN = "same", "differs", "behind", "unknown"
-PARTED = "their logs have parted at a recovery"  # a problem
+PARTED = "their logs have parted at a recovery"  # a value of `problem`
 
 _MAX_DECODED_PAGES = 1000  # pages whose rows are compared
 

@@ -13,14 +13,14 @@ values, and any moment can be rebuilt.
     times       reads times as people type them
     lines       writes changed rows as lines for people
 
-    undo        the SQL that takes transactions back
+    undo        the SQL that undoes transactions
     opened      a database as of one entry, for SQLite and for a session
     log_writer  adds a transaction to the log of a stopped node
 
     changes     the changed rows of a transaction
-    touched     the rows on its pages, before they are decoded
+    touched     the rows on the pages of a transaction, before they are decoded
     swapped     the rows that a large restore has changed
-    sieve       tells from their bytes that a search need not decode them
+    sieve       lets a search skip rows whose bytes cannot contain its text
     following   the changes of one table or row, without reading the other entries
     trees       which table or row a page belongs to
     schema      the tables of a database, and their rows

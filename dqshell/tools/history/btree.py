@@ -1,5 +1,9 @@
 """Decode the pages of SQLite's b-trees (https://sqlite.org/fileformat2.html).
 
+A node's log holds whole pages of SQLite, and no rows. To tell which rows a transaction has changed, `history` must read
+such pages itself. This module splits a page into *cells*, each of which holds one row, and follows the links to other
+pages. It does not decode the values of a row; schema.py does that.
+
     page   header of 8 bytes, or 12 in an inner page: type, ..., u16 number of cells, ..., u32 last child;
            u16 offset of each cell. On page 1, all this follows the database's header of 100 bytes.
     cell   u32 child, in an inner page; size of the record; rowid, in a table; the record; u32 first overflow page, if

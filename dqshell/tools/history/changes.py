@@ -1,8 +1,16 @@
 """Find the rows that each transaction has changed, with their old and new values.
 
-A transaction in the log consists of whole pages. Its rows are those on the leaves that it has written, before and
-after, taken together: a row that only moved to another page is on both sides. To these belong the pages that it has
-removed from their tree, because SQLite does not write a page that it frees.
+A transaction in the log consists of whole pages of SQLite's b-trees, and has no SQL. So we compare the rows on all leaf
+pages that it has written, before and after, taken together:
+
+    before   page 4: rows 1, 2, 3
+    after    page 4: rows 1, 2      page 9: rows 3, 4       the result: row 4 was inserted; row 3 has only moved
+
+The old side also gets the pages that the transaction has removed from their tree, because SQLite does not write a page
+that it frees. A long value continues on *overflow* pages, and may change there without a write to its leaf. Before a
+node's oldest snapshot, the old content of some pages is unknown, and then the result says so (see `Change`).
+
+history.py calls `RowChanges.take` for each entry of the log in turn.
 """
 
 from __future__ import annotations
@@ -65,7 +73,7 @@ Sift = Callable[["RowChanges", TouchedRows, Read], list[Change] | None]
 class RowChanges:
     """Finds the changed rows of one database, transaction by transaction, beginning with the state in `pages`.
 
-    `parents` is given if some pages are unknown. It has the parents that were found in another way (`earlier_parents`).
+    `parents` is given if some pages are unknown. It has the parent pages that `earlier_parents` has found.
     """
 
     def __init__(self, pages: DatabasePages, parents: Mapping[int, int] | None = None) -> None:

@@ -1,8 +1,14 @@
-"""Estimate when each entry was written. Entries have no time, but other things do:
+"""Estimate when each entry of the log was written, for the times that `history` shows.
 
-a segment    was written up to the time of its file
-metadata     was written at the election that began its term
-many rows    hold the time at which they were written
+Entries have no time, but other things do:
+
+    a segment           was written up to the modification time of its file
+    a metadata file     was written at the election that began its term
+    many rows           hold the time at which they were written, in a column like created_at
+
+Between these, entries are spread evenly. If entry 100 wrote created_at = 12:00, and its segment ends with entry 110 at
+12:10, then entry 105 is estimated at 12:05. An archive has a time for the last entry that each of its runs has copied.
+There, an entry simply gets that time, unless it or an earlier entry of the same run tells a better one.
 """
 
 from __future__ import annotations
@@ -29,7 +35,7 @@ class EntryClock:
     """Estimates the time of each entry, in order.
 
     A column of times counts as a clock as long as its new values lie between the times of the segments, and never run
-    backwards. Of two columns in a row, only the earlier one can: the other one is in the future.
+    backwards. If a row gets two different times, only the earlier one counts, since the other lies in the future.
     """
 
     def __init__(self, log: Log) -> None:
@@ -38,7 +44,7 @@ class EntryClock:
         self._begin = min([*self._elections.values(), *log.times], default=0.0)  # roughly that of the first segment
         if len(log.times) > 1 and log.has_times:  # take the first segment to have lasted as long as the second
             self._begin = 2 * log.times[0] - log.times[1]
-        self._columns: dict[_Column | None, float] = {}  # the last value of each clock; infinite if it is none
+        self._columns: dict[_Column | None, float] = {}  # the last time in each column; infinite if it is no clock
         self._known_time = 0.0  # a time before which no further entry was written
         self._known_entry = log.first - 1  # the entry that has this time
         self._known_by: _Column | None = None  # the column that has told it; None for a file

@@ -1,6 +1,10 @@
 """Follow one table or one row through many entries, and read only those that write one of its pages.
 
-No row changes unless its transaction writes a page that leads to it or holds a part of it, or changes the schema.
+This makes `history --table` and `--key` fast. No row changes unless its transaction writes a page that leads to it or
+holds a part of it, or changes the schema. And the log lists the page numbers of each entry apart from the pages.
+
+If row 7 is on leaf page 31 below the root page 2, then only pages 2 and 31 are *watched*. An entry that writes pages 5
+and 40 is skipped unread. After one that writes page 2, the row is looked up again, because it may have moved.
 """
 
 from __future__ import annotations

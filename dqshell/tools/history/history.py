@@ -1,4 +1,15 @@
-"""What happened in a cluster, entry by entry, and about when: changed rows, elections, and changes of the members."""
+"""Tell what happened in a cluster, entry by entry, and about when: changed rows, elections, and changes of the members.
+
+This module joins the parts of the package. It rebuilds the databases as they were before the first wanted entry
+(moment.py), finds the changed rows of each entry from there on (changes.py), and estimates its time (clock.py). Each
+result is a `HistoryEntry`, called a *step*:
+
+    for step in history(log, 10, 12, "shop"):
+        step.event.index, step.time, step.changes    # 10, about 02:10, [the update of row 7 in products]
+
+Damage does not end the list: what cannot be read becomes a change of the kind UNREADABLE. `dqshell history`, its undo
+and the commands for Kubernetes use this. A `PackedFolder` is an archive, which is read like a node's directory.
+"""
 
 from __future__ import annotations
 
@@ -74,7 +85,7 @@ def history(
     sift = None
     # For a table, an entry without changes is no step. The sieve would make more of them, and so alter the times.
     if text is not None and table is None:
-        sift = Sieve(text, most_rows=_LARGE_STEP_CHANGES if holds_steps else inf).sift  # a large step ends the holding
+        sift = Sieve(text, most_rows=_LARGE_STEP_CHANGES if holds_steps else inf).sift  # see _with_ordered_times
     reader = _HistoryReader(log, last, database, table, key, sift, progress)
     while first <= last:
         try:
@@ -217,7 +228,7 @@ class _HistoryReader:
                 rows = rows_at(moment, database)
             self._rows[database] = rows
         if self._table is not None and is_known and index >= self._follow_from:
-            # A Follower skips most entries, but to follow a whole table, it first reads all of its pages.
+            # A TableTracker skips most entries, but to follow a whole table, it first reads all of its pages.
             is_worth_it = self._key is not None or rows.pages.last < _PAGES_PER_ENTRY * (self._last - index)
             if is_worth_it:
                 self._rows[database] = TableTracker(moment, rows, self._table, self._key)
@@ -234,9 +245,10 @@ def _changes_in(table: str, changes: Sequence[Change]) -> list[Change]:
 
 
 def _timed_from(log: Log) -> int:
-    """The entry from which on the files tell the times. Before it, the rows of all tables are needed for that.
+    """Return the entry from which on the times of the files are precise enough to date entries.
 
-    The files of a node never do. An archive has the time of each copy, but began with a node's files.
+    Before it, the rows of all tables must be read for the times in them, so no entry can be skipped. In a node's
+    directory, that holds for the whole log. An archive has the time of each copy, but began with a node's files.
     """
     if not isinstance(log.files, PackedFolder):
         return log.last + 1

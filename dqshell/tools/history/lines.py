@@ -1,4 +1,11 @@
-"""Write changed rows as lines for people."""
+"""Write changed rows as lines for people, as `dqshell history` prints them.
+
+    12  ~02:10:00  update products 7: stock 40 -> 39
+
+A line has the entry, its estimated time, the kind of change, the table, the key, and the changed columns. Many changes
+of one kind in one table and entry are *bulk*, which a terminal shows as a count with a few examples. `masked` hides the
+passwords and keys of known applications.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,14 @@
-"""Read the log of a data directory: what each entry did, and between which times it was written."""
+"""Read the log of a data directory or an archive: what each entry did, and between which times it was written.
+
+All of `history` begins with the `Log` that `open_log` returns. It is an index of the segments: for each transaction, it
+has the database, the numbers of the written pages, and their place in the file. moment.py reads the pages when needed.
+
+Entries have no time, so only the files bound it. If one segment ends with entry 100 and was last written at 12:00, and
+the next ends with entry 180 at 12:10, then `bounds(150)` returns those two times.
+
+A `DataPlace` is the directory that the user has named, and a `PackedFolder` is an archive. Two logs have *parted* if
+their nodes went on as separate clusters after a recovery (recovery/parting.py).
+"""
 
 from __future__ import annotations
 
@@ -257,8 +267,8 @@ class Log:
     def committed(self) -> int:
         """The last entry that was certainly committed. Nothing on disk tells it for the ones after it.
 
-        A leader writes a transaction only when the one before it, in the same database, is committed. So are all
-        entries before that.
+        A leader writes a transaction only when the one before it, in the same database, is committed. So the
+        last but one transaction of each database is committed, and so are all entries before it.
         """
         if sum(member.role == VOTER for member in self.last_members) == 1:  # it is a majority by itself
             return self.last

@@ -1,8 +1,9 @@
 """Add a transaction to the log of a stopped node. When the nodes start, the others receive it like any other.
 
-It mends a cluster that does not start because of what is in its database. SQLite has changed a copy of the database;
-the pages that differ become the transaction. It follows an entry with the present members, and both have a higher term
-than all that was written before, so this log wins the election (see data_directory/recovery.py).
+This mends a cluster that does not start because of what is in its database, such as a wrong address in a table. The
+user's SQL has changed a copy of the database (commands/sql/offline.py), and the pages that differ become the
+transaction. If the log ends with entry 500, then entry 501 repeats the list of members, and entry 502 has those pages.
+Both have a higher term than all that was written before, so this log wins the election (data_directory/recovery.py).
 """
 
 from __future__ import annotations

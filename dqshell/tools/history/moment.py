@@ -1,7 +1,9 @@
 """Rebuild databases as of one entry, from a snapshot and the log.
 
 Both hold whole pages. So the state after an entry is the last snapshot before it, overwritten with the newest version
-of each page that the entries in between have written.
+of each page that the entries in between have written. For entry 1030, take the snapshot at 1024. If entries 1026 and
+1029 both wrote page 5, only the version of 1029 is read. Such a state is a `Moment`. It serves `--at`, which opens an
+earlier state, and it gives `history` the old values of rows.
 
 A node keeps some entries from before its oldest snapshot. At these, a database can be rebuilt only in part: a page is
 known from the first entry that writes it, and also earlier if no entry up to the snapshot writes it.
@@ -94,7 +96,7 @@ class DatabasePages(PageFile):
         super().write(number, page)
 
     def keep(self, written: Mapping[int, bytes]) -> None:
-        """Take the pages of a transaction for `read`. The next ones often replace them, so the file gets them late."""
+        """Store the pages of a transaction in memory. They go to the file late, because many are soon overwritten."""
         for number, page in written.items():
             self.page_size = len(page)
             self._deferred.pop(number, None)
@@ -250,7 +252,7 @@ class Moment(Collector):
             self._open_segments[name] = self._stack.enter_context(source)
         return self._open_segments[name]
 
-    # Receives the pages of a snapshot (storage.pages.Collector).
+    # Receives the pages of a snapshot (see Collector in data_directory/pages.py).
 
     def restart(self) -> None:
         for pages in self.databases.values():

@@ -1,4 +1,12 @@
-"""Open a database as it was at one moment, or any SQLite file, for a session of the driver."""
+"""Open a database as it was at one moment, or any SQLite file, for a session of the driver.
+
+`--at` runs SQL on an earlier state of a database, and SQL can also be run on a backup. No node serves these, but the
+rest of dqshell talks only to nodes. So `FileNode` imitates one within this process: it answers the requests of dqlite's
+protocol from Python's sqlite3.
+
+    with open_moment(log, "shop", 1030, "copy") as node:    # the database after entry 1030 of this log
+        session = session_on(node, "shop", listener)        # an ordinary session
+"""
 
 from __future__ import annotations
 
@@ -49,7 +57,7 @@ _DQLITE_PARSE = 1005  # the code with which a node answers a request that it doe
 _SQLITE_ERROR, _SQLITE_CONSTRAINT = 1, 19
 _ROWS_PER_RESPONSE = 200  # in a response; the first has fewer, so that it arrives at once
 _FIRST_RESPONSE_ROWS = 20
-_STEPS_PER_INTERRUPT_CHECK = 20_000  # of SQLite's machine between two looks for an interrupt
+_STEPS_PER_INTERRUPT_CHECK = 20_000  # of SQLite's virtual machine
 _MAX_CHECKED_BYTES = 16 << 20  # of a database that is checked unasked
 _NOT_RUNNING = messages.Failure(_DQLITE_PARSE, "this is a file, not a running node")
 

@@ -1,11 +1,15 @@
 """Describe what the entries of a segment do, without their pages.
 
-An archive keeps this outline in front of each segment. So a reader unpacks only the segments whose pages it needs.
-It is a compressed JSON array, with an array for each entry:
+The segments in an archive are compressed, and to unpack them all just to list their entries would be slow. So an
+archive keeps this outline in front of each segment, and log.py reads only that. A segment is unpacked when its pages
+are needed. The outline is a compressed JSON array, with an array for each entry:
 
     [term]                                                         it changes nothing
     [term, members in hex]
     [term, database, page size, offset, schema version, numbers]   offset: from the pages of the transaction before
+
+[3, "shop", 4096, 8232, null, [5, 9]] is a transaction of term 3 that wrote pages 5 and 9 of the database shop. They
+begin 8232 bytes after those of the previous transaction. The schema version is known only if page 1 is among them.
 """
 
 from __future__ import annotations

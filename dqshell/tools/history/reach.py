@@ -1,4 +1,9 @@
-"""Tell how far back the history in a data directory goes. Only the names and times of its files are read."""
+"""Tell how far back the history in a data directory goes. Only the names and times of its files are read.
+
+A node deletes old segments, and the old values of rows are known for certain only after a snapshot. If the log begins
+with entry 900, and the oldest snapshot is that of entry 1024, then the history is complete from entry 1025 on.
+`history` and `inspect` show this, and `archive` concludes from it how often it must run.
+"""
 
 from __future__ import annotations
 

@@ -1,9 +1,14 @@
-"""Read which tables a database has, and decode their rows.
+"""Read which tables a database has, and decode their rows from raw pages.
 
-SQLite does it, so that each value is exactly what a SELECT returns. It knows the types, the defaults of columns that
-were added later, generated columns, and the order of columns in a table WITHOUT ROWID. So it gets an empty table with
-the same definition, in a small file of its own. The rows to decode are written into that file as the table's only page,
-and selected.
+`history` finds rows as encoded *cells* on the pages in the log (btree.py). Their bytes alone do not give the values.
+After `ALTER TABLE users ADD role DEFAULT 'guest'`, an older row has no role in its bytes, and yet SELECT shows 'guest'.
+
+So SQLite does the decoding, and each value is exactly what a SELECT returns. It knows the types, such defaults,
+generated columns, and the order of columns in a table WITHOUT ROWID. It gets an empty table with the same definition,
+in a small file of its own. The cells to decode are written into that file as the table's only page, and selected.
+
+A large restore fills *staged* tables under temporary names, and then *swaps* them in by renaming them (see
+backups/unfinished.py). `Schema` hides the staged tables, so that the history shows the restore as one change.
 """
 
 from __future__ import annotations

@@ -1,7 +1,13 @@
-"""Choose which entries and which changes to show.
+"""Choose the entries and changes that `history` shows, by options such as --since, --last, --table and --grep.
 
 Users name entries by their index or by a time. Only the ends of segments have known times, so a time first selects
-whole segments, and then the estimates of clock.py select among their entries.
+whole segments, and then the estimates of clock.py select among their entries. If segments end at 02:00 and 02:30, then
+`--since 02:13` reads from the first entry after 02:00, and shows those whose estimate is 02:13 or later. `entry_of`
+finds the entry for `--at` in the same way.
+
+A *step* is one entry with its changed rows and its time. Two kinds of rows are hidden unless the user asks for them:
+*noise*, which is the heartbeat updates of an application such as LXD, and the commit tokens that dqshell itself writes
+to the table SESSIONS. A `PackedFolder` is an archive, of which only the needed part is opened.
 """
 
 from __future__ import annotations

@@ -1,9 +1,11 @@
 """Check in the raw bytes of a transaction's rows whether any can contain a text, so that a search can skip the rest.
 
+`history --grep alice` would otherwise decode every changed row in the log. SQLite stores a row as a record:
+
     record  the size of its header; for each column, a number that tells the type and the size; the values
 
-Texts and blobs are stored as they are, so no value contains a text that its record lacks. The sieve only saves work:
-in any doubt, the rows are decoded, and searched like all others.
+Texts and blobs are stored as they are. So if no record of a transaction has the bytes "alice", in any letter case, none
+of its values has. The sieve only saves work: if the bytes do not tell, the rows are decoded and searched as usual.
 
 The estimated time of an entry depends on the times in all rows before it (see clock.py). So the sieve takes the values
 that may be times from the rows that it passes over, and a search shows the same times as the whole list.

@@ -1,7 +1,11 @@
 """Find the rows in which a table differs from the one that a large restore has put in its place.
 
-The swap writes none of their pages, so both tables must be read whole. They are read side by side in the order of their
-keys, and a row is forgotten once both have shown it. So memory grows with the difference, and not with the tables.
+A large restore fills a table under a temporary name. Then one transaction, the *swap*, drops `users`, and renames the
+new table to `users`. If only 3 of a million rows differ, `history` should show those 3. But the swap writes none of
+their pages, so touched.py cannot find them as it does for other transactions.
+
+So both tables are read whole, side by side in the order of their keys, and a row is forgotten as soon as it was seen in
+both. Memory thus grows with the difference, and not with the tables.
 """
 
 from __future__ import annotations
@@ -15,9 +19,9 @@ from .schema import TableDecoder
 
 
 class TableScan:
-    """Yields each row of the table with this root: bytes that only an equal row has, and its cell. Raises Unreadable.
+    """Yields each row of the table with this root: bytes that only an equal row has, and its cell.
 
-    Afterwards, `is_whole` says whether all of its pages were known.
+    Afterwards, `is_whole` says whether all of its pages were known. Raises UnreadableRows.
     """
 
     def __init__(self, decoder: TableDecoder, root: int, read: Read) -> None:

@@ -1,7 +1,12 @@
 """Read a time as people type it, or copy it from a log.
 
 A time without a zone is local. One without a date is the last one that has passed. The result is a span, because
-"2026-12-24" means a whole day, and "02:13" a minute.
+"2026-12-24" means a whole day, and "02:13" a minute. The options --since, --until and --at use this.
+
+    typed on 25 December at 01:00    the span
+    02:13                            24 December, 02:13:00 to 02:13:59.999
+    2026-12-24                       that day, 00:00:00 to 23:59:59.999
+    2 hours ago                      24 December, exactly 23:00:00
 """
 
 from __future__ import annotations

@@ -1,4 +1,14 @@
-"""Collect the rows on the pages that a transaction concerns, before and after it, without decoding them."""
+"""Collect the rows on the pages that a transaction has written or freed, before and after it, without decoding them.
+
+An UPDATE of one row writes a whole page, which may hold a hundred. To decode them all would be slow. So changes.py
+first collects the encoded rows (*cells*) of both sides here, and then decodes only those that are not `unchanged`:
+
+    before   rowid 6: bytes A    rowid 7: bytes B
+    after    rowid 6: bytes A    rowid 7: bytes C     only row 7 is decoded
+
+Equal bytes are not enough for a long row that *continues* on an overflow page which was written. A table is known by
+its *root* page. It is *swapped* if a large restore has put another table in its place (see swapped.py).
+"""
 
 from __future__ import annotations
 
@@ -66,7 +76,7 @@ class TouchedRows:
         return definition.name
 
     def add_swapped(self, name: str, decoder: Callable[[str, str], TableDecoder], before: Read, after: Read) -> None:
-        """Add the rows in which a swapped table differs from the one that had its name. Raises Unreadable."""
+        """Add the rows in which a swapped table differs from the one that had its name. Raises UnreadableRows."""
         was, now = self.old.all.get(("table", name)), self.swapped[name]
         old = TableScan(decoder(name, was.sql), was.root, before) if was and has_rows(was) else None
         new = TableScan(decoder(name, now.sql), now.root, after)

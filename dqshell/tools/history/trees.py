@@ -2,6 +2,9 @@
 
 A page does not name its table or its parent; only inner pages name their children. So we keep the parent of every page,
 and bring that up to date from the inner pages that each transaction writes.
+
+If a transaction writes page 31, whose parent is 12, whose parent is the root page 2, then the schema tells that root 2
+is the table `users`. So changes.py knows how to decode the rows on page 31.
 """
 
 from __future__ import annotations
@@ -18,7 +21,7 @@ _NO_PAGES: frozenset[int] = frozenset()
 class Trees:
     """The b-trees of a database: for each page, the page above it. The page above a root is the root itself.
 
-    `parents` has the parents of pages whose inner page cannot be read.
+    `parents` supplies the parent of those pages for which the content of the parent page is unknown.
     """
 
     def __init__(self, parents: Mapping[int, int] | None = None) -> None:
