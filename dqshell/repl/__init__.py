@@ -1,1 +1,11 @@
-"""Provide the interactive prompt. Only this package imports prompt_toolkit and pygments."""
+"""Provide the interactive prompt. Only this package imports prompt_toolkit and pygments.
+
+opening.py is the entry point, and app.py has the loop: `editor` reads an input, `runner` passes it to the interpreter
+that also runs scripts, and `console` shows the result. Meanwhile, `background` watches the cluster.
+
+    reading input    editor, keys, key_reader, history; input (whether it is complete), paste (what an error drops)
+    completion       completer, candidates, context, keywords; catalog (the names in the database)
+    display          appearance (prompt and toolbar), continuation, colours, lexer, pager
+    start and end    startup, ending
+    faults           ornaments turns off a feature such as highlighting if it raises an exception
+"""

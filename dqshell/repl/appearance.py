@@ -1,4 +1,11 @@
-"""Write what surrounds the input: the prompt and the toolbar."""
+"""Write what surrounds the input: the prompt, and the toolbar at the bottom of the terminal.
+
+    prod/shop@10.0.0.1:9001*>
+     leader 10.0.0.1:9001 0.4 ms │ 10.0.0.2 voter 0.6 ms │ 10.0.0.3 voter 0.5 ms
+
+The prompt names the cluster, the database and the node; the `*` shows an open transaction. The toolbar shows a `View`,
+which is the result of the latest probe of all nodes (background.py). On a narrow terminal, both leave out details.
+"""
 
 from __future__ import annotations
 
@@ -49,7 +56,7 @@ def prompt(
 
 
 def _with_state(form: str) -> str:
-    """Nobody should overlook a transaction. If the form lacks {state}, it is put before the closing sign."""
+    """Add {state} before the closing sign of a prompt that lacks it, so that nobody overlooks a transaction."""
     if "{state}" in form:
         return form
     beginning = form.rstrip(" >$#%:=")

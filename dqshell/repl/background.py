@@ -1,5 +1,12 @@
 """Work in the background of the prompt: watch the cluster, keep the session connected, and read the schema.
 
+Every three seconds, a thread probes all nodes, for the toolbar. If the leader has changed while the user was thinking,
+it reconnects the session, and says above the input line if an open transaction was lost. It also *confirms reads*: a
+leader that is cut off may answer with old data, so after a query the voters are asked whether it still leads.
+
+Only one thread at a time may use the session, which `SessionKeeper` ensures. The *foreground* is the main thread, which
+runs the user's input.
+
 This starts before the prompt, so that nodes answer while prompt_toolkit is imported, which takes longer.
 """
 
@@ -51,7 +58,7 @@ class Background:
         start_thread(self._watch, ())
 
     def wait(self, seconds: float) -> None:
-        """Wait at most `seconds` until the first look at the cluster and its consequences are done.
+        """Wait at most `seconds` until the cluster was probed once, and the connection was checked.
 
         Raises Cancelled.
         """
@@ -64,12 +71,12 @@ class Background:
         self.keeper.leave()
 
     def probe_now(self) -> None:
-        """Look at the cluster immediately, because it has changed."""
+        """Probe the cluster immediately, because it has changed."""
         self.console.view = None
         self._wake.put(True)
 
     def _watch(self) -> None:
-        """Look at the cluster again and again, until `stop`. Runs in its own thread."""
+        """Probe the cluster again and again, until `stop`. Runs in its own thread."""
         while not self._is_ended:
             begun = clock.monotonic()
             session = self.interpreter.session
@@ -87,7 +94,7 @@ class Background:
             self._wake.take(POLL_SECONDS)
 
     def confirm_reads(self) -> None:
-        """Confirm what was read, and report a failure soon."""
+        """Start a thread that checks whether the rows that were just read were stale."""
         if self.interpreter.session.reads.is_open:
             start_thread(self.keeper.confirm_reads, ())
 
@@ -127,7 +134,7 @@ class SessionKeeper:
         self._last_problem = ""  # the last one that was reported
         self._given_up_on: Session | None = None  # the session for which connecting failed permanently
         self._last_use = 0.0  # when the foreground was last done with the session
-        self._leaderless = 0  # number of consecutive looks without a leader
+        self._leaderless = 0  # number of consecutive probes without a leader
         self._is_outage_told = False  # whether the user knows that there is no leader to connect to
 
     @contextmanager
@@ -154,7 +161,7 @@ class SessionKeeper:
         self._lock.acquire(timeout=0.1)
 
     def confirm_reads(self) -> None:
-        """Confirm what was read, and report a failure. The session can be used while the voters are asked."""
+        """Show a notice if the rows that were read may be stale. The session stays usable while voters are asked."""
         check = None
         with self.using():
             session = self._session()
@@ -172,9 +179,9 @@ class SessionKeeper:
             self._announce(f"notice: {outdated(reason)}")
 
     def check_connection(self, view: View, begun: float) -> None:
-        """Check the connection after a look at the cluster that started at `begun`.
+        """Check the connection after a probe of the cluster that started at `begun`.
 
-        Nothing is done if the session is in use, or was since then: it may know better than that look.
+        Nothing is done if the session is in use, or was since then, because it may have newer information.
         """
         if not self._lock.acquire(blocking=False):
             return
@@ -222,7 +229,7 @@ class SessionKeeper:
         """Report a missing leader, but not the moment between two leaders."""
         self._leaderless += 1
         nobody_there = not any(node.is_online for node in view.nodes)
-        if nobody_there or self._leaderless == 2:  # one look may fall into an election
+        if nobody_there or self._leaderless == 2:  # one probe may fall into an election
             problem = view.no_members if nobody_there else "no node leads the cluster now"
             if unreached := view.out_of_reach():
                 problem = unreached.message

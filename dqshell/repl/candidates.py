@@ -1,4 +1,10 @@
-"""Find and rank completions for SQL at the cursor. Independent of any terminal."""
+"""Find and rank completions for SQL at the cursor. Independent of any terminal.
+
+The words before the cursor decide what is offered (context.py): tables after FROM, columns after `alias.`, and so on.
+Each offer has a *rank*, and lower ranks come first. A name ranks best if it begins with the typed text, then if a part
+of it does, and last if it has the text elsewhere. So `SELECT * FROM us` offers users, group_users and abusers in this
+order, and then the keyword USING. completer.py passes the result to prompt_toolkit.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Hold the names in the database for completion. They are read in the background on a separate connection."""
+"""Hold the names in the database for completion. They are read in the background on a separate connection.
+
+Completion runs at each key, and must not wait for the cluster. So background.py calls `fetch` after connecting and
+after a change of the schema, and candidates.py searches only the resulting `SchemaNames`, called the *catalog*.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,7 @@ Names = list[tuple[str, str]]  # sorted pairs: folded, and as written
 
 
 class TableLink(NamedTuple):
-    """A foreign key, seen from either of its tables: the other `table`, and pairs of an own column and one of that."""
+    """A foreign key, seen from either of its tables: the other `table`, and pairs of (own column, other column)."""
 
     table: str
     columns: list[tuple[str, str]]

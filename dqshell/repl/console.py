@@ -1,4 +1,10 @@
-"""Show results and messages at the prompt: long results in a pager, and below each what the statement did."""
+"""Show results and messages at the prompt: long results in a pager, and below each what the statement did.
+
+Commands send all their output to a `Console` (output/console.py). This subclass adds what only the interactive prompt
+needs: the pager, a queue for messages from background threads, and the *footer* below each result, such as:
+
+    applied, 3 rows changed (4.2 ms, 10.0.0.1:9001)
+"""
 
 from __future__ import annotations
 
@@ -130,11 +136,14 @@ class PromptConsole(Console):
 
     @property
     def _ways_to_decline(self) -> tuple[str, ...]:
-        """Here, a blank line that is waiting belongs to a paste."""
+        """The answers that mean no. A blank line is not among them, because at the prompt it may be part of a paste."""
         return NO
 
     def ask(self, question: str, answers: Collection[str]) -> str | None:
-        """A script that was sent to its end answers nothing more, so its transaction must not wait for that."""
+        """Ask a question, but do not wait if a script with an open transaction has already been sent to its end.
+
+        No more input would come, and the transaction would stay open. So only an answer that is waiting counts.
+        """
         keyboard = self.environment.keyboard
         if self.is_fed and self._session is not None and self._session.transaction.is_open:
             keyboard.collect(patiently=True)
@@ -184,7 +193,7 @@ class PromptConsole(Console):
 
     def debug(self, level: str, line: str, is_repeated: bool) -> None:
         self.tell(level, line, shown=False)
-        if not (is_repeated and _in_background()):  # the background looks at the cluster every few seconds
+        if not (is_repeated and _in_background()):  # the background probes the cluster every few seconds
             self.announce(f"{level}: {line}")
         if self._pager is None and not _in_background():
             self.show_news()

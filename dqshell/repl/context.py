@@ -1,4 +1,15 @@
-"""Analyse the statement around the cursor, and find the columns that can be meant there."""
+"""Analyse the statement around the cursor, and find the columns that can be meant there.
+
+Completion (candidates.py) works on unfinished SQL, which no parser accepts. So this module goes by tokens and a few
+keywords. With the cursor at the `|` in `SELECT u.na| FROM users u`, a `CursorContext` has:
+
+    word        "na"
+    qualifier   "u"
+    before      ["SELECT"]
+    sources()   the table users, with the alias u and its columns
+
+A *relation* is a table, a view or a subquery. The `scanner` also serves the highlighting in colours.py.
+"""
 
 from __future__ import annotations
 

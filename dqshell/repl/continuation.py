@@ -1,4 +1,11 @@
-"""Write the continuation prompts, for the second and later lines of a statement."""
+"""Write the continuation prompts, for the second and later lines of a statement.
+
+They show why Enter has not run the statement yet, such as a quote that is still open:
+
+    shop> INSERT INTO notes VALUES (
+         (...> 'first line
+    string...> second line')
+"""
 
 from __future__ import annotations
 

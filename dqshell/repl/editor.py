@@ -1,4 +1,11 @@
-"""Read input from the terminal, with completion, colours, history and a toolbar if the terminal can show them."""
+"""Read input from the terminal, with completion, colours, history and a toolbar if the terminal can show them.
+
+app.py gets each input from one of two classes with the same methods. `Editor` sets up prompt_toolkit with the parts
+that the other modules of this package supply. `PlainEditor` is for terminals that cannot move the cursor.
+
+`Ornaments` wraps each optional feature, such as highlighting, so that an exception in it turns off only that feature.
+*News* are messages from background threads, which are shown above the line that is being typed.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""End the prompt by SIGTERM or SIGHUP, and leave the terminal and the nodes in order."""
+"""End the prompt by SIGTERM or SIGHUP, and leave the terminal and the nodes in order.
+
+By default, these signals end the program at once. The terminal would stay in the editor's raw mode, and the user would
+not learn the outcome of a running statement. So app.py runs the prompt inside `orderly_ends`.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,7 @@ from ..driver.sessions.background import finish_all
 from ..system import clock
 from ..system.interrupts import SAME_SIGNAL_SECONDS
 
-# Disable marks around pasted text, wrap lines, and show the cursor.
+# Turn off bracketed paste, wrap lines, and show the cursor.
 _RESET_TERMINAL = b"\x1b[?2004l\x1b[?7h\x1b[?25h\x1b[0m\r\n"
 
 

@@ -1,8 +1,15 @@
-"""Decide whether input is complete.
+"""Decide whether Enter at the prompt runs the input, or begins another line.
 
 `Script` decides where a statement ends, as it does for a file. The prompt adds only what no statement can be: the words
 of other shells, and endings like `\\g`. Somebody who types line by line, and sees each answer, gets two more things: a
 first word that is no SQL is answered at once, and a command works in the middle of a statement.
+
+    the input                          Enter
+    SELECT 1                           begins another line
+    SELECT 1;   or   SELECT 1 \\g       runs the statement
+    quit   or   help                   acts as in other shells
+    SELEC 1                            reports the unknown word at once, unless the line was pasted
+    SELECT 1, and below it .tables     runs the command, unless it was pasted; the statement can be continued
 """
 
 from __future__ import annotations
@@ -50,7 +57,7 @@ class EnterRule:
 
 
 def is_complete(text: str) -> bool:
-    """Whether the input can be run, however it has come."""
+    """Whether the input can be run, no matter whether it was typed or pasted."""
     if is_quit(text) or asks_for_help(text) or is_yes(text) or backslash_ending(text) is not None:
         return True
     script = _fed(f"{text}\n")
@@ -117,12 +124,12 @@ def how_to_leave_statement(line: str) -> str:
 
 
 def is_quit(text: str) -> bool:
-    """Whether this word ends other shells."""
+    """Whether this is a word with which one leaves other shells, such as `exit`."""
     return _bare(text) in _LEAVE
 
 
 def leaves(text: str) -> bool:
-    """Whether this is such a word, or one of our own commands that end the prompt."""
+    """Whether this input ends the prompt: a word of `is_quit`, or a command such as `.quit`."""
     return is_quit(text) or _QUIT_COMMAND.fullmatch(_bare(text)) is not None
 
 

@@ -1,4 +1,11 @@
-"""Pass keyboard input to prompt_toolkit line by line, so that the rest of a paste stays in system/keyboard.py."""
+"""Pass keyboard input to prompt_toolkit line by line, so that the rest of a paste stays in system/keyboard.py.
+
+Suppose that a user pastes three statements, and the first fails. The other two must not run. But prompt_toolkit would
+have read all waiting bytes into its own queue. So `Keyboard` holds them, where paste.py can drop them, and `KeyReader`
+hands over only the keys up to the next Enter.
+
+Many terminals put escape sequences around pasted text (*bracketed paste*). Such a paste is handed over as a whole.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +23,7 @@ from prompt_toolkit.keys import Keys
 
 from ..system.keyboard import Keyboard
 
-_PASTE_BEGINS, _PASTE_ENDS = b"\x1b[200~", b"\x1b[201~"  # the marks that a terminal puts around a paste
+_PASTE_BEGINS, _PASTE_ENDS = b"\x1b[200~", b"\x1b[201~"  # the brackets that a terminal puts around a paste
 _END_OF_LINE = re.compile(rb"\r\n?|\n|" + re.escape(_PASTE_BEGINS))
 _END_OF_PASTE = re.compile(re.escape(_PASTE_ENDS))
 _CURSOR_POSITION = re.compile(rb"\x1b\[\d+;\d+R")  # the terminal's answer to prompt_toolkit
@@ -54,7 +61,7 @@ class KeyReader(Input):
         return positions
 
     def next_line(self) -> list[KeyPress]:
-        """The keys that were collected, up to the next Enter, or to the end of a marked paste."""
+        """The keys that were collected, up to the next Enter, or to the end of a bracketed paste."""
         while self._keyboard.waiting and not self._keys:
             self._parser.feed(self._decoder.decode(self._next_part()))
         return self._take_keys()

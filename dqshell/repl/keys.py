@@ -1,4 +1,9 @@
-"""Bind the keys that prompt_toolkit lacks, or that work differently there than in readline."""
+"""Bind the keys that prompt_toolkit lacks, or that work differently there than in readline.
+
+The main one is Enter, which runs the input if it is complete, and otherwise begins another line (see input.py). The
+others include Alt-Enter for a new line, F4 for an external editor, and Ctrl-P and Ctrl-N for the history. editor.py
+installs them. The last two functions feed in the keys that were typed ahead or pasted, line by line.
+"""
 
 from __future__ import annotations
 
@@ -65,7 +70,7 @@ def key_bindings(reader: KeyReader, is_command: IsCommand, tell: Callable[[str],
 
     @keys.add("c-o", filter=_TYPING & emacs_mode)
     def _run_and_recall_next(event: KeyPressEvent) -> None:
-        """prompt_toolkit would also run half a statement, such as a DELETE before its WHERE."""
+        """Run only complete input. prompt_toolkit would also run half a statement, such as a DELETE before WHERE."""
         if is_complete(event.current_buffer.text):
             get_by_name("operate-and-get-next").call(event)
 
@@ -95,14 +100,14 @@ def _paste(event: KeyPressEvent) -> None:
 
 
 def _is_tab_a_character() -> bool:
-    """Tab completes, except in a string, and where more has come with it: nobody could have seen a menu then."""
+    """Whether Tab is inserted instead of completing: in a string, or if more keys wait behind it, as in a paste."""
     app = get_app()
     is_followed = any(press.key is not Keys.CPRResponse for press in app.key_processor.input_queue)
     return is_followed or open_quote(app.current_buffer.document.text_before_cursor) == "string"
 
 
 def _up(event: KeyPressEvent) -> None:
-    """The menu opens by itself above all else, but only Tab and Down mean to enter it."""
+    """Go up a line or back in the history. Up closes a completion menu; only Tab and Down enter it."""
     event.current_buffer.complete_state = None
     event.current_buffer.auto_up(count=event.arg)
 

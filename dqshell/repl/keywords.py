@@ -1,4 +1,8 @@
-"""List the words of SQLite's dialect, as of version 3.46, and find the keywords that can follow at the cursor."""
+"""List the words of SQLite's dialect, as of version 3.46, and find the keywords that can follow at the cursor.
+
+Completion offers the likely next keywords first. `followers` guesses them from tables and patterns, without a grammar:
+after `... ORDER` it returns BY, and after `DELETE FROM users` it begins with WHERE. lexer.py highlights the same words.
+"""
 
 from __future__ import annotations
 

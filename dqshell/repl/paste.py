@@ -1,4 +1,12 @@
-"""Drop the rest of a paste that must not be run, and find out what it consists of."""
+"""Drop the rest of a paste that must not be run, and find out what it consists of.
+
+If the first of several pasted statements fails, the others must not run: they may depend on it. They still wait in the
+keyboard's buffer, so app.py calls `drop_rest`, tells the user how many were dropped, and saves them in the history.
+
+    UPDATE acounts SET ...;     fails
+    DELETE FROM old_accounts;   is dropped
+    .quit                       stays, because a program that feeds the prompt may wait for it to end
+"""
 
 from __future__ import annotations
 
@@ -19,7 +27,7 @@ class DroppedInput(NamedTuple):
     text: str
     size: int
     is_private: bool  # whether a part of it would have stayed out of the history
-    leaves: bool  # whether the wish to leave stands behind it
+    leaves: bool  # whether a quit command or Ctrl-D follows it
 
 
 def drop_rest(keyboard: Keyboard) -> DroppedInput:
@@ -27,7 +35,7 @@ def drop_rest(keyboard: Keyboard) -> DroppedInput:
 
     - what was typed after a Ctrl-C;
     - an unfinished statement on an unfinished line. Somebody may be typing it, and its end must not run by itself;
-    - the wish to leave, for which a program may be waiting.
+    - a quit command or Ctrl-D, for which a program may be waiting.
     """
     keyboard.is_in_paste = False
     interrupt = keyboard.waiting.rfind(CTRL_C)

@@ -1,4 +1,10 @@
-"""Pass the prompt's input to the interpreter, and note how it has ended."""
+"""Pass the prompt's input to the interpreter, and note how it has ended.
+
+The interpreter (commands/sql/interpreter.py) runs SQL and dot-commands, as it does for a script. `Runner` adds what the
+prompt needs around each input. Before, it translates the words of other shells, such as `help` or MySQL's `DESCRIBE t`
+(a *phrase*), and takes the session from the background threads. Afterwards, it reconnects if necessary, has the names
+for completion read again after a CREATE, and notes whether the rest of a paste must be dropped.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +29,7 @@ _SCHEMA_COMMANDS_OF_PSQL = r"\e \edit \copy \i \include \ir \include_relative \d
 
 
 class Runner:
-    """Runs complete input in this thread, while the background keeps off the session.
+    """Runs complete input in this thread, while the background threads must not use the session.
 
     is_working          whether input is being run
     is_outcome_unknown  whether the outcome of the last statement is unknown

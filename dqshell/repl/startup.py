@@ -49,7 +49,7 @@ def run_startup(
     for index, command in enumerate(commands):
         problem = "was not run, because no leader was found"
         if can_run(command.text):
-            if not command.text.lstrip().startswith((".", "\\")):  # its "applied" must not come out of nowhere
+            if not command.text.lstrip().startswith((".", "\\")):  # say which statement the result belongs to
                 console.notice(f"at startup: {shortened(command.text, 60)}")
             if run(command.text):
                 continue

@@ -3,7 +3,8 @@
 A process belongs to a sandbox if it runs node.py in the sandbox's directory. No pid is ever stored, so reused pids do
 not matter. A process is checked again just before it gets a signal. (Portable builds of Python have no pidfd.)
 
-Run as a script, this module is the janitor of a private sandbox. It uses only the standard library:
+Run as a script, this module is the *janitor* of a private sandbox: it waits until the sandbox's owner has ended, even
+by SIGKILL, and then kills the nodes and removes the directory. It uses only the standard library:
 
     python processes.py DIRECTORY < PIPE
 """
@@ -21,7 +22,7 @@ from typing import NamedTuple
 
 SCRIPT = "node.py"
 
-_POLL_SECONDS = 0.002  # seconds between two looks at a process that is ending
+_POLL_SECONDS = 0.002  # between two checks whether a process has ended
 
 
 def interpreter(script: str) -> list[str]:
