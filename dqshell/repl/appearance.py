@@ -1,4 +1,11 @@
-"""Write what surrounds the input: the prompt and the toolbar."""
+"""Write what surrounds the input: the prompt, and the toolbar at the bottom of the terminal.
+
+    prod/shop@10.0.0.1:9001*>
+     leader 10.0.0.1:9001 0.4 ms │ 10.0.0.2 voter 0.6 ms │ 10.0.0.3 voter 0.5 ms
+
+The prompt names the cluster, the database and the node; the `*` shows an open transaction. The toolbar shows a `View`,
+which is the result of the latest probe of all nodes (background.py). On a narrow terminal, both leave out details.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +24,7 @@ if TYPE_CHECKING:
     from ..cluster.status.node import Node, View
 
 
-_MARKS = {TransactionState.OPEN: "*", TransactionState.LOST: "!"}
+_INDICATORS = {TransactionState.OPEN: "*", TransactionState.LOST: "!"}
 
 
 def prompt(
@@ -28,7 +35,7 @@ def prompt(
     The indicator is `*` for an open transaction, `!` for a lost one, and `?` if the outcome of the last statement is
     `unknown`. `own` is the user's setting. With few `columns`, the prompt is shortened to leave room for typing.
     """
-    indicator = "?" if unknown else _MARKS.get(session.transaction.state, "")
+    indicator = "?" if unknown else _INDICATORS.get(session.transaction.state, "")
     values = {
         "{cluster}": ("class:prompt.database", cluster),
         "{database}": ("class:prompt.database", session.database or "(no database)"),
@@ -49,7 +56,7 @@ def prompt(
 
 
 def _with_state(form: str) -> str:
-    """Nobody should overlook a transaction. If the form lacks {state}, it is put before the closing sign."""
+    """Add {state} before the closing sign of a prompt that lacks it, so that nobody overlooks a transaction."""
     if "{state}" in form:
         return form
     beginning = form.rstrip(" >$#%:=")
@@ -67,7 +74,7 @@ _BAD = f"{_BAR}.bad"
 _MIN_CLUSTER_COLUMNS = 30  # columns for the cluster beside a reminder
 
 
-def forgotten(transaction: Transaction, now: float) -> str:
+def transaction_reminder(transaction: Transaction, now: float) -> str:
     """A reminder of a transaction that has been open for long, if it keeps others from writing; otherwise ""."""
     minutes = int((now - transaction.began) / 60)
     if not (transaction.is_open and transaction.blocks_others and minutes):

@@ -1,5 +1,12 @@
 """Work in the background of the prompt: watch the cluster, keep the session connected, and read the schema.
 
+Every three seconds, a thread probes all nodes, for the toolbar. If the leader has changed while the user was thinking,
+it reconnects the session, and says above the input line if an open transaction was lost. It also *confirms reads*: a
+leader that is cut off may answer with old data, so after a query the voters are asked whether it still leads.
+
+Only one thread at a time may use the session, which `SessionKeeper` ensures. The *foreground* is the main thread, which
+runs the user's input.
+
 This starts before the prompt, so that nodes answer while prompt_toolkit is imported, which takes longer.
 """
 
@@ -44,18 +51,18 @@ class Background:
         self.interpreter = interpreter
         self._names_from: object = None  # the connection on which the catalog was read
         self._wake = Inbox(most=1)
-        self._has_looked = Inbox(most=1)
+        self._has_probed = Inbox(most=1)
         self._is_ended = False
 
     def start(self) -> None:
         start_thread(self._watch, ())
 
     def wait(self, seconds: float) -> None:
-        """Wait at most `seconds` until the first look at the cluster and its consequences are done.
+        """Wait at most `seconds` until the cluster was probed once, and the connection was checked.
 
         Raises Cancelled.
         """
-        self._has_looked.take(seconds)
+        self._has_probed.take(seconds)
 
     def stop(self) -> None:
         """Stop using the session, without waiting."""
@@ -63,13 +70,13 @@ class Background:
         self._wake.put(True)
         self.keeper.leave()
 
-    def look_now(self) -> None:
-        """Look at the cluster immediately, because it has changed."""
+    def probe_now(self) -> None:
+        """Probe the cluster immediately, because it has changed."""
         self.console.view = None
         self._wake.put(True)
 
     def _watch(self) -> None:
-        """Look at the cluster again and again, until `stop`. Runs in its own thread."""
+        """Probe the cluster again and again, until `stop`. Runs in its own thread."""
         while not self._is_ended:
             begun = clock.monotonic()
             session = self.interpreter.session
@@ -83,13 +90,13 @@ class Background:
                 self.console.refresh()
                 self.keeper.check_connection(view, begun)
                 self.console.refresh()
-            self._has_looked.put(True)
+            self._has_probed.put(True)
             self._wake.take(POLL_SECONDS)
 
-    def look_back(self) -> None:
-        """Confirm what was read, and report a failure soon."""
+    def confirm_reads(self) -> None:
+        """Start a thread that checks whether the rows that were just read were stale."""
         if self.interpreter.session.reads.is_open:
-            start_thread(self.keeper.look_back, ())
+            start_thread(self.keeper.confirm_reads, ())
 
     def read_names(self, anew: bool = False) -> None:
         """Read the schema for completion, if the connection is new, or `anew` after a change."""
@@ -127,7 +134,7 @@ class SessionKeeper:
         self._last_problem = ""  # the last one that was reported
         self._given_up_on: Session | None = None  # the session for which connecting failed permanently
         self._last_use = 0.0  # when the foreground was last done with the session
-        self._leaderless = 0  # number of consecutive looks without a leader
+        self._leaderless = 0  # number of consecutive probes without a leader
         self._is_outage_told = False  # whether the user knows that there is no leader to connect to
 
     @contextmanager
@@ -153,28 +160,28 @@ class SessionKeeper:
         """Keep the background from using the session, which will be closed. Does not wait."""
         self._lock.acquire(timeout=0.1)
 
-    def look_back(self) -> None:
-        """Confirm what was read, and report a failure. The session can be used while the voters are asked."""
+    def confirm_reads(self) -> None:
+        """Show a notice if the rows that were read may be stale. The session stays usable while voters are asked."""
         check = None
         with self.using():
             session = self._session()
-            doubt = session.reads.take_lost()
+            reason = session.reads.take_lost()
             try:
-                if not doubt:
+                if not reason:
                     check = session.look_back()
             except DatabaseError as error:
-                doubt = error.message
+                reason = error.message
         if check is not None:
             check.ask()
             with self.using(), session.keeper:
-                doubt = check.doubt()
-        if doubt:
-            self._announce(f"notice: {outdated(doubt)}")
+                reason = check.doubt()
+        if reason:
+            self._announce(f"notice: {outdated(reason)}")
 
     def check_connection(self, view: View, begun: float) -> None:
-        """Check the connection after a look at the cluster that started at `begun`.
+        """Check the connection after a probe of the cluster that started at `begun`.
 
-        Nothing is done if the session is in use, or was since then: it may know better than that look.
+        Nothing is done if the session is in use, or was since then, because it may have newer information.
         """
         if not self._lock.acquire(blocking=False):
             return
@@ -222,7 +229,7 @@ class SessionKeeper:
         """Report a missing leader, but not the moment between two leaders."""
         self._leaderless += 1
         nobody_there = not any(node.is_online for node in view.nodes)
-        if nobody_there or self._leaderless == 2:  # one look may fall into an election
+        if nobody_there or self._leaderless == 2:  # one probe may fall into an election
             problem = view.no_members if nobody_there else "no node leads the cluster now"
             if unreached := view.out_of_reach():
                 problem = unreached.message

@@ -1,4 +1,8 @@
-"""Hold the names in the database for completion. They are read in the background on a separate connection."""
+"""Hold the names in the database for completion. They are read in the background on a separate connection.
+
+Completion runs at each key, and must not wait for the cluster. So background.py calls `fetch` after connecting and
+after a change of the schema, and candidates.py searches only the resulting `SchemaNames`, called the *catalog*.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,7 @@ Names = list[tuple[str, str]]  # sorted pairs: folded, and as written
 
 
 class TableLink(NamedTuple):
-    """A foreign key, seen from either of its tables: the other `table`, and pairs of an own column and one of that."""
+    """A foreign key, seen from either of its tables: the other `table`, and pairs of (own column, other column)."""
 
     table: str
     columns: list[tuple[str, str]]
@@ -60,9 +64,8 @@ class SchemaNames:
     def _link(self, table: str, columns: Sequence[str], other: str, its_columns: Sequence[str]) -> None:
         # REFERENCES may spell a table differently, or name one that is not there.
         for _, name in matching(self.relations, other.lower(), exact=True):
-            self._links.setdefault(table.lower(), []).append(
-                TableLink(name, list(zip(columns, its_columns, strict=True)))
-            )
+            link = TableLink(name, list(zip(columns, its_columns, strict=True)))
+            self._links.setdefault(table.lower(), []).append(link)
 
     def links_of(self, table: str) -> list[TableLink]:
         """The foreign keys from and to a table."""

@@ -1,8 +1,15 @@
-"""Decide whether input is complete.
+"""Decide whether Enter at the prompt runs the input, or begins another line.
 
 `Script` decides where a statement ends, as it does for a file. The prompt adds only what no statement can be: the words
 of other shells, and endings like `\\g`. Somebody who types line by line, and sees each answer, gets two more things: a
 first word that is no SQL is answered at once, and a command works in the middle of a statement.
+
+    the input                          Enter
+    SELECT 1                           begins another line
+    SELECT 1;   or   SELECT 1 \\g       runs the statement
+    quit   or   help                   acts as in other shells
+    SELEC 1                            reports the unknown word at once, unless the line was pasted
+    SELECT 1, and below it .tables     runs the command, unless it was pasted; the statement can be continued
 """
 
 from __future__ import annotations
@@ -50,8 +57,8 @@ class EnterRule:
 
 
 def is_complete(text: str) -> bool:
-    """Whether the input can be run, however it has come."""
-    if is_quit(text) or asks_for_help(text) or is_yes(text) or ended(text) is not None:
+    """Whether the input can be run, no matter whether it was typed or pasted."""
+    if is_quit(text) or asks_for_help(text) or is_yes(text) or backslash_ending(text) is not None:
         return True
     script = _fed(f"{text}\n")
     return is_complete_sql(text) or (script.unfinished is not None and is_of_mysql(script.unfinished.text))
@@ -108,7 +115,7 @@ def open_quote(text: str) -> str:
     return kind if kind in ("string", "identifier", "comment") else ""
 
 
-def misplaced(line: str) -> str:
+def how_to_leave_statement(line: str) -> str:
     """How to leave the statement, for somebody who probably wanted to by typing this line; "" otherwise."""
     is_command = is_quit(line) or asks_for_help(line) or re.fullmatch(r"\s*[.\\][a-z]+\s*", line)
     if is_command:
@@ -117,12 +124,12 @@ def misplaced(line: str) -> str:
 
 
 def is_quit(text: str) -> bool:
-    """Whether this word ends other shells."""
+    """Whether this is a word with which one leaves other shells, such as `exit`."""
     return _bare(text) in _LEAVE
 
 
 def leaves(text: str) -> bool:
-    """Whether this is such a word, or one of our own commands that end the prompt."""
+    """Whether this input ends the prompt: a word of `is_quit`, or a command such as `.quit`."""
     return is_quit(text) or _QUIT_COMMAND.fullmatch(_bare(text)) is not None
 
 
@@ -152,7 +159,7 @@ class BackslashEnding(NamedTuple):
     command: str
 
 
-def ended(text: str) -> BackslashEnding | None:
+def backslash_ending(text: str) -> BackslashEnding | None:
     """The parts of input with such an ending; None for other input."""
     backslash = text.rfind("\\")
     ending = _ENDING.fullmatch(text, backslash) if backslash > 0 else None

@@ -1,4 +1,11 @@
-"""Pass keyboard input to prompt_toolkit line by line, so that the rest of a paste stays in system/keyboard.py."""
+"""Pass keyboard input to prompt_toolkit line by line, so that the rest of a paste stays in system/keyboard.py.
+
+Suppose that a user pastes three statements, and the first fails. The other two must not run. But prompt_toolkit would
+have read all waiting bytes into its own queue. So `Keyboard` holds them, where paste.py can drop them, and `KeyReader`
+hands over only the keys up to the next Enter.
+
+Many terminals put escape sequences around pasted text (*bracketed paste*). Such a paste is handed over as a whole.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +23,7 @@ from prompt_toolkit.keys import Keys
 
 from ..system.keyboard import Keyboard
 
-_PASTE_BEGINS, _PASTE_ENDS = b"\x1b[200~", b"\x1b[201~"  # the marks that a terminal puts around a paste
+_PASTE_BEGINS, _PASTE_ENDS = b"\x1b[200~", b"\x1b[201~"  # the brackets that a terminal puts around a paste
 _END_OF_LINE = re.compile(rb"\r\n?|\n|" + re.escape(_PASTE_BEGINS))
 _END_OF_PASTE = re.compile(re.escape(_PASTE_ENDS))
 _CURSOR_POSITION = re.compile(rb"\x1b\[\d+;\d+R")  # the terminal's answer to prompt_toolkit
@@ -37,7 +44,7 @@ class KeyReader(Input):
         self._decoder = getincrementaldecoder("utf-8")("surrogateescape")
         self._parser = Vt100Parser(self._add_key)
         self._keys: list[KeyPress] = []
-        self._is_within_marks = False
+        self._is_in_brackets = False
         self.is_pasted = False
 
     def read_keys(self) -> list[KeyPress]:
@@ -54,17 +61,17 @@ class KeyReader(Input):
         return positions
 
     def next_line(self) -> list[KeyPress]:
-        """The keys that were collected, up to the next Enter, or to the end of a marked paste."""
+        """The keys that were collected, up to the next Enter, or to the end of a bracketed paste."""
         while self._keyboard.waiting and not self._keys:
             self._parser.feed(self._decoder.decode(self._next_part()))
         return self._take_keys()
 
     def _next_part(self) -> bytes:
         keyboard = self._keyboard
-        end = (_END_OF_PASTE if self._is_within_marks else _END_OF_LINE).search(keyboard.waiting)
+        end = (_END_OF_PASTE if self._is_in_brackets else _END_OF_LINE).search(keyboard.waiting)
         part = keyboard.take(end.end() if end else len(keyboard.waiting))
-        if self._is_within_marks or part.endswith(_PASTE_BEGINS):
-            self._is_within_marks = True
+        if self._is_in_brackets or part.endswith(_PASTE_BEGINS):
+            self._is_in_brackets = True
             return part
         self.is_pasted = keyboard.is_in_paste or keyboard.has_text
         if end:
@@ -76,7 +83,7 @@ class KeyReader(Input):
 
     def _add_key(self, press: KeyPress) -> None:
         if press.key is Keys.BracketedPaste:
-            self._is_within_marks = False
+            self._is_in_brackets = False
             *above, last = re.split(r"[\r\n]", press.data)
             if above and last.strip():  # that line still needs an Enter
                 self._keyboard.is_in_paste = True

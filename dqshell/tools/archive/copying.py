@@ -1,4 +1,17 @@
-"""Copy a node's new entries and snapshots from its files to an archive. The node may run, and gets no request."""
+"""Copy a node's new entries and snapshots from its files to an archive. The node may run, and gets no request.
+
+This is one run of `dqshell archive`. The danger is to append entries that do not continue the archived ones. So the
+archive ends with a *mark* (`TimeMark`): its last entry, with the term and a checksum. If that is entry 500:
+
+    the node has                                   what happens
+    the same entry 500, and entries up to 620      501 to 620 are copied
+    only entries from 700 on                       they are copied with a snapshot; 501 to 699 are reported as a gap
+    the same entries, but only up to 480           nothing; a notice says that the node lags behind
+    another entry 500, of a later term             the archive's entry is replaced, if it may have been uncommitted
+    other entries in place of committed ones       an error: this is another cluster, or a restored one
+
+store.py writes the files. `store.files.runs()` are the archive's sequences of segments without a gap.
+"""
 
 from __future__ import annotations
 
@@ -69,7 +82,7 @@ def copy_new(directory: DataPlace, store: ArchiveStore, copied: ArchiveRun, olde
             _Copier(directory.shown, files, store, copied, oldest).run()
         except _Diverged:
             _log.info("the node's log does not continue the archive; comparing them entry by entry")
-            if _take_back(directory.shown, files, store, copied):
+            if _remove_uncommitted(directory.shown, files, store, copied):
                 _Copier(directory.shown, files, store, copied, oldest, is_compared=True).run()
 
 
@@ -313,9 +326,8 @@ class _Copier:
     def write_snapshot(self, snapshot: SnapshotName) -> None:
         """Copy a snapshot if it is sound, because --keep removes everything before it."""
         time = min(self.files.modified(snapshot.file), now())
-        mark = TimeMark(
-            snapshot.index, time, snapshot.term, since=snapshot.index + 1, sum=0
-        )  # a checksum of no entries
+        # A snapshot has no entries, so its checksum covers none.
+        mark = TimeMark(snapshot.index, time, snapshot.term, since=snapshot.index + 1, sum=0)
         for name in (snapshot.file, snapshot.file + META):
             with self.files.source(name) as source:
                 try:
@@ -331,7 +343,7 @@ class _Copier:
             self.store.last = mark
 
 
-def _take_back(shown: str, files: Folder, store: ArchiveStore, copied: ArchiveRun) -> bool:
+def _remove_uncommitted(shown: str, files: Folder, store: ArchiveStore, copied: ArchiveRun) -> bool:
     """Remove entries that were never committed, if the node has later ones instead.
 
     Returns whether the node's log continues the archive now. Raises Error.

@@ -10,26 +10,29 @@ The pages that differ in the first two copies are *odd*. No page becomes odd lat
   - the leader has the same content; or
   - it is free on the leader, so that nothing reads it.
 
-If none is left, the node is the SAME. An odd page is *lasting* if the leader, too, still has it as in its first copy.
+For example, if the pages are A B X on the node and A B C on the leader, page 3 is odd. It is cleared if the node's
+next copy is A B D, or if the leader's is A B X. If no odd page is left, the node is the SAME.
+
+An odd page is *lasting* if the leader, too, still has it as in its first copy.
 Only lasting pages count against the node: of a page that keeps changing, it may hold a version that we never saw.
 
-A lasting page looks the same whether the node has lost a change or still waits for it. A *mark* tells which: it is a
-test write, and a node that has applied it has applied everything before it (see cluster/readiness/catch_up.py). It is
-written only for a node that is *suspect*: lasting pages have survived several looks at which the node was up to date,
-or the time is over and the node is not catching up. A look is one more copy from the leader, with some from the node.
+A lasting page looks the same whether the node has lost a change or still waits for it. A *test write* tells which,
+because a node that has applied it has applied everything before it (see cluster/readiness/catch_up.py). It is made only
+for a node that is *suspect*: lasting pages have survived several rounds in which the node was up to date, or the time
+is over and the node is not catching up. A *round* is one more copy from the leader, with some from the node.
 
-    suspect  mark         further condition                             verdict
-    no                    there is time left                            LOOK_AGAIN
-    no                    it is up to date, and has lasting pages       LOOK_AGAIN, even after the time
+    suspect  test write   further condition                             verdict
+    no                    there is time left                            COPY_AGAIN
+    no                    it is up to date, and has lasting pages       COPY_AGAIN, even after the time
     no                    otherwise                                     LAGS
-    yes      NOT_WRITTEN                                                NEEDS_MARK
+    yes      NOT_WRITTEN                                                NEEDS_TEST_WRITE
     yes      MISSED                                                     LAGS
     yes      APPLIED                                                    DIFFERS
-    yes      IMPOSSIBLE   the writes of others prove as much as a mark  DIFFERS
-    yes      IMPOSSIBLE   there is time left                            LOOK_AGAIN
+    yes      IMPOSSIBLE   others' writes prove it does not lag          DIFFERS
+    yes      IMPOSSIBLE   there is time left                            COPY_AGAIN
     yes      IMPOSSIBLE   otherwise                                     DIFFERS_OR_LAGS
 
-This module does no I/O. comparison.py makes the copies, and writes the mark.
+This module does no I/O. comparison.py makes the copies, and the test write.
 """
 
 from __future__ import annotations
@@ -40,8 +43,8 @@ from itertools import zip_longest
 
 from .lag import Hashes, LagSigns
 
-CONFIRMING_LOOKS = 5
-"""How many looks confirm a difference. One is not enough: a page may alternate between two contents, and be copied at
+CONFIRMING_ROUNDS = 5
+"""How many rounds confirm a difference. One is not enough: a page may alternate between two contents, and be copied at
 the wrong moments."""
 
 MISSING_PAGE_HASH = 0
@@ -52,8 +55,8 @@ have found their WAL damaged."""
 class NodeVerdict(Enum):
     """What the evidence says about a node. The first two are not final."""
 
-    LOOK_AGAIN = auto()
-    NEEDS_MARK = auto()
+    COPY_AGAIN = auto()
+    NEEDS_TEST_WRITE = auto()
     SAME = auto()
     LAGS = auto()
     DIFFERS = auto()
@@ -80,9 +83,9 @@ class Evidence:
         self._first = leader
         self._free_pages = free_pages
         self._signs = LagSigns(node, leader)
-        self._confirmations = 0  # looks at which the node was up to date
+        self._confirmations = 0  # rounds in which the node was up to date
         self._is_leader_idle = True
-        self._mark = WriteOutcome.NOT_WRITTEN
+        self._test_write = WriteOutcome.NOT_WRITTEN
         self.has_leader = has_leader
         self.lasting: list[int] = []
         # For each odd page, its hash on the node; None if the node lacks it.
@@ -97,7 +100,7 @@ class Evidence:
     @property
     def is_up_to_date(self) -> bool:
         """Whether the node seems to have applied everything that the leader had at its first copy."""
-        return self._mark is WriteOutcome.APPLIED or self._signs.has_recent_page
+        return self._test_write is WriteOutcome.APPLIED or self._signs.has_recent_page
 
     def add_copy(self, node: Hashes, has_leader: bool) -> None:
         """Clear the pages that the node has written again. One that is gone from it was not written, and stays odd."""
@@ -105,7 +108,7 @@ class Evidence:
         now = {number: _hash_of(node, number) for number in self.odd}
         self.odd = {number: page for number, page in now.items() if page in (None, self.odd[number])}
 
-    def add_look(self, node: Hashes, leader: Hashes) -> None:
+    def add_round(self, node: Hashes, leader: Hashes) -> None:
         """Compare the copy that was added last with one from the leader, made at almost the same moment."""
         self.odd = {number: page for number, page in self.odd.items() if _hash_of(leader, number) != page}
         self._clear_free_pages()
@@ -117,37 +120,37 @@ class Evidence:
         if self.is_up_to_date:
             self._confirmations += 1
 
-    def add_mark(self, mark: WriteOutcome) -> None:
-        self._mark = mark
-        if mark is WriteOutcome.APPLIED:
-            # The node may have caught up only now, so the earlier looks do not count. If nobody else writes, no page
-            # can alternate, and one more look is enough.
-            self._confirmations = CONFIRMING_LOOKS - 1 if self._is_leader_idle else 0
+    def add_test_write(self, outcome: WriteOutcome) -> None:
+        self._test_write = outcome
+        if outcome is WriteOutcome.APPLIED:
+            # The node may have caught up only now, so the earlier rounds do not count. If nobody else writes, no page
+            # can alternate, and one more round is enough.
+            self._confirmations = CONFIRMING_ROUNDS - 1 if self._is_leader_idle else 0
 
     def verdict(self, is_time_over: bool) -> NodeVerdict:
-        """The verdict after the last look or mark, by the table at the top of this file."""
+        """The verdict after the last round or test write, by the table at the top of this file."""
         if self.is_same:
             return NodeVerdict.SAME
-        # A node that is up to date does not lag. So the deadline does not cut short the looks that are still needed.
+        # A node that is up to date does not lag. So the deadline does not cut short the rounds that are still needed.
         is_being_confirmed = self.is_up_to_date and bool(self.lasting)
         must_end = is_time_over and not is_being_confirmed
         is_stuck = must_end and not self._signs.is_catching_up
-        if self.lasting and (self._confirmations >= CONFIRMING_LOOKS or is_stuck):
+        if self.lasting and (self._confirmations >= CONFIRMING_ROUNDS or is_stuck):
             return self._verdict_on_suspect(is_time_over)
         if must_end:
             return NodeVerdict.LAGS
-        return NodeVerdict.LOOK_AGAIN
+        return NodeVerdict.COPY_AGAIN
 
     def _verdict_on_suspect(self, is_time_over: bool) -> NodeVerdict:
-        if self._mark is WriteOutcome.NOT_WRITTEN:
-            return NodeVerdict.NEEDS_MARK
-        if self._mark is WriteOutcome.MISSED:
+        if self._test_write is WriteOutcome.NOT_WRITTEN:
+            return NodeVerdict.NEEDS_TEST_WRITE
+        if self._test_write is WriteOutcome.MISSED:
             return NodeVerdict.LAGS
-        if self._mark is WriteOutcome.APPLIED or self._signs.looks_with_new_page >= CONFIRMING_LOOKS:
+        if self._test_write is WriteOutcome.APPLIED or self._signs.rounds_with_new_page >= CONFIRMING_ROUNDS:
             return NodeVerdict.DIFFERS
         if is_time_over:
             return NodeVerdict.DIFFERS_OR_LAGS
-        return NodeVerdict.LOOK_AGAIN
+        return NodeVerdict.COPY_AGAIN
 
     def _clear_free_pages(self) -> None:
         if self.odd:  # otherwise, the free list need not be read

@@ -1,8 +1,16 @@
 """Find the rows that each transaction has changed, with their old and new values.
 
-A transaction in the log consists of whole pages. Its rows are those on the leaves that it has written, before and
-after, taken together: a row that only moved to another page is on both sides. To these belong the pages that it has
-removed from their tree, because SQLite does not write a page that it frees.
+A transaction in the log consists of whole pages of SQLite's b-trees, and has no SQL. So we compare the rows on all leaf
+pages that it has written, before and after, taken together:
+
+    before   page 4: rows 1, 2, 3
+    after    page 4: rows 1, 2      page 9: rows 3, 4       the result: row 4 was inserted; row 3 has only moved
+
+The old side also gets the pages that the transaction has removed from their tree, because SQLite does not write a page
+that it frees. A long value continues on *overflow* pages, and may change there without a write to its leaf. Before a
+node's oldest snapshot, the old content of some pages is unknown, and then the result says so (see `Change`).
+
+history.py calls `RowChanges.take` for each entry of the log in turn.
 """
 
 from __future__ import annotations
@@ -15,7 +23,7 @@ from ...driver import Value
 from ...sqltext.schema import SchemaObject
 from ...system.interrupts import raise_if_interrupted
 from .btree import LEAVES, OffsetPair, Read, cells, chain, differing_offsets, free_pages, type_of
-from .moment import DatabasePages, Moment, earlier_places
+from .moment import DatabasePages, Moment, earlier_parents
 from .schema import OBJECTS, SCHEMA_ROOT_PAGE, Schema, TableDecoder, UnreadableRows, read_table, version
 from .touched import Side, TouchedRows, identity_of
 from .trees import OverflowOwners, Trees
@@ -35,7 +43,7 @@ def rows_at(moment: Moment, database: str) -> RowChanges:
     pages = moment.of(database)
     if moment.is_complete:
         return RowChanges(pages)
-    return RowChanges(pages, earlier_places(moment, database))
+    return RowChanges(pages, earlier_parents(moment, database))
 
 
 @dataclass(frozen=True)
@@ -65,16 +73,16 @@ Sift = Callable[["RowChanges", TouchedRows, Read], list[Change] | None]
 class RowChanges:
     """Finds the changed rows of one database, transaction by transaction, beginning with the state in `pages`.
 
-    `places` is given if some pages are unknown. It has the parents that were found in another way (`earlier_places`).
+    `parents` is given if some pages are unknown. It has the parent pages that `earlier_parents` has found.
     """
 
-    def __init__(self, pages: DatabasePages, places: Mapping[int, int] | None = None) -> None:
+    def __init__(self, pages: DatabasePages, parents: Mapping[int, int] | None = None) -> None:
         self.pages = pages
         self.tables: dict[str, TableDecoder] = {}  # by their SQL
-        self.is_complete = places is None
+        self.is_complete = parents is None
         self._format = pages.page_size, 1  # the size of pages, and the number of the encoding
         self.schema = self.read_schema(pages.read)
-        self.trees = Trees(places)
+        self.trees = Trees(parents)
         self.trees.add(self.schema.roots, pages.read)
         self.overflow_owners = OverflowOwners(self.trees)
 

@@ -1,8 +1,17 @@
-"""Check the parent rows that an undo's rows refer to by foreign keys, and the parents of those in turn.
+"""Check that the foreign keys of the rows of an undo still refer to the same parent rows.
 
-The log tells whether they are the same up to its end (identity.py). The script then checks that they are still as the
-log has left them. A row counts even if the foreign key to it is not taken back: a transaction that replaces a parent
-may insert a child that equals the old one, and then the log shows no change of the child.
+SQLite only checks that some parent has the key. Here, an undo of entry 10 would make Ann's book one of Eve's:
+
+    entry 10   DELETE FROM books WHERE id = 5               -- its author is 7, Ann
+    entry 11   DELETE FROM authors WHERE id = 7
+    entry 12   INSERT INTO authors(name) VALUES ('Eve')     -- gets the id 7
+
+So the book *depends* on the author, who gets two checks. The log tells whether author 7 has been the same row up to the
+log's end (identity.py). The script then checks that this row has not changed after that end. The parents of the author
+are checked in the same way. checks.py names the rows to begin with.
+
+A parent matters even if the undo does not change the foreign key: a transaction that replaces a parent may insert a
+child that equals the old one, and then the log shows no change of the child (see `depend_on_parents`).
 """
 
 from __future__ import annotations
@@ -27,62 +36,71 @@ class Check(NamedTuple):
 
     why: str
     condition: str = "1"
-    is_doubt: bool = False  # whether it only says that the log cannot tell
+    is_uncertain: bool = False  # whether the log cannot tell if the row is still the same one
 
 
 class ParentChecks:
     """Collects the checks of parent rows. Rows are named by SQL expressions, as `label` returns them."""
 
-    def __init__(self, identity: RowIdentity, present: CurrentDatabase, application: Application | None) -> None:
+    def __init__(self, identity: RowIdentity, current: CurrentDatabase, application: Application | None) -> None:
         self._identity = identity
-        self._present = present
+        self._current = current
         self._application = application
-        self._followed: list[tuple[str, Reference, UndoneRow, int]] = []  # each with its name, and from which entry
+        self._required: list[tuple[str, Reference, UndoneRow, int]] = []  # each with its name, and from which entry
         self._names: dict[tuple[Reference, Sequence[Value], int], str] = {}
         self.needs: list[tuple[str, str]] = []  # the first row of a pair fails if the second does
 
-    def follow(self, child: str, reference: Reference, key: Sequence[Value], since: int) -> bool:
-        """Let a row depend on the one that has had this key since an entry. Returns whether a row has it at all."""
+    def depend_on(self, child: str, reference: Reference, key: Sequence[Value], since: int) -> bool:
+        """Note that `child` can be undone only if `key` has meant the same parent row from the entry `since` on.
+
+        Returns whether any row has that key at the end of the log.
+        """
         if (reference, key, since) not in self._names:
-            table = self._present.table(reference.parent)
+            table = self._current.table(reference.parent)
             assert table
             name = ""
-            if found := self._present.find(table, reference.to, key):
+            if found := self._current.find(table, reference.to, key):
                 parent = _as_row(table, *found)
                 name = f"'the parent row ' || {label(table, parent)}"
-                self._followed.append((name, reference, parent, since))
+                self._required.append((name, reference, parent, since))
             self._names[reference, key, since] = name
         if name := self._names[reference, key, since]:
             self.needs.append((child, name))
         return bool(name)
 
-    def follow_all(self, name: str, table: CurrentTable, row: UndoneRow, since: int) -> None:
-        """Let a row depend on the parents that it has now, as far as its own identity does."""
-        if table.counts_ids:  # another row would have another id
+    def depend_on_parents(self, name: str, table: CurrentTable, row: UndoneRow, since: int) -> None:
+        """Make a row depend on all its current parents, because a replaced parent may mean a replaced row.
+
+        One transaction may delete user 7 with the setting (7, 'theme', 'dark'), and insert a new user 7 with an equal
+        setting. The log shows no change of the setting, so only the check of the user can reveal that it is a new row.
+        Each parent is checked from the entry `since` on, or from the last entry that set the foreign key if that is
+        later.
+        """
+        if table.has_autoincrement:  # another row would have another id
             return
-        for reference in self._present.references:
+        for reference in self._current.references:
             if reference.child == table.name and (key := values_of(row.after, reference.columns)):
                 moves = [entry for entry, change in row.changes if values_of(change.before, reference.columns) != key]
                 moved_later = self._identity.last_change(row, reference.columns, since, self._identity.end)
-                self.follow(name, reference, key, max(since, moved_later, *moves))
+                self.depend_on(name, reference, key, max(since, moved_later, *moves))
 
     def checks(self) -> Iterator[tuple[str, Check]]:
-        """Yield the checks of all rows that are followed, each with the name of its row."""
+        """Yield the checks of all parent rows that something depends on, each with the name of its row."""
         end = self._identity.end
         compared = set()
-        for name, reference, parent, since in self._followed:  # the list grows meanwhile
-            table = self._present.table(parent.table)
+        for name, reference, parent, since in self._required:  # `depend_on_parents` adds to this list
+            table = self._current.table(parent.table)
             assert table
-            if lost := self._identity.lost(reference, parent, since, end):
-                yield name, Check(lost.why, is_doubt=lost.is_doubt)
+            if lost := self._identity.parent_break(reference, parent, since, end):
+                yield name, Check(lost.why, is_uncertain=lost.is_uncertain)
             if name not in compared:
                 compared.add(name)
                 is_same = exists(table.name, is_row(table, parent, self._steady_values(table.name, parent.after or {})))
                 yield name, Check(f"it was changed after entry {end - 1}, where the log ends", f"NOT {is_same}")
-            self.follow_all(name, table, parent, since)
+            self.depend_on_parents(name, table, parent, since)
 
     def _steady_values(self, table: str, fields: Fields) -> Fields:
-        """The values that the script compares. Times change all the time, and secrets must not get into it."""
+        """The values that the script compares: no times, which keep changing, no long values, and no secrets."""
         return {
             name: value
             for name, value in fields.items()
@@ -93,6 +111,6 @@ class ParentChecks:
 
 
 def _as_row(table: CurrentTable, rowid: int | None, fields: Fields) -> UndoneRow:
-    """Return a row of the present in the form that the log gives it."""
+    """Wrap a row of the current database in an UndoneRow without changes, as identity.py and terms.py expect."""
     key = tuple([fields[name] for name in table.keys]) or (rowid,)
     return UndoneRow(table.name, key if len(key) > 1 else key[0], rowid, fields, fields, entry=0)

@@ -1,4 +1,16 @@
-"""Try scripts on a private copy of the database, so that an undo prints and advises only what works."""
+"""Try scripts on a private copy of the database, so that an undo prints and advises only what works.
+
+The user runs the script of `history --undo` later, so its advice for a failure must be written into it in advance. The
+first variant that succeeds on the copy decides:
+
+    the script that succeeds                    the advice
+    the whole undo                              generate the SQL again, because the database must have changed
+    the same without its uncertain checks       remove those lines, if you know that the rows are the same
+    the partial undo, which skips some rows     use --partial
+    the same without its uncertain checks       use --partial to see which rows you must check
+
+A check is *uncertain* if the log cannot tell whether an id still means the same row. Its line ends with "-- in doubt".
+"""
 
 from __future__ import annotations
 
@@ -23,19 +35,19 @@ def find_advice(
     """Say what to do if the script `whole` fails. `command` adds options to the command that has printed it."""
     if succeeds(copy, whole):
         return _OUTDATED
-    sure = without_doubts(whole)
+    sure = without_uncertain(whole)
     if len(sure) < len(whole) and succeeds(copy, sure):
         return f"If you know that these are the same rows, run the SQL from `{command()} | grep -v '{IN_DOUBT}$'`."
     lines = partial()
     if succeeds(copy, lines):
         return f"To undo as much as possible, run the SQL from `{command('--partial')}`."
-    sure = without_doubts(lines)
+    sure = without_uncertain(lines)
     if len(sure) < len(lines) and succeeds(copy, sure):
         return f"To see which rows can be undone once you have checked them, run the SQL from `{command('--partial')}`."
     return ""
 
 
-def without_doubts(lines: Sequence[str]) -> list[str]:
+def without_uncertain(lines: Sequence[str]) -> list[str]:
     return [line for line in lines if not line.endswith(IN_DOUBT)]
 
 

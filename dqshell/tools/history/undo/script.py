@@ -1,12 +1,24 @@
-"""Write the statements of an undo: checks, changes, checks of the result, and the verdict.
+"""Write the SQL script for an undo plan: checks, changes, checks of the result, and the commit or rollback.
 
-The script keeps its findings in temporary tables:
+`history --undo` only prints the script, and the user runs it later. So the script must find out by itself whether it is
+still safe, in plain SQL. Much shortened, it looks like this:
 
-    undo_stays    what cannot be taken back, found before anything is changed
+    BEGIN IMMEDIATE;
+    INSERT INTO undo_stays ...;     -- 'users 7', if that row has changed since
+    UPDATE users SET role = 'admin' WHERE id IS 7 AND NOT EXISTS (SELECT 1 FROM undo_stays);
+    INSERT INTO undo_differs ...;   -- 'users 7', if that row does not have its old values now
+    DELETE FROM undo_stays ...;     -- the *verdict*: a temporary trigger rolls back if anything was found
+    COMMIT;
+
+In a partial undo, a row that fails a check *stays* as it is, and the others are undone. A check is *uncertain* if the
+log cannot tell whether an id still means the same row. The script keeps its findings in temporary tables:
+
+    undo_stays    what cannot be undone, found before anything is changed
     undo_merged   the rows of a partial undo in which only other columns have changed since
     undo_differs  what is not as before the transactions, found afterwards
-    undo_written  each version of a row that went (-1) or came (+1), in tables that triggers or foreign keys write to,
-                  and in all that a partial undo changes. Each moving timestamp has versions of its own.
+    undo_written  each version of a row that went (-1) or came (+1), in the *watched* tables, which triggers or foreign
+                  keys write to, and in all that a partial undo changes. Each *moving* timestamp, which is a column like
+                  updated_at that a trigger sets, has versions of its own.
     undo_stamped  the timestamps that do not have their old values in the end
 
 Only the verdict, just before COMMIT, rolls back. So a program that goes on after errors commits nothing either. If a
@@ -31,16 +43,7 @@ from .plan import TablePlan, UndoPlan
 from .result import ResultCheck
 from .rows import UndoneRow
 from .signature import signature
-from .terms import (
-    equals,
-    exists,
-    has_key,
-    is_back,
-    is_row,
-    key_of,
-    label,
-    without,
-)
+from .terms import equals, exists, has_key, is_back, is_row, key_of, label, without
 
 FINDS_MERGED = "CREATE TEMP TABLE undo_merged(what PRIMARY KEY, why);"
 IN_DOUBT = "in doubt"  # the manual tells users to look for this comment
@@ -50,14 +53,14 @@ class UndoScript:
     """Writes the SQL script for a plan, line by line."""
 
     def __init__(
-        self, plan: UndoPlan, present: CurrentDatabase, checks: Checks, merges: MergeFinder, *, partial: bool
+        self, plan: UndoPlan, current: CurrentDatabase, checks: Checks, merges: MergeFinder, *, partial: bool
     ) -> None:
         self._plan = plan
-        self._present = present
+        self._current = current
         self._checks = checks
         self._merges = merges
         self._partial = partial
-        self._doubts: list[str] = []  # findings that only say that the log cannot tell
+        self._uncertain: list[str] = []  # the findings of uncertain checks
         self._watched = {table.name for table in plan.watched}
         self._tables = {table_plan.table.name: table_plan.table for table_plan in [*plan.changed, *plan.dropped]}
         self._result = ResultCheck(plan, merges.rows, partial=partial)
@@ -81,9 +84,9 @@ class UndoScript:
         yield from self._sign()
         yield from self._find_merged()
         yield from record("undo_stays", self._check_rows())
-        if self._doubts:
+        if self._uncertain:
             yield "-- If you know that a row is still the same one, remove its line here."
-        for finding in self._doubts:
+        for finding in self._uncertain:
             query = f"SELECT column1, column2 FROM (VALUES {finding}) WHERE column3"
             yield f"INSERT OR IGNORE INTO undo_stays {query}; -- {IN_DOUBT}"
         yield from self._hold_dependents()
@@ -102,15 +105,18 @@ class UndoScript:
         yield "COMMIT;"
 
     def _stays(self, subject: str, why: str, condition: str = "1") -> str:
-        """Return the finding that `subject` cannot be taken back if the condition holds."""
+        """Return the finding that `subject` cannot be undone if the condition holds."""
         if self._partial:
             return make_finding(subject, f" stays as it is: {why}", condition)
-        return make_finding(subject, f": {why}", condition)
+        return with_reason(subject, why, condition)
 
     def _sign(self) -> Iterator[str]:
-        """Sign before any trigger can roll back, so that it never happens outside the transaction."""
+        """Yield the PRAGMA by which future undos recognize this one in the log (see signature.py).
+
+        It comes before any trigger can roll back, so that it never runs outside the transaction.
+        """
         if self._plan.is_signed:
-            [[known]] = self._present.rows("PRAGMA application_id")
+            [[known]] = self._current.rows("PRAGMA application_id")
             differs = f"(SELECT * FROM pragma_application_id) != {known}"
             yield from record("undo_stays", [with_reason(THE_SCHEMA, "its application id has changed", differs)])
             yield signature(known)
@@ -124,7 +130,7 @@ class UndoScript:
         for table_plan in plan.changed:
             if any(row.after for row in table_plan.rows):
                 losing.add(table_plan.table.name)
-        referring = {reference.child for reference in self._present.references if reference.parent in losing}
+        referring = {reference.child for reference in self._current.references if reference.parent in losing}
         if not names:
             return
         known = [
@@ -152,30 +158,30 @@ class UndoScript:
             yield from record("undo_merged", findings)
 
     def _check_rows(self) -> Iterator[str]:
-        """Yield the findings that keep rows from being taken back. They are tested before anything is changed."""
+        """Yield the findings that keep rows from being undone. They are tested before anything is changed."""
         plan = self._plan
         for name, why in plan.conflicts:
             yield self._stays(expression(name), why)
         for table_plan in [*plan.dropped, *plan.changed]:
             for row in table_plan.rows:
-                for check in self._checks.of(table_plan.table, row):
+                for check in self._checks.for_row(table_plan.table, row):
                     finding = self._stays(label(table_plan.table, row), check.why, check.condition)
-                    yield from self._unless_in_doubt(check, finding)
-        for name, check in self._checks.of_others():
-            yield from self._unless_in_doubt(check, with_reason(name, check.why, check.condition))
+                    yield from self._unless_uncertain(check, finding)
+        for name, check in self._checks.for_related_rows():
+            yield from self._unless_uncertain(check, with_reason(name, check.why, check.condition))
         for table_plan in plan.dropped:
             has_more = f"(SELECT count(*) FROM {identifier(table_plan.table.name)}) > {len(table_plan.rows)}"
             yield self._stays(expression(table_plan.table.name), "rows were added to the new table since", has_more)
 
-    def _unless_in_doubt(self, check: Check, finding: str) -> Iterator[str]:
+    def _unless_uncertain(self, check: Check, finding: str) -> Iterator[str]:
         """Yield a finding, or keep it for a statement of its own, which a user who knows better can remove."""
-        if check.is_doubt:
-            self._doubts.append(finding)
+        if check.is_uncertain:
+            self._uncertain.append(finding)
         else:
             yield finding
 
     def _hold_dependents(self) -> Iterator[str]:
-        """Let each row stay that needs one that stays."""
+        """In a partial undo, also skip each row that depends on a skipped one, such as the books of an author."""
         if self._partial and (needs := self._checks.needs()):
             pairs = ", ".join(f"({row}, {other})" for row, other in needs)
             yield (
@@ -190,7 +196,7 @@ class UndoScript:
         policy = self._conflict_policy(table)
         if not self._partial:
             yield from self._put_aside(plan, policy)
-        is_parent = any(reference.parent == table.name for reference in self._present.references)
+        is_parent = any(reference.parent == table.name for reference in self._current.references)
         may_skip = self._partial and not self._triggers_reach_others(table)
         # The checks have compared the values of each row. Triggers may have changed them since, so only its key counts.
         for row in plan.rows:
@@ -209,14 +215,15 @@ class UndoScript:
     def _triggers_reach_others(self, table: CurrentTable) -> bool:
         """Whether an UPDATE of this table may fire a trigger that writes to another."""
         changes = ", ".join(f"{identifier(column)} = random()" for column in table.columns)
-        by_triggers, _ = self._present.reached(f"UPDATE {identifier(table.name)} SET {changes}")
+        by_triggers, _ = self._current.reached(f"UPDATE {identifier(table.name)} SET {changes}")
         return bool(by_triggers - {table.name})
 
     def _conflict_policy(self, table: CurrentTable) -> str:
         """Return the OR clause that follows INSERT and UPDATE.
 
-        IGNORE leaves the naming of a refused row to the check of the result. But any policy overrides those in
-        triggers, which matters if the result may differ. Then there is one only to override the table's own.
+        A whole undo uses OR IGNORE, so that a row which violates a constraint is named by the check of the result. But
+        any such clause overrides those inside triggers. That matters in a partial undo, which commits even if the
+        result differs. So it gets a clause only where the table's own ON CONFLICT must be overridden.
         """
         if not self._partial:
             return " OR IGNORE"

@@ -1,4 +1,15 @@
-"""Find the columns that triggers set to the current time, such as updated_at."""
+"""Find the columns that triggers set to the current time, such as updated_at.
+
+An undo checks that each row has its old values in the end. But its own UPDATE fires triggers like this one:
+
+    CREATE TRIGGER touch AFTER UPDATE ON users BEGIN
+        UPDATE users SET updated_at = CURRENT_TIMESTAMP, version = version + 1 WHERE id = new.id;
+    END
+
+Here, updated_at is *moving*: it may differ after an undo, which then only prints a notice. `version` is no time, so it
+is among the *others*, which must get their old values back. With `AFTER UPDATE OF name`, updated_at would also be
+*resettable*: one more UPDATE of that column alone can set it back, because that does not fire the trigger again.
+"""
 
 from __future__ import annotations
 
@@ -21,12 +32,12 @@ class Timestamps(NamedTuple):
     others: tuple[str, ...] = ()  # all that triggers set, to whatever value, except the moving ones
 
 
-def find_timestamps(present: CurrentDatabase) -> defaultdict[str, Timestamps]:
+def find_timestamps(current: CurrentDatabase) -> defaultdict[str, Timestamps]:
     """Return the timestamps by the name of their table."""
     # By the folded names of a table and a column: the table and event of each trigger, and whether it sets the time.
     setters: dict[str, dict[str, list[tuple[str, str, bool]]]] = {}
     guarded = set()  # tables in which a trigger may refuse an UPDATE
-    for entry in present.schema.objects("trigger"):
+    for entry in current.schema.objects("trigger"):
         trigger = Trigger(entry.sql)
         if trigger.event == "UPDATE" and conflict_actions(entry.sql):
             guarded.add(fold(entry.table))
@@ -36,18 +47,18 @@ def find_timestamps(present: CurrentDatabase) -> defaultdict[str, Timestamps]:
                 columns = setters.setdefault(fold(step.target.name), {})
                 columns.setdefault(column, []).append((fold(entry.table), trigger.event, is_time))
     found: defaultdict[str, Timestamps] = defaultdict(Timestamps)
-    for name in present.names():
-        if fold(name) in setters and (table := present.table(name)):
-            found[name] = _of_table(present, table, setters[fold(name)], fold(name) in guarded)
+    for name in current.names():
+        if fold(name) in setters and (table := current.table(name)):
+            found[name] = _of_table(current, table, setters[fold(name)], fold(name) in guarded)
     return found
 
 
 def _of_table(
-    present: CurrentDatabase, table: CurrentTable, setters: dict[str, list[tuple[str, str, bool]]], is_guarded: bool
+    current: CurrentDatabase, table: CurrentTable, setters: dict[str, list[tuple[str, str, bool]]], is_guarded: bool
 ) -> Timestamps:
     own = fold(table.name)
     # A time that another table's trigger sets is data, such as the end of a user's sessions, unless that is a child.
-    family = {own} | {fold(reference.child) for reference in present.references if reference.parent == table.name}
+    family = {own} | {fold(reference.child) for reference in current.references if reference.parent == table.name}
     identifying = set(table.keys).union(*table.uniques)
     times, moving = [], []
     for column in table.columns:
@@ -58,7 +69,7 @@ def _of_table(
                 moving.append(column)
     resettable = []
     for column in times:
-        writes = present.writes(f"UPDATE {identifier(table.name)} SET {identifier(column)} = random()")
+        writes = current.writes(f"UPDATE {identifier(table.name)} SET {identifier(column)} = random()")
         harmless = {(table.name, other) for other in moving if other != column}
         if not is_guarded and harmless >= {(write.table, write.column) for write in writes if write.is_triggered}:
             resettable.append(column)
