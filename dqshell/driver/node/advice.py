@@ -1,4 +1,7 @@
-"""Word the advice to transfer the leadership from a stuck node, or to restart it. A transfer needs another voter."""
+"""Word the advice to transfer the leadership from a stuck node, or to restart it. A transfer needs another voter.
+
+The functions return parts of sentences, for errors and warnings about a node that keeps a query or a lock open.
+"""
 
 from __future__ import annotations
 

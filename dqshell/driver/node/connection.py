@@ -1,4 +1,15 @@
-"""Send requests to one node, and turn its failures into errors."""
+"""Send requests to one node, and turn its failures into errors.
+
+A `Connection` has a method for each request of dqlite's protocol. It does not look for the leader, and does not fail
+over: routing/ and sessions/ do that on top of it. Its base class in exchange.py moves the bytes and limits the waits.
+
+    with Connection.connect("10.0.0.1:9001") as node:
+        node.open("library")
+        rows = node.query("SELECT title FROM books").fetchall()
+
+A node answers requests in their order, so several can be sent at once, to save round trips. This is called sending
+"ahead" or "in advance" (`foresee`, and `behind` of `query`). The later call for such a request only reads its answer.
+"""
 
 from __future__ import annotations
 
@@ -94,7 +105,7 @@ class Connection(Exchange, ABC):
     name.
     """
 
-    # Programs of earlier releases may use these. They have no effect, because `cleanup` sees to unread results.
+    # Programs of earlier releases may use these. They have no effect, because `cleanup` handles unread results.
     linger = 0.0
     was_cut = False
 
@@ -114,7 +125,7 @@ class Connection(Exchange, ABC):
         self._decoder = RowDecoder()
         self._database: str | None = None
         self._query = ""  # the statement whose rows are awaited
-        self.is_checking = False  # whether that is a query of our own before the user's statement
+        self.is_checking = False  # whether that query is the driver's own, to check the user's statement
         self._is_dumping = False
 
     @classmethod
@@ -175,7 +186,7 @@ class Connection(Exchange, ABC):
 
     @property
     def queries_ahead(self) -> list[str]:
-        """Those of them that were sent in advance, and that nobody has asked for yet."""
+        """The queries that were sent in advance, and whose answers nobody has asked for yet."""
         return [sql for sql in (self._skipped, *self._ahead) if sql and isinstance(sql, str)]
 
     @property
@@ -417,7 +428,7 @@ class Connection(Exchange, ABC):
     @_waits_for_checkpoint
     def ask(self, request: messages.Request, schema: int = 0) -> messages.Response:
         """Send any request with any schema byte, and return the response unchanged, even a Failure. Used for
-        probing. Of files, it returns none."""
+        probing. The files of a dump are discarded."""
         make_room(self, self._queries_among([request]))
         self._send(messages.encode(request, schema), None, only_asks=self._only_asks(request))
         frame = self._only_frame(None)

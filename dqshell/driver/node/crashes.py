@@ -1,11 +1,16 @@
 """Keep a request during which a node has crashed from being sent to another node, which it might crash, too.
 
+Suppose that a query crashes the leader of three voters. A client that simply retried would crash the next leader, and
+the cluster would lose its quorum. So if a node goes away during a request, that request is "suspected": the user gets
+an error, and no other node is asked.
+
 Every loop over nodes or leaders checks with this module. Questions about the cluster, such as LEADER, are never
 suspected, nor are BEGIN and ROLLBACK. Work that the user wants to outlast a leader (batches of rows, exactly-once
 writes, and `run_transaction`) gets one more try, if sessions/retry_rule.py allows it.
 
-So do routine requests: opening a database, and our own questions before the user's work. They are what the application
-does on the next leader anyway. A copy of a database is not routine, nor is anything that has the user's SQL in it.
+"Routine" requests get one more try, too: opening a database, and the driver's own queries before the user's work. The
+application sends such requests to the next leader anyway. A copy of a database is not routine, nor is anything that has
+the user's SQL in it.
 """
 
 from __future__ import annotations

@@ -1,9 +1,11 @@
 """Read a result to its end before its connection closes, on servers that need that (releases.needs_cleanup).
 
-No request stops a query. If the connection closes while a result of more than one frame is being sent, the query stays
-open until the node is restarted, and so does its transaction. So the rest is discarded first. If that fails, the user
-is told which node to restart.
+No request stops a query. Suppose that the user presses Ctrl-C during `SELECT * FROM big`. If the connection closes
+while a result of more than one frame (one message of the protocol) is being sent, the query stays open until the node
+is restarted, and so does its transaction. So the rest is discarded first. If that fails, the user is told which node to
+restart.
 
+    if                             the rest is read and discarded
     rows have begun to arrive      for `limits.discard` seconds
     none has arrived yet           for `limits.patience` seconds; less if the result is certainly too small to be cut
     the user works at the prompt   in a thread, without a limit. When the prompt is left, the limits above begin
@@ -47,7 +49,7 @@ _HARM = "The query stays open: it may keep the database locked, or crash the nod
 
 
 def safe_to_send_ahead(queries: Sequence[str], in_transaction: bool) -> Sequence[str]:
-    """The first of these queries, as far as their results can be cleaned up.
+    """The leading queries of this list that may be sent in advance, because their results can be discarded.
 
     They run even if the statement before them fails. So none may hold the lock of a transaction, or be without an end,
     as a recursive one can.
@@ -59,7 +61,7 @@ def safe_to_send_ahead(queries: Sequence[str], in_transaction: bool) -> Sequence
 
 @dataclass(eq=False)
 class Cleanup:
-    """Deals with the unread results of one connection that is about to close; see exchange.Cleaner.
+    """Discards the unread results of one connection when it closes. Exchange calls it through its `Cleaner` protocol.
 
     `is_deposed` tells whether another node leads, and `has_lock` whether the connection may hold the write lock.
     `goes_on_when_deposed`: the node does not stop queries when another takes over. `members` are for the advice.
@@ -101,7 +103,7 @@ class _Rest:
     def finish(self) -> None:
         """Discard the results, or leave that to a thread, and close the socket.
 
-        The program's first signal waits until this is done. The second one gives the rest up.
+        A first signal, such as Ctrl-C, is postponed until this is done. A second one stops the discarding.
         """
         was_interrupted = isinstance(sys.exc_info()[1], (KeyboardInterrupt, Interrupted))
         postponed: BaseException | None = None
@@ -129,7 +131,7 @@ class _Rest:
             raise postponed
 
     def _clean_up(self) -> bool:
-        """Returns whether a thread goes on with it."""
+        """Discard the results, within the time limit. Returns whether a thread has taken that work over."""
         connection = self._connection
         if is_constant(connection.query_sql) and not connection.has_sent_ahead:
             return False

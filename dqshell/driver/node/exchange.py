@@ -1,4 +1,16 @@
-"""Exchange requests and answers with one node, and limit every wait."""
+"""Exchange requests and answers with one node, and limit every wait.
+
+This is the lower half of `Connection` (connection.py). It sends encoded requests, and reads frames: the messages of the
+protocol, of which a long result has many. Its errors tell the layers above whether the node may have got a request:
+
+    NotSent            it certainly has not
+    ConnectionLost     it may have, and the connection has ended
+    NoAnswer           it may have, and the time limit has passed
+    ConnectionDropped  it may have, and the network loses the packets (see silence.py)
+
+Requests can be sent in advance, before earlier ones are answered. If the caller then makes another request, their
+answers are read and discarded first.
+"""
 
 from __future__ import annotations
 
@@ -80,7 +92,7 @@ def _traced(stream: Stream, address: str) -> Stream:
 
 
 class Cleaner(Protocol):
-    """Sees to results that nobody reads, on servers that must send each to its end (see cut_results.py)."""
+    """Discards results that nobody reads, on servers that must send each to its end (see cut_results.py)."""
 
     overdue: int
 
@@ -95,7 +107,7 @@ class Cleaner(Protocol):
 
 
 class Exchange:
-    """The requests to the node at `address`, and its answers, as frames.
+    """The connection to the node at `address`, at the level of bytes and frames.
 
     It is closed and never used again once the node has failed, fallen silent or broken the protocol. So a late answer
     is never mistaken for the answer to a later request.
@@ -103,7 +115,7 @@ class Exchange:
         timeout    seconds for each step, unless a `reply_timeout` is given for the request
         last_used  when the last answer came; `last_sent`: when the last request was sent
         requests   how many were sent, at least in part; `bytes_sent` is their size
-        cleanup    sees to results that nobody reads, if the server needs that
+        cleanup    discards results that nobody reads, if the server needs that
         discarded  how many bytes of those have arrived
 
     `is_streaming`: the first rows of a result have arrived, and more are to come.
@@ -219,9 +231,10 @@ class Exchange:
         return self._has_queries and not self._closed and self._awaiting + len(self._ahead) > stored
 
     def discard_at_end(self, on: bool) -> None:
-        """Choose whether the end of the connection, or of the process, discards later changes if they are undelivered.
+        """Choose whether the kernel drops undelivered write requests when the connection or the process ends.
 
-        That is the default. Without it, the node is more likely to learn of the end, and to release its locks.
+        That is the default, so that a write cannot arrive long after it was reported as unknown. Without it, the node
+        is more likely to learn of the end, and to release its locks.
         """
         self._discards = on
 

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-SILENCE = 600.0  # seconds; no honest statement on a database in memory is known to take this long
+SILENCE = 600.0  # seconds; no finite statement on a database in memory is known to take this long
 _MIN_LIMIT_SECONDS = 0.5  # even a healthy cluster may need that long
 
 
 def patience(wait: float, step: float) -> float:
-    """The seconds for what needs no election: a node's first answer, a commit, a change that was requested.
+    """The time limit for things that need no election: a node's first answer, a commit, or a change of the cluster.
 
-    That is `wait`, too. But a wait of 0, or nearly 0, only says not to wait for an election, and leaves them a `step`.
+    It is usually `wait`. But a `wait` of 0, or nearly 0, only means "do not wait for an election", so these things
+    then still get `step` seconds.
     """
     return wait if wait >= _MIN_LIMIT_SECONDS else max(wait, step)
 
@@ -42,5 +43,5 @@ class Limits:
 
     @property
     def discard(self) -> float:
-        """For the rest of a result that nobody wants. It is generous, because to give up costs a node's restart."""
+        """The time limit for reading an unwanted result. It is generous, because giving up means a node's restart."""
         return 10 * max(self.wait, _MIN_LIMIT_SECONDS)

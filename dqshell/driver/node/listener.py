@@ -1,4 +1,8 @@
-"""Define the callbacks by which a session reports what is going on, such as notices and warnings."""
+"""Define the callbacks by which a session reports what is going on, such as notices and warnings.
+
+The driver prints nothing itself. The shell passes in a subclass that shows the messages (output/console.py), and a
+program may pass its own.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +39,7 @@ class Listener:
     def danger(self, message: str) -> None:
         """A notice that a node may crash or be damaged, or that writes may go to another cluster.
 
-        Nothing hides it: whoever takes no notices gets a warning.
+        It is never hidden: a listener that does not override `notice` gets it as a warning.
         """
         if getattr(self.notice, "__func__", None) is Listener.notice:
             self.warning(message)
@@ -56,7 +60,7 @@ class Listener:
         """What we are waiting for, repeated while the wait lasts; "" at its end."""
 
     def discarding(self, message: str) -> None:
-        """Like `waiting`, for an unwanted result. An interrupt has a price then, which the message names."""
+        """Like `waiting`, for an unwanted result. The message also says what harm an interrupt would do."""
         self.waiting(message)
 
     def stuck(self, message: str) -> None:

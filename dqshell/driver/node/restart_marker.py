@@ -1,10 +1,16 @@
 """Mark a node that must be restarted, on the node itself.
 
-A node has a weight, which it keeps only in memory. So a mark in the weight is seen from every machine, and disappears
-exactly when the node restarts. Applications prefer nodes with a low weight as voters, so they avoid a marked one.
+Some flaws of dqlite leave a node in a state that only a restart mends, such as a query that stays open. The client that
+notices this may exit, but later commands, also on other machines, must still warn about that node.
+
+A node has a weight, a 64-bit number that any client can set, and that it keeps only in memory. So a marker (or "mark")
+in the weight is seen from every machine, and disappears exactly when the node restarts. Applications prefer nodes with
+a low weight as voters, so they avoid a marked one.
 
     high 11 bits  the restart marker
     low 53 bits   the node's real weight, or a drain marker in its place (see cluster/status/drain_marker.py)
+
+For example, a node of weight 5 that keeps a query open gets the weight (0x2D3 << 53) + 5.
 """
 
 from __future__ import annotations

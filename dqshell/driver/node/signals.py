@@ -1,10 +1,14 @@
 """Pass on what a program raises during a statement, together with the statement's outcome.
 
 A signal handler, a timer thread or a time limit of gevent raises its exception in the middle of the driver. The program
-must get that exception. It must also get the error that says what became of the statement. So we raise one exception
-that is an instance of both classes.
+must get that exception. It must also get the "verdict": our error that says what became of the statement. So
+sessions/run.py raises one exception that is an instance of both classes. If an alarm raises TimeoutError while a COMMIT
+waits for its answer, either of these clauses catches it:
 
-SystemExit and the like only get the attributes of that error, so `except Error` does not catch them. Code that runs
+    except TimeoutError as error:    # error.outcome is Outcome.UNKNOWN
+    except OutcomeUnknown as error:
+
+SystemExit and the like only get the attributes of the verdict, so `except Error` does not catch them. Code that runs
 several statements for one call must therefore catch BaseException, and ask `verdict_of`. Otherwise the program would
 take the outcome of one statement for that of its call.
 """
@@ -21,8 +25,8 @@ from ...errors import Cancelled, Error, Interrupted, Outcome, bugs
 def is_from_program(error: BaseException) -> bool:
     """Whether this exception belongs to the program that uses the driver, and so must keep its class.
 
-    A library cannot tell a program's time limit from a bug. Our own program, which records bugs, can: its signal
-    handlers raise no ordinary exceptions.
+    As a library, the driver cannot tell a program's time limit from a bug, so any foreign exception counts. The
+    dqshell command, which sets `bugs.report_bug`, can tell: its signal handlers raise no ordinary exceptions.
     """
     if isinstance(error, (Error, MemoryError)):
         return False

@@ -1,6 +1,7 @@
 """Decide whether a silent node is still working on a request, or the network has lost the request or its answer.
 
-No time limit can do that: a statement may be silent for hours. So two sources of evidence are used.
+No time limit can do that: a statement may be silent for hours. So while exchange.py waits, it uses two sources of
+evidence: the kernel's counters for the connection, and an "inquiry", which asks the same node on new connections.
 
     what is lost           evidence
     the connection         the node's machine acknowledges neither data nor probes (transport/tcp.py)
@@ -26,9 +27,9 @@ Inquiry = Callable[[], str]
 
 
 class Awaited(NamedTuple):
-    """The answer that a connection waits for."""
+    """A description of the answer that a connection waits for, from which an inquiry judges whether it was lost."""
 
-    is_made: bool  # a copy of a database, or the rest of a frame: a node makes those before it answers anybody else
+    is_made: bool  # it is a dump, or the rest of a frame. A node finishes those before it answers anybody else
     query: str  # the statement whose rows it is, or ""
     has_begun: bool  # the first rows have arrived
     database: str | None  # that the connection has opened
@@ -36,7 +37,7 @@ class Awaited(NamedTuple):
 
 
 class Silence:
-    """One period without progress on a connection. It has lasted `seconds`, and is suspicious after `step`."""
+    """One period without progress on a connection. It has lasted `seconds`; an inquiry is due after `step` seconds."""
 
     def __init__(self, tcp: Tcp | None, step: float, seconds: float) -> None:
         self._tcp = tcp

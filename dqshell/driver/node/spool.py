@@ -1,4 +1,8 @@
-"""Buffer the frames of answers that were read ahead, until the caller fetches them."""
+"""Buffer the frames of answers that were read ahead, until the caller fetches them.
+
+A frame is one message of dqlite's protocol, and a long result has many. On some releases, a query that stays open can
+crash its node. So if a program fetches rows slowly, `Exchange.read_on` stores the rest here, and the query ends.
+"""
 
 from __future__ import annotations
 

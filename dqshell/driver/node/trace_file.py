@@ -1,4 +1,8 @@
-"""Append the lines of a trace to a private file. A failure to write that file never makes a statement fail."""
+"""Append the lines of a trace to a private file. A failure to write that file never makes a statement fail.
+
+A trace has a line for each request to a node, and for each answer; traced_stream.py makes these lines. The command line
+opens the file itself. A program that uses the library gets one by setting DQSHELL_TRACE.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""Put requests and answers into words for a trace, with or without their values."""
+"""Put requests and answers into words for a trace, with or without their values.
+
+traced_stream.py writes these texts for each frame (message of the protocol) that passes. Unless values are asked for,
+the user's data is masked: `DELETE FROM books WHERE id = 7` is shown as `DELETE FROM books WHERE id = <number>`, and
+parameters and rows are only counted.
+"""
 
 from __future__ import annotations
 

@@ -32,7 +32,7 @@ class _Asked(NamedTuple):
 
 
 class TracedStream:
-    """Stands for a Stream to the node at `address`, and writes what passes to `file`."""
+    """Wraps a Stream to the node at `address`, and writes the requests and answers that pass to `file`."""
 
     def __init__(self, stream: Stream, address: str, file: TraceFile) -> None:
         self._stream = stream

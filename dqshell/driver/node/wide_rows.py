@@ -5,7 +5,8 @@ buffer for a connection's answers begins with one page of memory, and a row may 
 the header for 16 columns. A longer header overruns the heap.
 
 The buffer never shrinks, and no row starts after its first page. So one answer that is larger than a page makes a
-connection safe. It is an error message, because that comes in one piece, and reads nothing.
+connection safe; this is called "making room". We provoke a syntax error that quotes a long text, because an error
+message comes in one piece, and reads no data.
 
 A server does not tell the size of its pages, and the largest size costs several round trips. So that is assumed only
 for a result that is known to be wide. Most queries with `*` are narrow, and get the size of this machine's pages.
@@ -33,7 +34,7 @@ def long_syntax_error(size: int) -> str:
 
 
 def room_for(sql: str, present: int = 0) -> int:
-    """The size of the answer that must come before this query; at least that of the `present` room."""
+    """The bytes to which the server's buffer must have grown before this query; at least the `present` ones."""
     # Most queries need not be split into tokens.
     has_new_star = present < _LOCAL_PAGE_BYTES and "*" in sql.replace("(*)", "")
     if present >= LARGEST_PAGE_BYTES or not (has_new_star or sql.count(",") >= MAX_SAFE_COLUMNS):

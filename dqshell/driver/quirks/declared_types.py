@@ -1,7 +1,8 @@
 """Work around columns declared as DATETIME, DATE, TIMESTAMP or BOOLEAN, whose values servers convert.
 
-The server returns NULL from such a typed column as "" or 0. If a value does not fit the type, the server crashes on a
-failed assertion (dqlite src/query.c). So:
+We call these "typed columns". The server returns their NULL as "" or 0. If a value does not fit the type, such as 'yes'
+in a BOOLEAN column, reading it crashes the server on a failed assertion (dqlite src/query.c). So a session calls this
+module before each statement, and:
 
 - a query that may return such a column is sent as one that returns expressions (expressions.py);
 - writes of values that do not fit are refused (value_triggers.py, typed_values.py).
@@ -52,7 +53,7 @@ _log = Logger(__name__)
 SCHEMA_VERSION = "PRAGMA schema_version"
 
 FIRST_LOOK = (SCHEMA_VERSION, *queries_for("main"))
-"""What is asked on each new connection."""
+"""The queries about the schema that each new connection begins with."""
 
 _NAMES = re.compile(rf"{STRING_RUN}|([^\W\d]\w*)").findall  # finds names, and an empty string for each text literal
 _MAX_SEARCHED_CHARACTERS = 2000  # characters of a write that are searched for new names
@@ -137,7 +138,8 @@ class DeclaredTypes:
     ) -> Sequence[str]:
         """Prepare for a statement. Returns the queries of `behind` that can be sent along with it.
 
-        `is_open`: a transaction is open. Raises DatabaseError, also for an invalid query.
+        `behind`: the queries that will be run next. `is_open`: a transaction is open.
+        Raises DatabaseError, also for an invalid query.
         """
         if self._may_be_undone and not is_open:
             self._may_be_undone = False
@@ -164,7 +166,10 @@ class DeclaredTypes:
         self._prepare_write(connection, Statement(f"UPDATE {insert.target.sql}"), is_open)
 
     def _make_room(self, connection: Connection, queries: Sequence[str]) -> None:
-        """The connection would do it, too. But it knows no tables, and a failure now leaves the statement unsent."""
+        """Enlarge the node's buffer for wide rows (see node/wide_rows.py).
+
+        The connection would do that, too. But it knows no tables, and a failure now leaves the statement unsent.
+        """
         is_wide = self._whole is not None and any(map(self._whole.wide.may_give_wide_rows, queries))
         make_room(connection, queries, self._reply_timeout(), LARGEST_PAGE_BYTES if is_wide else 0)
 
@@ -434,7 +439,7 @@ class DeclaredTypes:
         return self._part
 
     def _side_effects_in(self, connection: Connection, typed: TypedColumns) -> SideEffects:
-        """Those of the whole schema are read at once. Those of a part are read table by table, when they are needed."""
+        """The triggers and foreign keys: all at once if `typed` is the whole schema, and otherwise table by table."""
         if self._side_effects is None:
             from ...sqltext.side_effects import SideEffects
 

@@ -1,5 +1,8 @@
 """Rewrite statements so that they return expressions instead of columns, because expressions have no declared type.
 
+Servers convert the values of "typed columns", those declared as DATETIME, DATE, TIMESTAMP or BOOLEAN, and crash on a
+value that does not fit. So declared_types.py sends a statement that may return one in the form that is made here.
+
 A compound query takes the declared types of its first part. So a query gets a first part that has no rows:
 
     SELECT a, b FROM t

@@ -1,6 +1,7 @@
 """Write the values of parameters into a statement, for servers that count no more than 255 (COUNTS_IN_A_BYTE).
 
-Mappers look for 500 keys at a time. The statement must keep its meaning:
+Such a server binds NULLs if there are more, and an ORM may look up 500 keys at a time. So `WHERE id IN (?, ?, ...)`
+with 7, 8, ... is sent as `WHERE id IN ((7), (8), ...)`. The statement must keep its meaning:
 
     a literal could become                      so
     the name of a table                         the server first compiles the statement with its parameters

@@ -4,6 +4,8 @@ Normally nothing does. But under FAIL (INSERT OR FAIL, ON CONFLICT FAIL, RAISE(F
 the failure stay changed, as SQLite documents (lang_conflict.html). The server's error does not say so. On the same
 connection, changes() counts these rows, and returns 0 if there are none.
 
+    INSERT OR FAIL INTO t(id) VALUES (1), (2), (1);   -- fails at the third row; the first two stay
+
 A row is counted before its AFTER triggers and the actions of its foreign keys run. So if changes() is 0, something can
 stay only if both of these hold:
 
@@ -13,6 +15,8 @@ stay only if both of these hold:
 
 Then the outcome is unknown. For example, a trigger that only guards its table with RAISE(FAIL) leaves no doubt. One
 that writes to a log first does, but only if the error has the message of that RAISE.
+
+sessions/settling.py calls `with_remains` to add the answer to the error.
 """
 
 from __future__ import annotations
@@ -47,7 +51,7 @@ _SQLITE_CONSTRAINT_TRIGGER = 1811  # the code of every RAISE
 
 
 def may_be_under_fail(error: DatabaseError) -> bool:
-    """Whether the error is of a kind that FAIL applies to. After any other, none of the rows must be committed."""
+    """Whether the error is of a kind that FAIL applies to. After any other, no row may be committed."""
     if error.code == _SQLITE_CONSTRAINT_FOREIGNKEY or is_wrong_type(error):
         return False
     return isinstance(error, IntegrityError)

@@ -1,7 +1,9 @@
 """Read the names of a query's columns from its text, where the server cannot tell them.
 
-A server sends no row if the names of the columns fill a page, and it sends the names again forever. Mappers reach that
-with about 100 columns. Such a query is sent with short names (expressions.py).
+A server sends a result in pages of 4 KB, each of which begins with the names of the columns. If the names fill the
+page, it sends no row, and sends the names again forever. The queries of an ORM reach that with about 100 columns. So
+declared_types.py sends such a query with short names (expressions.py), and gives the result the names that are read
+here. As in SQLite, `SELECT t.a, b AS c, count(*) FROM t` has the names "a", "c" and "count(*)".
 """
 
 from __future__ import annotations

@@ -1,5 +1,10 @@
 """Tell whether DUMP is safe on servers that crash when they copy a database that has shrunk (CRASHES_ON_DUMP).
 
+DUMP is the request by which a backup gets a copy of a database from a node. From dqlite 1.18.3 on, it can crash that
+node after a VACUUM, as long as the VACUUM is only in the node's write-ahead log (WAL). So commands that make copies
+first ask the leader for the `Shape` of the database. For example, a database of 200 pages with 5 tables and indexes is
+safe if its schema version is 5. If that is 6, a VACUUM cannot be ruled out.
+
 The danger begins when a node applies the transaction that makes a database smaller, and ends with that node's next
 checkpoint, which it makes when its WAL has 1,000 pages. No request shows either. But the leader's answers rule the
 danger out in two cases, unless auto_vacuum is on, with which any transaction can shrink the database:
@@ -66,7 +71,7 @@ def how_to_rule_out_lag() -> str:
 
 
 class Shape(NamedTuple):
-    """What the leader tells about a database, as far as it decides whether DUMP is safe."""
+    """The size and the schema version of a database, and the other facts that decide whether DUMP is safe."""
 
     pages: int
     page_size: int

@@ -1,6 +1,11 @@
 """Find the columns that are declared as DATETIME, DATE, TIMESTAMP or BOOLEAN: the typed columns.
 
-declared_types.py explains why they need care, and decides when to look.
+Servers convert the values of such a column, and crash when they send one that does not fit, such as 'yes' as a BOOLEAN.
+declared_types.py works around that, and decides when the schema is read. This module reads it, and answers two
+questions. After `CREATE TABLE loans(id INTEGER, due DATE)`:
+
+    may a query return a typed column?    yes for `SELECT due FROM loans` and `SELECT * FROM loans`; no for only `id`
+    must a write's values be checked?     yes for an INSERT into loans, and for an UPDATE of `due`
 """
 
 from __future__ import annotations

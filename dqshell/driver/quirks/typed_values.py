@@ -1,7 +1,12 @@
 """Convert values for columns declared as BOOLEAN, DATETIME, DATE or TIMESTAMP.
 
-Servers crash when they return any other value from such a column (see declared_types.py). But files contain some:
-`true`, or a time with a fraction.
+A server crashes when it returns a value that does not fit such a column (see declared_types.py). BOOLEAN takes integers
+and NULL, and the other three also take texts that are no numbers. But files contain other values, so `import` and
+`restore` convert them, or reject them:
+
+    'true' for BOOLEAN     is stored as 1
+    'maybe' for BOOLEAN    raises DataError
+    1.5 for DATETIME       raises DataError
 """
 
 from __future__ import annotations
@@ -26,9 +31,10 @@ _MAX_CACHED_VALUES = 10_000
 
 
 class Fitted(dict["Value", "Value"]):
-    """Maps each value to the one to store in column `name`, whose declared type `kind` is in capitals.
+    """A caching converter for one column: `fitted[value]` is the value to store, such as 1 for "true".
 
-    Raises DataError for values that have no meaning there. `has_nulls`: an empty text from a file means NULL.
+    `name` is the column, and `kind` its declared type in capitals. A lookup raises DataError for a value that has no
+    meaning there. `has_nulls`: an empty text from a file means NULL.
     """
 
     def __init__(self, name: str, kind: str, has_nulls: bool = False) -> None:

@@ -1,5 +1,9 @@
 """Refuse values that would crash a server when a client reads them (see declared_types.py), with temporary triggers.
 
+If `done` is declared BOOLEAN, `INSERT INTO tasks(done) VALUES ('yes')` would succeed, and a later SELECT would crash
+the leader. So before a write, each table with BOOLEAN, DATETIME, DATE or TIMESTAMP columns (a "guarded" table) gets two
+triggers that abort the statement at such a value.
+
 The triggers belong to the connection, and check everything that is written through it: literals, parameters, INSERT ...
 SELECT, other triggers. Creating one takes 0.1 ms, so a table gets them only when a statement may write to it.
 

@@ -1,7 +1,11 @@
 """Find out what `*` stands for in a query of a table that has many columns, or long names.
 
-The server cannot be asked for names that fill a page, because that answer never ends (see result_columns.py). So SQLite
-on this machine names them, from empty tables with the same columns.
+Two flaws of the servers depend on that: a row of more than 16 columns can crash them (node/wide_rows.py), and a result
+whose column names fill a page of 4 KB never ends (result_columns.py). The text of `SELECT * FROM t` shows neither. So
+declared_types.py keeps a list of the views and the wide tables, and asks here before it sends such a query.
+
+The server cannot be asked for names that fill a page, because that answer would never end either. So SQLite on this
+machine names the columns, from empty tables with the same columns.
 """
 
 from __future__ import annotations
@@ -22,7 +26,7 @@ _LONG_NAMES_BYTES = 2000  # half a page, because a query may join two tables
 
 
 def views_and_wide_tables(schema: str) -> str:
-    """A query for their names, whether each is a view, and whether its columns may have long names.
+    """A query for the views and the wide tables: the name, whether it is a view, and whether it may have long names.
 
     It looks only at their SQL, which is quick, and errs towards yes.
     """

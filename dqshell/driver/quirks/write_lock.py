@@ -1,6 +1,7 @@
 """Wait for the write lock on one connection, by retrying. A server does not wait for it, but answers Busy at once.
 
-A session has its own rules for that, because it also follows the leader (see sessions/outcome.py).
+This is for code that works on a plain connection to the leader, such as a backup. A session has its own rules for
+waiting, because it also follows the leader (see sessions/outcome.py).
 """
 
 from __future__ import annotations

@@ -7,7 +7,8 @@ if a constraint may abort the statement, but does not count the type of a STRICT
     BEGIN;
     INSERT INTO t VALUES (1), ('x');   -- fails, but the 1 stays in the transaction, and changes() is 0
 
-With a UNIQUE or NOT NULL column, the same statement leaves nothing. Its program tells the difference.
+With a UNIQUE or NOT NULL column, the same statement leaves nothing. Its bytecode, which EXPLAIN returns, tells the
+difference. partial_effects.py uses this module to say in the error that rows may stay.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ _MORE_THAN_ONE_WRITE = frozenset(("Next", "Prev", "VNext", "SorterNext", "Yield"
 
 
 def is_wrong_type(error: DatabaseError) -> bool:
-    """Whether the error is one of these. No conflict clause applies to them."""
+    """Whether a rowid or a STRICT column has got a value of the wrong type. No conflict clause applies to that."""
     return error.code in (_SQLITE_MISMATCH, _SQLITE_CONSTRAINT_DATATYPE)
 
 

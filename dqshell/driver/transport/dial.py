@@ -42,11 +42,11 @@ class Answered(OSError):
 
 
 class Rejected(Answered):
-    """The same if the peer, whose certificate we trust, does not accept ours."""
+    """The cause of an error if the peer, whose certificate we trust, does not accept ours."""
 
 
 class OtherProgram(Answered):
-    """The same if no node with the transport that we have used answers like that."""
+    """The cause of an error if the peer's answer is one that no node gives on this transport."""
 
 
 @dataclass(eq=False, slots=True, repr=False)  # a key may be PEM text

@@ -1,6 +1,10 @@
 """Read the certificates again after a failure of TLS, so that a program outlasts their renewal.
 
-New files alone are no reason: nodes go on with the old certificates until they are restarted.
+A program may run for longer than its certificate is valid. When the operator has replaced the files and restarted the
+nodes, the next handshake fails. If the files have changed, we then load them, and dial once more. `dialer` wraps every
+transport with TLS in this way.
+
+New files alone are no reason to load them: nodes go on with the old certificates until they are restarted.
 """
 
 from __future__ import annotations

@@ -1,4 +1,12 @@
-"""Send and receive bytes on a connected socket, with time limits."""
+"""Send and receive bytes on a connected socket, with time limits.
+
+Every way to dial a node returns a `Stream`, on which node/exchange.py speaks dqlite's protocol. tls.py has a subclass.
+The socket never blocks, so that Ctrl-C can end each wait.
+
+The outcome of a write depends on whether its request has left. But a program's signal handler can raise at any moment,
+even a TimeoutError just after a successful `send`. So our own time limit has its own class, `WaitExpired`;
+`is_from_network` tells the kernel's errors from the program's; and `has_asked` records that bytes may have left.
+"""
 
 from __future__ import annotations
 

@@ -3,6 +3,10 @@
 A machine acknowledges packets even while its node is busy or frozen. So the kernel can tell a slow statement from a
 dead connection, which no timeout can. TCP_USER_TIMEOUT is not used: it also ends a connection whose peer only does not
 read, as a node does during somebody's long statement.
+
+Each TCP `Stream` has a `Tcp`. While an answer is overdue, node/silence.py calls `watch` about once a second, which
+turns on frequent keepalive probes. If the peer's machine acknowledges them, the wait goes on. If it acknowledges
+nothing for some seconds, the connection counts as dead.
 """
 
 from __future__ import annotations
@@ -55,17 +59,17 @@ class TcpCounters(NamedTuple):
 class Tcp:
     """The kernel's side of one connection.
 
-    While a change is on its way, the end of the socket discards what the peer has not got. This is arranged before it
-    is sent, so it holds even if the process is killed. Otherwise, the kernel would deliver it minutes after we have
-    reported its outcome as unknown, when the user has already looked and repeated it. At other times the end is
-    orderly, because go-dqlite logs each reset as an error.
+    While a write request is on its way, closing the socket resets the connection, which discards what the peer has not
+    got. This is arranged before the request is sent, so it holds even if the process is killed. Otherwise, the kernel
+    could deliver the write minutes after we have reported its outcome as unknown, when the user has already checked
+    and repeated it. At other times the socket closes in the orderly way, because go-dqlite logs each reset as an error.
     """
 
     def __init__(self, sock: socket.socket) -> None:
         self._socket = sock
         self._process = os.getpid()
         self._discards = False
-        self._seen: TcpCounters | None = None  # at the last look of this silence
+        self._seen: TcpCounters | None = None  # at the last `watch` of this silence
         self._silent_since = self._acknowledged_at = 0.0
         self._is_probing = False
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

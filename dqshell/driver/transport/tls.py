@@ -2,6 +2,10 @@
 
 In TLS 1.3, our handshake ends before the node has seen our certificate. If the node rejects it, we learn that only from
 the first answer.
+
+`Client` loads the certificates that a `Tls` (dial.py) names, decides which nodes are trusted, and dials. Much of it
+turns OpenSSL's errors into messages that show both certificates and a remedy. Each such error has a cause from dial.py,
+such as `Rejected`, by which later advice tells a running node from one that is down.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 Only the socket goes elsewhere. Everything above it, such as certificates, the Host header and messages, keeps the
 member's own address.
+
+With `--via 10.0.0.1:9001=127.0.0.1:19001`, a connection to the first address is made to the second. Naming only the
+tunnel as a server is not enough, because nodes name their leader by its address in the cluster.
 """
 
 from __future__ import annotations
