@@ -1,7 +1,17 @@
 """Cache facts about clusters, in files to which several processes append.
 
-If such a file is lost, its facts are fetched from the cluster again. Whether a line is about a cluster is decided by
-cluster_identity.py.
+Later commands of the same user need two things that earlier ones have found out:
+
+    Remembered  the members of each cluster, so that `-s 10.0.0.1:9001` still finds the cluster while that node is down
+    Databases   the names of its databases, because servers cannot list them, and checking a name may copy the database
+
+Each fact is one line, and the newest line wins. A cluster has no id, so a line names it by its members, and
+cluster_identity.py decides whether they are those of the cluster in question. This line says that a cluster of two has
+the database "k8s":
+
+    1@10.0.0.1:9001,51ee8ebedc411332@10.0.0.2:9001 6b3873
+
+If such a file is lost, its facts are fetched from the cluster again.
 """
 
 from __future__ import annotations
@@ -60,7 +70,7 @@ def _as_members(words: Iterable[str]) -> list[ServerInfo]:
 
 
 class _Sighting(NamedTuple):
-    """The members of a cluster, and the named servers that have led to it."""
+    """One line of the file of members: the servers that the user had named, and the members found through them."""
 
     servers: list[str]
     members: list[ServerInfo]
@@ -108,8 +118,11 @@ class Remembered:
             self._file.add(line)
 
     def last_members(self, servers: Sequence[str]) -> list[ServerInfo]:
-        """Those of the newest line about these servers. But a cluster may still list a member that has been seen in
-        another one since."""
+        """The members in the newest line about these servers.
+
+        There is one exception: a cluster may still list a server that has since been seen in another cluster. Then
+        the members of that other cluster are returned.
+        """
         sightings = self._sightings(servers)
         newest = next(sightings, None)
         if newest is None:

@@ -3,6 +3,14 @@
 The protocol has no id for a cluster, and a node tells its own id only while it leads. So a cluster is known by its
 members, each with its id and its address. Neither is enough alone: addresses go to other machines, the first node of
 every cluster has the same id, and LXD and many operators count their nodes from 1.
+
+The driver and the cluster commands ask this whenever a node answers, so that they do not take another cluster for the
+one that the user means. If the known members are A, B and C, and a node lists:
+
+    A, B, C, D    it is the same cluster, because no member is missing
+    A, B, D       it is the same cluster, because at least half remain
+    B             it is not, but it descends from that cluster, as after a recovery
+    A             if A is the first node, nothing tells it from a new cluster at that address
 """
 
 from __future__ import annotations
@@ -34,7 +42,8 @@ def keys(members: Iterable[Identified]) -> set[MemberKey]:
 def same_cluster(known: Iterable[Identified], listed: Iterable[Identified]) -> bool:
     """Whether `listed` are the members of the cluster that had the `known` ones.
 
-    They are if no member is missing. Otherwise at least half must remain, and that must be no coincidence.
+    They are if no member is missing. Otherwise at least half must remain. If that is only one member, it may be a
+    coincidence, so the list must also descend from the known one (see `descends_from`).
     """
     before, now = keys(known), keys(listed)
     remaining = before & now
@@ -63,13 +72,14 @@ def share_generated_id(known: Iterable[Identified], listed: Iterable[Identified]
 
 
 def means_another_node(members: Collection[Identified], address: str, listed: Collection[Identified]) -> bool:
-    """Whether one of these members has this address, but the node there has another id, and lists no other one."""
+    """Whether `members` include `address`, but the node there, which gave `listed`, has another id, and lists no other
+    of their addresses."""
     common_addresses = {member.address for member in members} & {member.address for member in listed}
     return common_addresses == {address} and keys(members).isdisjoint(keys(listed))
 
 
 def distinctive(members: Collection[MemberKey]) -> bool:
-    """Whether these members tell their cluster from a new one, whose first node has one of their addresses."""
+    """Whether this list identifies its cluster. A lone first node does not: any new cluster there has the same list."""
     return len(members) > 1 or not all(map(_is_first_node, members))
 
 

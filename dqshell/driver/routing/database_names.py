@@ -1,4 +1,7 @@
-"""Tell a user which databases there are, if a name is missing or wrong. No node is asked."""
+"""Tell a user which databases there are, if a name is missing or wrong. No node is asked.
+
+Servers cannot list their databases. So these hints use the names that earlier commands have cached (cluster_cache.py).
+"""
 
 from __future__ import annotations
 

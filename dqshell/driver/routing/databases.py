@@ -1,15 +1,20 @@
 """Find out which databases a cluster has, without creating one or crashing a node.
 
-Servers have no list of databases, and OPEN creates the name that it is given: an empty database that stays behind
-(measured on 1.11, 1.18 and 1.18.6). DUMP creates nothing. It is cheap for a name that does not exist, but copies the
-whole database into the server's memory if it does. So we ask a follower, and remember the names that were found.
+Servers have no list of databases, and the request OPEN creates the name that it is given. So a typo such as `libary`
+would leave an empty database behind (measured on 1.11, 1.18 and 1.18.6), and some releases crash once they have two.
+Sessions and backups therefore look a name up here before they open it.
+
+The request DUMP, which returns a database's files, creates nothing. It is cheap for a name that does not exist, but
+copies the whole database into the server's memory if it does. So we ask a follower, and remember the names that were
+found.
 
 Servers on which DUMP may crash get none. There, we open the name on the leader, and a database to which nothing was
-ever written counts as missing. It costs that node one page. The same is done on all servers with a name for which the
-configuration or an earlier run vouches.
+ever written counts as missing. It costs that node one page. The same is done on all servers with a name that the
+configuration or an earlier run says exists.
 
-A node that stays silent is making the copy, so the name exists. But if a real copy follows, a second node would then be
-busy at the same time. So with `preparing`, we wait that many seconds for the node, and ask no other if it stays silent.
+A node that stays silent after DUMP is making the copy, so the name exists. But if the caller goes on to make a backup,
+a second node would then be busy at the same time. Such a caller passes `preparing`: we then wait that many seconds for
+the node, and ask no other if it stays silent.
 """
 
 from __future__ import annotations
@@ -83,7 +88,7 @@ def _is_blank(connection: Connection) -> bool:
 
 
 def _has_content(database: str, leader: str, network: Network, known: Databases, listener: Listener) -> bool:
-    """Open the database, and warn once if that may have harmed the leader."""
+    """Open the database, and return whether it was ever written to. Warn once if opening may have harmed the leader."""
     with closing(network.connect(leader)) as connection, _looking_for(database, is_routine=True):
         connection.open(database)
         if not _is_blank(connection):
@@ -175,7 +180,7 @@ def found_by(
 
 
 class _Copies:
-    """Reads databases from a node with DUMP."""
+    """Finds out with DUMP whether one node has a database, and what its full name is."""
 
     def __init__(
         self, address: str, network: Network, preparing: float = 0.0, members: Sequence[ServerInfo] = ()

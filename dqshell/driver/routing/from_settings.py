@@ -1,4 +1,9 @@
-"""Reach a cluster as its settings say: those of a command, or of `connect`."""
+"""Reach a cluster as its settings say: those of a command, or of `connect`.
+
+The command line and the library's `connect` share these steps, so both find a cluster in the same way. `choose` or
+`select` merges the options, the environment and the configuration file. From the result, `usable` takes the addresses,
+`credentials` the certificates, and `network_of` the `Network` that dials the nodes.
+"""
 
 from __future__ import annotations
 
@@ -86,7 +91,7 @@ def idle_limit(chosen: ChosenSettings) -> float | None:
 def usable(servers: GivenServers) -> list[str]:
     """The addresses that can be dialled. Raises ConfigurationError.
 
-    If they come from a file, the others are only added to its `flaws`.
+    If they come from a file, a bad address is only added to `servers.flaws`, unless all are bad.
     """
     addresses = []
     for address in servers.addresses:

@@ -1,5 +1,9 @@
 """Track which cluster the user means, and sort the nodes that answer into its members and those of other clusters.
 
+An address can go to another cluster, for example when its machine is reinstalled. Suppose that a session knows the
+members A, B and C, and looks for a new leader. If the node at C's address lists only X, Y and itself, with a new id, it
+is a "stranger", and must get none of the session's statements.
+
 At first, the cluster is that of the servers which the user has named. Once a leader has told its members, they take
 the place of those servers. The search for the leader and the probes of all nodes both sort by this table:
 
@@ -28,14 +32,14 @@ if TYPE_CHECKING:
 
 
 class KnownCluster:
-    """The cluster that is meant.
+    """The cluster that the user means, as far as it is known: its named servers, and its last members.
 
     servers            the addresses that the user has named, without those that have left the cluster since
     members            as its leader listed them last; none before the first contact
     listed             the servers by their ids, as far as the user's cluster.yaml has them
     same_cluster_only  do not go on with a cluster that has taken its place (see Census.successor and may_move)
     has_lost_server    a named server has left
-    witness            tells a first node that is left alone from a new cluster; see witness.py
+    witness            an old connection to the first node, which proves that it is still the same one; see witness.py
 
     Threads may share it, because its lists are replaced, and never changed.
     """
@@ -87,11 +91,13 @@ class KnownCluster:
 
 
 class Census:
-    """The lists of members that nodes give during one search or probe, and which of them are of the `cluster`.
+    """Sorts the nodes that answer during one search or probe into members of `cluster`, and strangers.
 
-    own        the lists of its members, by their addresses
-    strangers  the lists of other nodes
-    has_moved  the cluster that has taken its place is meant now; see `move_to`
+    It goes by the list of members that each node gives.
+
+    own        the lists that the members of `cluster` have given, by their addresses
+    strangers  the lists of all other nodes
+    has_moved  another cluster has taken the place of `cluster`, and is meant from now on; see `move_to`
     """
 
     def __init__(self, cluster: KnownCluster) -> None:
@@ -166,14 +172,14 @@ class Census:
 
     @property
     def members(self) -> list[ServerInfo]:
-        """Those that were known before, or else those of the first server that has answered, or of the cluster.yaml."""
+        """The members known before, or else those of the first server that has answered, or of the cluster.yaml."""
         return self._known or next(iter(self.own.values()), self._listed)
 
     def successor(self) -> str | None:
         """A node of the cluster that has taken the place of ours, if there is one. Ask once all nodes were heard.
 
-        That is a cluster which descends from ours, or one that was rebuilt or has remained at a named address. There
-        is none while one of our members answers that it does not have.
+        That is a cluster which descends from ours, or one that was rebuilt or has remained at a named address. A
+        cluster is no successor as long as one of our members answers and is missing from its list.
         """
         trusted = [self._known, *self.own.values()]
         known = keys(member for members in trusted for member in members)
@@ -203,6 +209,7 @@ class Census:
 
     @property
     def may_move(self) -> bool:
+        """Whether the search may go on with the `successor`."""
         if self.has_moved:
             return False
         if not (self._cluster.same_cluster_only and self._known):
@@ -230,9 +237,9 @@ class Census:
         return all(same_cluster(listed, members) for listed in named)
 
     def tell_members(self, members: Sequence[ServerInfo]) -> None:
-        """Let the cluster follow the list of the leader, unless another thread has done so in the meantime.
+        """Store the leader's list in the KnownCluster, unless another thread has updated that in the meantime.
 
-        It does not leave known members for a successor: only a session does that, and tells its user.
+        Known members are not replaced with those of a successor: only a session does that, and tells its user.
         """
         if self._cluster.members is self._known_at_first and not (self.has_moved and self._known_at_first):
             self._cluster.follow(members, self.in_other_clusters)

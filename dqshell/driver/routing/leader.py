@@ -6,6 +6,10 @@ meant (see known_cluster.py).
 
 Many clients may wait at once, and a handshake of TLS costs a node far more than a question. So a search keeps its
 connections, and asks often only where an election can be won: at the voters that answer.
+
+For example, A says that B leads. B is asked at once, names itself, and its connection is returned. If B is dead, the
+search keeps asking until a new leader answers, or the time is over. A "verdict" is the last answer or error of one
+node; no_leader.py makes the error from them.
 """
 
 from __future__ import annotations
@@ -199,7 +203,7 @@ class Search:
             leader.due, leader.pause = 0.0, _FIRST_PAUSE_SECONDS
 
     def _may_be_elected(self, address: str) -> bool:
-        """Whether this node has just answered, and is a voter by its own list, which decides if it stands."""
+        """Whether this node has just answered, and is a voter by its own list, so it may run in an election."""
         if address not in self.census.answering:
             return False
         return any(member.address == address and member.role == VOTER for member in self.census.own[address])
@@ -222,7 +226,7 @@ class Search:
             candidate.verdict, candidate.due = None, 0.0
 
     def _nobody_there(self) -> bool:
-        """Whether every known node was asked, and none has answered but those of other clusters."""
+        """Whether every known node was asked, and only nodes of other clusters have answered, if any."""
         verdicts, others = self.verdicts, self.census.in_other_clusters
         answering = [verdict for verdict in verdicts if verdict.answered and verdict.address not in others]
         return len(verdicts) == len(self._candidates) and not answering

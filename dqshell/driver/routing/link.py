@@ -1,4 +1,15 @@
-"""Keep a connection to the leader: find it, open the database, and replace the connection when it has failed."""
+"""Keep a connection to the leader: find it, open the database, and replace the connection when it has failed.
+
+Each session has one `Link`. The link runs none of the user's statements, and retries none. When the session has seen
+its connection fail, it calls `drop`, and the next `get` makes a new one:
+
+1. Search for the leader among the known members (leader.py), and make sure that it is of the same cluster.
+2. Identify its release, because the work-arounds depend on that.
+3. Open the database. If that would create it by mistake, the connection stays "bare", without a database.
+4. Repeat the PRAGMAs that the user had set, and tell the user: "reconnected to 10.0.0.2:9001, the new leader".
+
+While a statement waits for its answer, the link can also ask the other nodes whether one of them has taken over.
+"""
 
 from __future__ import annotations
 
@@ -57,15 +68,15 @@ class Link:
         address     the address of the connected node, or None
         cluster     the cluster that is meant, which follows its members
         members     those that the last leader of this link has listed
-        strangers   servers that were named, are not among them, and were not asked yet whether they belong to them
+        strangers   servers that the user has named, that are no members, and that `check_strangers` has yet to ask
         lost        why the last connection ended
-        before      the address that it went to
+        before      the address of that last connection
         settings    PRAGMAs that every new connection gets, too (see `keep`)
         is_bare     the connection has no open database yet, because it may not be created; `open` creates it
-        kind        the kind of the connected server
-        voters      those who can confirm that the node leads
+        kind        the range of releases that the connected server may run
+        voters      asks the voters to confirm that the node leads, against stale reads (see stale_reads.py)
         delay       seconds that opening the database took: a round trip to the server, or two
-        vote        a vote that has begun while the connection was made, if the first statement is a read
+        vote        such a question that was asked while the connection was made, if the first statement is a read
 
     `servers` are addresses, or a cluster that is known already. `same_cluster_only`: raise an error, instead of a
     notice, if another cluster has taken the place of this one. A session gives three callbacks:
@@ -161,9 +172,9 @@ class Link:
     def get(self, then: str = "", is_for_reading: bool = False, losses: str = "") -> Connection:
         """Return the connection. If there is none, find the leader. Raises NoLeader, Refused.
 
-        One notice tells who leads now, and why the last connection ended, unless that was told. It goes on with what
-        happens `then`, and with the `losses`, which are told even if the rest is not worth it. `is_for_reading`: begin
-        a vote at once.
+        After a reconnection, one notice tells who leads now, and why the last connection ended, unless that was told.
+        `then` is appended to it, and says what happens next. `losses` names what was lost with the last connection,
+        and is shown even without such a notice. `is_for_reading`: ask the voters at once to confirm the leader.
         """
         if self.connection is not None:
             return self.connection

@@ -1,7 +1,9 @@
 """Remember connections that were lost while they held the write lock of a database.
 
 Servers send no keepalive probes. If the end of a connection does not reach the node, its transaction stays open for as
-long as the node leads. The next writer should then not be told to wait for somebody else.
+long as the node leads. Every later write then fails with "database is locked", and waiting does not help. So a session
+records such a loss, and `explained` adds "probably by our own connection that was lost at 14:02:11" to that error, with
+the way to end the transaction.
 """
 
 from __future__ import annotations

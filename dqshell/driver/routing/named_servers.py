@@ -1,4 +1,10 @@
-"""Check that the named servers belong to one cluster. If not, writes would go to whichever leader answers first."""
+"""Check that the named servers belong to one cluster. If not, writes would go to whichever leader answers first.
+
+Suppose that the user gives `-s 10.0.0.1:9001,10.0.9.1:9001`, and the leader that was found does not list the second
+address. That may be harmless: a tunnel, a second address of a member, or a node that was removed. So before the first
+write, link.py has that server asked. It belongs to another cluster if it shares no member with ours, or if its side has
+another leader, or a majority to elect one. A server that does not answer is no obstacle.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +47,7 @@ def check_servers(
 def _is_of_another_cluster(
     answer: Answer, leader: str, members: Sequence[ServerInfo], answers: Mapping[str, Answer]
 ) -> bool:
-    """A removed node keeps its old list, but no leader is elected with that."""
+    """A different list alone proves nothing: a removed node keeps its old list, but cannot elect a leader with it."""
     if not answer.members:
         return False
     if keys(answer.members).isdisjoint(keys(members)):

@@ -1,4 +1,9 @@
-"""What all connections of a program have in common: how to reach nodes, how long to wait, and whom to tell."""
+"""What all connections of a program have in common: how to reach nodes, how long to wait, and whom to tell.
+
+Code that talks to nodes gets a `Network`, and calls `connect(address)`. So it need not know whether the cluster is
+reached by plain TCP, by TLS or through tunnels. from_settings.py makes one from the user's settings. `Limits` and
+`Listener` are defined in node/, and only exported again here.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,11 @@
-"""Explain why no leader was found, from what each node has answered."""
+"""Explain why no leader was found, from what each node has answered.
+
+The search in leader.py keeps a `Verdict` for each node, such as "knows no leader", or the error of its connection. When
+it fails, `failed_search` makes the error NoLeader from them. That has a line for each node, the advice from advice/,
+and a headline like this:
+
+    no leader within 15 s: 2 of 3 voters unreachable: no majority
+"""
 
 from __future__ import annotations
 
@@ -31,7 +38,7 @@ class Verdict:
             self.said = f"says that {leader.address} leads"
 
     def mark_as_stranger(self, members: Sequence[ServerInfo]) -> None:
-        """The node lists these members, so it is not the one that was expected. Whom it follows does not count."""
+        """Record that the node lists these `members`, which are not ours. The leader that it names is ignored."""
         self.said = about_stranger(members, has_leader=bool(self.leader and self.leader.address))
         self.leader = None
 
@@ -87,7 +94,7 @@ def failed_search(
 
 
 def believed(lists: Mapping[str, Sequence[ServerInfo]]) -> str | None:
-    """The node that most member lists name as a voter, given the lists by address; None if there is no list.
+    """The node whose list of members is the most credible: the one that most `lists` name as a voter; or None.
 
     Leaders do not update spares, so the list of a spare may be old. The order of the lists does not matter.
     """

@@ -3,6 +3,10 @@
 The kernel knows nothing of packets that never arrive. If a link loses only large ones, as one with a wrong MTU does,
 the node's machine still answers every probe. Every conclusion here rests on an answer of the node both before and after
 the suspicious time, so a node that is busy or frozen is never taken for a fault of the network.
+
+When a connection has waited for long (see node/silence.py), we ask the same node for `SELECT 1`, then for 3,000 bytes,
+and some seconds later for `SELECT 1` again. If only the small answers arrive, the network loses large packets. If all
+arrive, and this node could not have answered while it was still working on our request, then our answer was lost.
 """
 
 from __future__ import annotations
@@ -45,7 +49,7 @@ def find_loss(dial: Dial, step: float, address: str, awaited: Awaited) -> str:
 
 @dataclass(frozen=True)
 class _SecondLook:
-    """A second look at the node that `connect` reaches, which takes `seconds` and uses only new connections."""
+    """A test of the network to the node that `connect` reaches. It takes `seconds`, and uses only new connections."""
 
     connect: Callable[[], Connection]
     awaited: Awaited

@@ -1,4 +1,10 @@
-"""Reach a cluster through the members that were seen last time, if none of the named servers answers."""
+"""Reach a cluster through the members that were seen last time, if none of the named servers answers.
+
+Suppose that a script always runs with `-s 10.0.0.1:9001`, and that node is down, while the other two voters work. An
+earlier run has stored the members (cluster_cache.py). So if the named servers give no answer within a second, link.py
+searches among those members. Their leader is accepted only if it still lists the named server, because the user may
+otherwise mean a new cluster at that address.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +30,7 @@ _SILENCE_SECONDS = 1.0  # then other members than the named ones are asked. A ma
 def remember(
     network: Network, servers: Sequence[str], leader: str, members: Sequence[ServerInfo], census: Census | None = None
 ) -> None:
-    """Note the members that the leader lists. The servers lead to them later only if one of them is a member.
+    """Store the members that the leader lists: under the named `servers` if one is a member, else under the leader.
 
     A removed node still leads to its former cluster while it runs, but its address may soon have another one.
     """

@@ -1,4 +1,14 @@
-"""Wait for the reply to a statement, and hold its result."""
+"""Wait for the reply to a statement, and hold its result.
+
+A statement may rightly take minutes, but a leader that is frozen or cut off is silent, too. So a session gives its
+connection a `ReplyTimeout` in place of a fixed limit. With the default limits:
+
+    after 5 s of silence    the other nodes are asked again and again who leads; if another one does, NoAnswer is raised
+    after 15 s              the user is told that the node is stuck
+    after 600 s             TimedOut is raised
+
+`Result` is what `Session.run` returns.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +46,7 @@ class ReplyTimeout:
     Messages go to `listener`, or else to that of the link.
 
     If a node loses the leadership while a part of a result is on its way, some crash as soon as we have read that part.
-    So after a gap, we find out before reading on.
+    So after a pause in our reading, we first check that the node still leads.
 
     The connection itself notices if the network has lost the request or the answer (see silence.py).
     """
@@ -77,7 +87,7 @@ class ReplyTimeout:
         return max(min(wait, left), 0.001)
 
     def _check_after_gap(self, silent: float) -> None:
-        """If we have not read for a while, make sure that reading on does not crash the node. Raises NoAnswer."""
+        """If we have not read for a while, make sure that reading more does not crash the node. Raises NoAnswer."""
         link = self._link
         now = clock.monotonic()
         gap, self._last_call = now - self._last_call, now
@@ -103,7 +113,7 @@ class ReplyTimeout:
         return step - silent
 
     def _look_around(self, silent: float) -> None:
-        """Ask whether waiting makes sense, and tell the user. Raises NoAnswer."""
+        """Raise NoAnswer if another node leads by now. Otherwise, tell the user that the wait goes on."""
         link = self._link
         node = link.address
         begun = clock.monotonic()

@@ -4,6 +4,10 @@ A leader that was cut off or frozen does not notice for some seconds that anothe
 queries. Its answers look normal. So the voters must confirm that they follow it: either just before it runs a query, or
 afterwards (ReadCheck), if it can also tell that it has led the whole time. docs/internals/stale-reads.md explains why
 this is sufficient.
+
+A "vote" here is no election: we only ask the voters whom they follow. If A has answered a query, one of B and C must
+name A. If both name B, the check returns a "doubt", which the user sees as the reason why results may be out of date:
+"1 of 3 voters says that 10.0.0.1:9001 leads". A session makes these checks for its reads.
 """
 
 from __future__ import annotations
@@ -33,7 +37,7 @@ _SQLITE_BUSY = 5
 
 
 class Voters:
-    """The voters among these members, who may follow `leader`. Keeps the connections to them until it is closed."""
+    """Asks the voters among `members` whether they follow `leader`. Keeps its connections until it is closed."""
 
     def __init__(self, leader: Server, members: Sequence[ServerInfo], network: Network) -> None:
         self.leader = leader
@@ -121,7 +125,7 @@ class Vote:
     def doubt(self, patience: float | None = None) -> str:
         """Wait until a majority has named the leader, and return ""; or return why there is none. Raises Cancelled.
 
-        The vote may take `patience` seconds, or else as long as the answers.
+        It waits at most `patience` seconds, or by default the `seconds` of the vote.
         """
         seconds = self._seconds if patience is None else patience
         while self._missing > 0 and self._refusals < len(self._others):
@@ -211,7 +215,7 @@ def _shorten_timeout(connection: Connection, voters: Voters) -> float:
 
 
 def hides_rows(connection: Connection) -> bool:
-    """Whether somebody else's write transaction is open all the time. Raises DatabaseError.
+    """Whether another client holds the write lock throughout _LOCK_WAIT_SECONDS. Raises DatabaseError.
 
     Such a transaction may hide rows: see releases.KEEPS_TRANSACTIONS.
     """

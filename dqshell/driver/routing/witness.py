@@ -1,7 +1,12 @@
 """Recognize the first node of a cluster when all other members have been removed.
 
-Its list of members is then that of any new cluster at its address. But a connection that was opened earlier can only
-lead to the same process. So a watch keeps such a connection open, and so does a session on the only other member.
+A cluster is known only by the ids and addresses of its members, and the first node of every cluster has the same id.
+Suppose that A and B are the members, and B is removed. A then lists only itself, exactly as it would if it had lost its
+data and begun a new, empty cluster.
+
+But a connection that was opened earlier can only lead to the same process. If that connection, the "witness", still
+answers, A is the node that we knew (see `Census.add`). So `nodes --watch` keeps one open, and so does a session whose
+leader is the only other member.
 """
 
 from __future__ import annotations
@@ -20,7 +25,10 @@ _ANSWER_SECONDS = 1.0
 
 
 class Witness:
-    """A connection to the member at `address`, which is made in the background. Threads may share it."""
+    """An idle connection to the member at `address`, kept to prove later that the same process still runs there.
+
+    It is made in the background. Threads may share it.
+    """
 
     def __init__(self, address: str, members: Sequence[ServerInfo], network: Network) -> None:
         self.address = address

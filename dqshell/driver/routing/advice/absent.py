@@ -12,6 +12,8 @@ it must be neither started nor left out by `recover`. The same holds for a node 
                                                  large packets
     we stopped waiting before a step had failed  not known to be down
     connecting timed out                         probably down; but only 128 connections can wait for a busy node
+
+`health` and the error "no leader" get their sentences about such nodes from here.
 """
 
 from __future__ import annotations
@@ -57,7 +59,7 @@ def run_health_on(addresses: Sequence[str]) -> str:
 
 
 class Absent:
-    """The nodes that do not answer. `errors` has the reason for each address, or None if it is still being asked.
+    """The nodes that do not answer, sorted by cause. `errors` has the error of each; None if it is still being asked.
 
     Each is `down`, `silent` or `unusable`. Of the silent ones, `accepting` are known to have accepted the connection,
     and for the `busy` ones, the network cannot be the cause. The unusable ones answer, but cannot be asked anything;
@@ -151,7 +153,7 @@ class Absent:
         return f"{self.about_answers()} {self.about_silence()}".strip()
 
     def about_leader(self, leader: str) -> tuple[str, str]:
-        """What is wrong with one of them that others name as their leader, to follow "but"; and what helps."""
+        """For an absent node that others name as their leader: what is wrong, to follow "but"; and what helps."""
         if leader in self.unusable:
             return "rejects this machine" if leader in self.rejecting else "cannot be asked", self.about_answers()
         if leader in self.accepting:

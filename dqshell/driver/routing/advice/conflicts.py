@@ -1,6 +1,14 @@
 """Find lists of members that may belong to two clusters, as after a recovery or the return of a replaced node.
 
-No answer of a node tells which list is the newer one. Only their logs do, so nobody chooses a side here.
+Each node keeps its own list of the members. After `recover` on A, A lists only itself as a voter, while B and C still
+list all three. If B and C run, they elect a leader of their own, and both sides accept writes. So the lists of two
+nodes conflict if they share a member, and:
+
+- one node is the only voter by its own list, but not by the other list; or
+- one list has a voter that the other list lacks.
+
+The lists of spares are ignored, because they may be old. No answer of a node tells which list is the newer one. Only
+their logs do, so this module does not choose a side. `health` and the error "no leader" show its finding.
 """
 
 from __future__ import annotations
@@ -45,14 +53,20 @@ def voters_in(members: Sequence[ServerInfo]) -> list[str]:
 
 
 def _may_be_current(address: str, lists: Lists) -> bool:
-    """Leaders do not update spares. But a node that is the only voter by its own list needs no leader."""
+    """Whether this node's list counts. That of a spare does not, because leaders do not update spares.
+
+    But a node that is the only voter by its own list needs no leader, so its list always counts.
+    """
     own = keys(member for member in lists[address] if member.address == address)
     spares = keys(member for members in lists.values() for member in members if member.role == SPARE)
     return bool(own - spares) or voters_in(lists[address]) == [address]
 
 
 def _contradicts(address: str, own: Sequence[ServerInfo], other: Sequence[ServerInfo]) -> bool:
-    """Other roles alone are no conflict: applications change them whenever a node stops, and elections settle that."""
+    """Whether the `own` list of the node at `address` conflicts with an `other` list.
+
+    Other roles alone are no conflict: applications change them whenever a node stops, and elections settle that.
+    """
     if keys(own).isdisjoint(keys(other)):
         return False  # an unrelated cluster
     if voters_in(own) == [address] and voters_in(other) != [address]:

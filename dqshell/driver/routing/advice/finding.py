@@ -30,6 +30,7 @@ class Finding:
     text  what was seen, without any advice; "" if other findings say it
     step  what would help if this were the only finding. Without a capital, it continues the text after a colon
     node  its address; "" for the cluster
+    fact  its kind, which decides whose step is shown if a node has several findings
 
     A short report may leave out a finding that `is_minor`, such as one about an application's defaults.
     """

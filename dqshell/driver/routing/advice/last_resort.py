@@ -1,5 +1,8 @@
 """Word the advice to run `recover`, so that following it on several machines still results in only one cluster.
 
+If most voters are lost for good, `recover` forms a new cluster from the data of those that remain. outage.py and the
+checks of a stopped node end with this advice, which an operator may see on each machine.
+
 Each `recover` makes one node the only voter. So every machine prints the same command, and names the same machine for
 it. The command has the directories of all remaining nodes in a fixed order: even if it is run on several machines, it
 chooses the same node on each.

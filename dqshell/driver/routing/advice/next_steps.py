@@ -1,7 +1,8 @@
 """Choose the advice: one next step for each node, from all that was found.
 
 `health`, `nodes`, `inspect` and the error "no leader" all get their advice here. A check knows only its own finding, so
-the step that it proposes may do harm beside another. These rules decide:
+the step that it proposes may do harm beside another. For example, one check finds a node stopped, and would have it
+started, while another finds that it has lost its data, and must not start. These rules decide:
 
 1. If there may be two clusters, nothing else is advised. Any other step would choose a side.
 2. A node gets the step of its most urgent fact. Several faults count as one, because all must be mended.
@@ -25,7 +26,7 @@ _COUNT_AS_LOST = (
 
 
 def choose(findings: Sequence[Finding], outage: Outage | None = None) -> list[Finding]:
-    """The findings in their order, of which only those have a step that is to be taken next.
+    """Return the same findings in the same order, but without the steps that are not to be taken next.
 
     `outage`: what the nodes have answered, if no leader is confirmed.
     """

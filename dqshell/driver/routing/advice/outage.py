@@ -1,4 +1,17 @@
-"""Describe a cluster without a confirmed leader, and say how it can get one again."""
+"""Describe a cluster without a confirmed leader, and say how it can get one again.
+
+The right step depends on what the nodes answer, and a needless recovery can lose data. next_steps.py asks `way_back`
+for that step, on behalf of `health` and the error "no leader". The main cases, for the voters A, B and C:
+
+    no node answers                            check the network, the addresses or the certificates
+    A answers; B and C are down                start B and C; recover from A only if they are lost for good
+    A answers; B and C are busy or frozen      wait, or restart them; no recovery is offered
+    A answers; B and C have lost their data    recover from A
+    A and B answer, and elect nobody           nothing for ELECTION_SECONDS; then look for the cause
+
+A "list" is the members according to one node. A "stranger" is a node that answers at a known address, but whose list is
+not that of this cluster (see known_cluster.py).
+"""
 
 from __future__ import annotations
 
@@ -23,9 +36,9 @@ ELECTION_SECONDS = 12.0  # with default settings, every election has ended by th
 class Outage:
     """What the nodes have answered, to the search for the leader or to a probe of all nodes.
 
-    members    the list that is believed; empty if none is known
-    lists      of the nodes that answer; empty for one without data
-    errors     of the nodes that do not; None if one is still being asked
+    members    the most credible list of members; empty if none is known
+    lists      the list of each node that answers, by its address; empty for a node without data
+    errors     the error of each node that does not answer; None if it is still being asked
     leaders    whom the nodes that answer name as their leader
     strangers  the lists of other nodes than those that were expected at their addresses
     led        those of the strangers that have a leader
@@ -73,7 +86,7 @@ class Outage:
         return max((leader for leader in named if leader in self.errors), key=named.count, default=None)
 
     def out_of_reach(self, report: Sequence[str]) -> NoLeader | None:
-        """The error that says so, if there is an `unreached_leader`. `report`: a line for each node."""
+        """The error for an `unreached_leader`; None if there is none. `report`: a line for each node."""
         leader = self.unreached_leader
         if leader is None:
             return None
@@ -95,7 +108,11 @@ class Outage:
         return conflicts_in({**self.lists, **self.strangers})
 
     def way_back(self, lost: Collection[str], faulty: Collection[str], sound: Collection[str]) -> str:
-        """The step toward a leader; "" if none is known. The arguments are stopped nodes whose files were read."""
+        """The step toward a leader; "" if none is known.
+
+        The arguments are stopped nodes whose files were read: those that have `lost` their data, the `faulty` ones,
+        which must be mended first, and the `sound` ones, which can simply be started.
+        """
         if not self.lists:
             return self._how_to_connect()
         absent = self.absent(address for address in self.voters or sorted(self.errors) if address not in lost)
@@ -122,7 +139,10 @@ class Outage:
         return f"{step}. If {they_are} lost for good, {self._how_to_recover()}. {loss}"
 
     def _beside_ready_voters(self, ready: Sequence[str], lost: Collection[str], faulty: Collection[str]) -> str:
-        """Their own findings say how to start them. A recovery is not offered, because it would leave them out."""
+        """The step if the `ready` voters only need to be started, which their own findings explain.
+
+        A recovery is not offered, because it would leave them out.
+        """
         runs = f"{listed(ready)} {plural(len(ready), 'runs', 'run')}"
         if self.is_majority(len(self.present) + len(ready)):
             return f"the quorum can return as soon as {runs}. Then check again"
