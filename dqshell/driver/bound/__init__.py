@@ -1,4 +1,8 @@
-"""Find an upper bound for the work of a statement, without running it. The retry rule relies on that bound.
+"""Find an upper bound for the work of a statement, without running it.
+
+If a leader stops answering during a statement, that statement may be the cause, and could hang the next leader, too. So
+sessions/retry_rule.py sends it again only if it cannot run for long. Work is measured in examined rows, from the next
+leader's EXPLAIN and its row counts.
 
     verdict.py       compares the bound with the limit, and words the result
     work.py          adds up a statement, its triggers and its foreign keys, each as a query

@@ -1,4 +1,14 @@
-"""Bound the cost of functions that can make a large value out of short ones, such as zeroblob and group_concat."""
+"""Bound the cost of functions that can make a large value out of short ones, such as zeroblob and group_concat.
+
+Before a statement is retried, work.py bounds its work by the number of rows that it examines. But one row can take as
+long as thousands, if a huge value is built for it. So each row gets a weight, which is read from the SQL:
+
+    SELECT a FROM t                  1
+    SELECT zeroblob(50000) FROM t    500, because 100 bytes count as one row
+    SELECT zeroblob(a) FROM t        Unbounded, because the text does not tell the size
+
+The weight is squared if the statement also searches in values, as LIKE and instr() do.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +30,7 @@ _MAX_DIGITS = 12
 
 
 def weight_of_row(sql: str, rows: float = 1) -> float:
-    """As how many rows each of the `rows` counts that this SQL examines or writes. Raises Unbounded."""
+    """How many ordinary rows one row of this SQL counts as. `rows`: how many it examines. Raises Unbounded."""
     words = list(tokens(sql))
     called = called_functions(words)
     size = 0

@@ -1,12 +1,16 @@
 """Bound how often each instruction of a query can run, from the rows of its EXPLAIN.
 
+A statement whose leader has hung is retried only if it cannot run for long, and work.py asks this module how many rows
+a query can examine. EXPLAIN returns SQLite's bytecode, in which a scan of a table is a loop over a cursor. If the table
+a has 100 rows and b has 50, `SELECT * FROM a CROSS JOIN b` has an outer loop of 100 rounds, and an inner one of 5,000.
+
 Only a jump backwards or a call repeats an instruction, so the program is cut into nested blocks:
 
     block       runs at most
     loop        as often as its cursor has rows, but at least once, each time it is entered
     subroutine  as often as it is called
     coroutine   as often as it is started
-    once        once
+    once        one time, as the instruction Once demands
 
 Conditions count as always true. A loop that advances no cursor and no coroutine, such as that of a recursive query,
 has no bound. https://www.sqlite.org/opcode.html describes the instructions.
@@ -184,7 +188,7 @@ class Program:
         return self._rounds(block, entries)
 
     def _rounds(self, loop: _Block, entries: float) -> float:
-        """All rounds of a loop that is entered so often."""
+        """The total number of rounds of a loop that is entered `entries` times."""
         if self._code[loop.last].opcode == "DecrJumpZero":  # an index is searched once more, for its NULLs
             return 2 * entries
         drivers = self._drivers(loop)
@@ -202,7 +206,7 @@ class Program:
         return entries + sum(map(self._count, given)) + sum(passed)
 
     def _drivers(self, loop: _Block) -> list[Instruction]:
-        """Instructions of which each round runs at least one."""
+        """The instructions that advance the loop: each round runs at least one of them."""
         first, last = self._code[loop.first], self._code[loop.last]
         if last.p2 == loop.first and last.opcode in _ADVANCES:
             return [last]
@@ -217,7 +221,7 @@ class Program:
         return yields + [one for one in steps if not self._roots(one.p1)]
 
     def _gives_row(self, switch: Instruction) -> bool:
-        """Whether this Yield stands in its coroutine, and not in the loop that reads from that."""
+        """Whether this Yield is inside its coroutine, and not in the loop that reads the coroutine's rows."""
         return any(block[2:] == ("coroutine", switch.p1) and block.has(switch.address) for block in self._blocks)
 
     def _limit(self, loop: _Block) -> float:

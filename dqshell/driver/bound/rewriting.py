@@ -1,4 +1,14 @@
-"""Rewrite the parts of a statement as queries for EXPLAIN, whose plans are never cheaper than those of the parts."""
+"""Rewrite the parts of a statement as queries for EXPLAIN, whose plans are never cheaper than those of the parts.
+
+Before a statement is retried, work.py bounds its work from the server's EXPLAIN. But a step of a trigger does not
+compile outside its trigger, and the search that a foreign key makes has no SQL at all. So this module writes SQL that
+stands for them, and for parameters. That SQL is only explained, and never run.
+
+For example, a step of a trigger on the table `books` loses its OLD:
+
+    DELETE FROM loans WHERE book = OLD.id
+    DELETE FROM loans WHERE book = (SELECT t."id" FROM main."books" AS t)
+"""
 
 from __future__ import annotations
 

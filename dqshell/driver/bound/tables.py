@@ -1,6 +1,13 @@
 """Count the rows that a loop can visit: those that the leader has, and those that the lost transaction had added.
 
-Each question only reads, has a bound itself, and is asked once.
+A statement whose leader has hung is retried only if it cannot examine too many rows. program.py finds the loops in its
+plan, and asks this module how many rounds each can have. The answers come from queries on the next leader, which lacks
+the writes of the lost transaction. If `books` has 900 rows there, and the transaction had inserted 100:
+
+    a scan of books                                             1,000 rows
+    a lookup in an index whose most frequent key has 7 rows     107, because all new rows may have that key
+
+Each of these queries only reads, has a bound itself, and is sent only once.
 """
 
 from __future__ import annotations
@@ -19,10 +26,11 @@ from ..quirks.result_columns import MAX_COLUMNS
 from .program import Unbounded
 
 MAX_ROWS = 3_000_000
-"""The rows that a node examines before the others miss it (see `./dev bench bound`). No more of a table are counted."""
+"""The most rows that a node can examine before the other nodes notice its silence (see `./dev bench bound`).
+Counting the rows of a table stops there."""
 
 SLOW_PRAGMAS = frozenset("foreign_key_check incremental_vacuum integrity_check optimize quick_check".split())
-"""Those that read all tables."""
+"""The PRAGMAs that read all tables."""
 
 _MAX_QUESTIONS = 2000
 _MAX_MEASURED_BYTES = 100 << 20  # of a database in which the values of a table are measured
@@ -35,9 +43,10 @@ _SEARCH_MODULES = frozenset(("fts3", "fts4", "fts5", "rtree", "rtree_i32"))
 
 
 class Tables:
-    """The main database behind `query`. Names are folded. The methods raise Unbounded, and what `query` raises.
+    """The tables of the main database, read with `query`. Names are folded to lower case. The methods raise Unbounded,
+    and what `query` raises.
 
-    What the work so far has done, which the leader does not have:
+    work.py records here what the statements so far have done, because the leader does not have their effects:
 
         inserted   the most rows that were added to each table
         rewritten  the tables with updated or deleted rows, each with the columns that were set

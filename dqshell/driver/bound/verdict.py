@@ -1,4 +1,13 @@
-"""Compare the upper bound of statements with the limit, and explain why they may run for long if it is above."""
+"""Compare the upper bound of statements with the limit, and explain why they may run for long if it is above.
+
+This is the entry to the package. After a leader has stopped answering, sessions/retry_rule.py asks here whether the
+statement that it was running could hang the next leader, too. work.py bounds the rows that the statement examines, and
+the limit is MAX_ROWS. If the table t has 2,000 rows, `why_long` answers:
+
+    SELECT * FROM t                      "", so it may be retried
+    SELECT * FROM t AS a, t AS b         "it may examine about 4.3 million rows of 't'"
+    a recursive query                    "its work has no known limit, because it is recursive"
+"""
 
 from __future__ import annotations
 
@@ -18,8 +27,9 @@ Parts = Sequence[tuple[str, int]]
 
 
 class Verdicts:
-    """Judges statements of a transaction that has made these `changes`, and others unless they `are_all`.
+    """Tells whether statements may run for long. `query` runs SQL on the leader that would get them.
 
+    `changes` are the earlier writes of their transaction, and `are_all` is False if that list is incomplete.
     Raises DatabaseError if the schema cannot be read, and the errors that `query` does not survive.
     """
 

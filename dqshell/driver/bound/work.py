@@ -1,5 +1,9 @@
 """Add up an upper bound for the work of statements, including their triggers and the actions of foreign keys.
 
+A statement whose leader has hung is retried only if this bound is small (see verdict.py). Its unit is one examined row,
+and a written row counts as five. `DELETE FROM authors WHERE born < 1900` costs the scan of `authors`, and then for each
+of its rows the deletion, the DELETE triggers, the search for its children in `books`, and any cascade from there.
+
 A server explains a write only with the write lock, or not at all. So each write is bounded as the query that finds its
 rows, and so are the steps of its triggers, and the searches for the children of its foreign keys.
 """
@@ -36,7 +40,7 @@ _MAX_CHANGES = 2000  # that one statement sets off, counting each trigger's step
 
 
 class _Change(NamedTuple):
-    """So many rows of a table or view are inserted, updated or deleted.
+    """The insertion, update or deletion (`event`) of at most `rows` rows of a table or view.
 
     columns   those that an update sets
     replaces  OR REPLACE is in effect, which a trigger takes over from its statement
@@ -67,7 +71,7 @@ class Work:
 
     @property
     def tables(self) -> list[str]:
-        """Those whose size has counted for the last statement."""
+        """The tables whose sizes went into the bound of the last statement."""
         return list(self._tables.scanned)
 
     def after(self, statement: Statement, times: int = 1) -> None:
@@ -189,7 +193,7 @@ class Work:
         return rows
 
     def _note_definition(self, statement: Statement) -> None:
-        """The leader has the schema from before this statement."""
+        """Record what a CREATE, ALTER or DROP changes, because the leader has the schema from before it."""
         target, words = statement.target, list(tokens(statement.sql))
         if target is None:
             return

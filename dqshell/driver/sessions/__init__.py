@@ -1,1 +1,15 @@
-"""Run statements and transactions on whichever node leads, and decide the outcome of each."""
+"""Run statements and transactions on whichever node leads, and decide the outcome of each.
+
+Begin with session.py. It hands each statement to run.py, which tries one leader after another: sending.py makes one
+attempt, and after a failure, settling.py applies the rules of outcome.py. They share state.py and transaction.py.
+
+The other files each solve one problem, and are called from these:
+
+    retries after a failure       retry_rule.py, evidence.py, large_loads.py, exactly_once/
+    lost with a connection        temporary.py, counters.py, counter_uses.py
+    open reads that harm a node   background.py, idle_timeout.py, other_writers.py
+    writes that harm a node       autocommit.py, large_commits.py, schema_changes.py
+    surprises for the user        creation.py, foreign_keys.py, cascades.py, further_rows.py, ignored_pragmas.py
+    parameters                    binding.py
+    dqshell's own statements      atomic.py, own_queries.py, bulk_work.py
+"""

@@ -1,9 +1,13 @@
 """Make a block of our own statements all or nothing, whatever the state of the user's transaction is.
 
-the user has      the block                      after an exception
-no transaction    gets one, and commits it       it is rolled back, and no loss is left behind
-an open one       gets a savepoint in it         only the block is undone
-a lost one        raises TransactionLost         the loss stays, until the user ends it
+Imports and `executemany` run several statements that belong together, in `with session.atomic(write=True):`. The user
+may or may not have begun a transaction before. That may also be "lost": it has ended without the user, as in a
+failover, and statements are refused until the user rolls back (see transaction.py).
+
+    the user has      the block                      after an exception
+    no transaction    gets one, and commits it       it is rolled back; even if it was lost, the user need not roll back
+    an open one       gets a savepoint in it         only the block is undone
+    a lost one        raises TransactionLost         it stays lost, until the user ends it
 """
 
 from __future__ import annotations

@@ -1,16 +1,18 @@
 """Wrap single statements in a transaction where the server needs one.
 
-INSERT, UPDATE, DELETE: when one fails under FAIL, the rows that it changed before the failure stay. Servers from 1.18.2
-on do not commit these rows outside a transaction, and leave the database locked. So we send the statement with BEGIN
-and COMMIT in one request. If it fails, another COMMIT keeps the rows that stay.
+Outside a transaction, sending.py sends `BEGIN IMMEDIATE; INSERT ...; COMMIT` in place of `INSERT ...`. The user must
+get the same result and the same errors as without that. There are three reasons for it:
 
-These, and CREATE, DROP, ALTER, REINDEX: their size is checked before their COMMIT (see large_commits.py).
+1. When INSERT, UPDATE or DELETE fails under FAIL (as in INSERT OR FAIL), the rows that it changed before the failure
+   stay. Servers from 1.18.2 on do not commit these rows outside a transaction, and leave the database locked. So we
+   send the statement with BEGIN and COMMIT in one request. If it fails, another COMMIT keeps the rows that stay.
+2. The size of these statements, and of CREATE, DROP, ALTER and REINDEX, is checked before their COMMIT (see
+   large_commits.py).
+3. From 1.18.3 on, ROLLBACK does not undo PRAGMA delete_database, and the server crashes if the connection ends before
+   the COMMIT. So we send it in one request, too, and never inside the user's own transaction.
 
 A virtual table, such as a full-text index, writes to tables of its own during the COMMIT. That overwrites changes(),
 which the server reports only at the end of a request. So if there is such a table, the COMMIT gets its own request.
-
-PRAGMA delete_database, on servers from 1.18.3 on: ROLLBACK does not undo it, and the server crashes if the connection
-ends before the COMMIT. So we send it in one request, too, and never inside the user's own transaction.
 """
 
 from __future__ import annotations

@@ -4,13 +4,15 @@ From dqlite 1.18.2 on, an open read makes the node crash once others have writte
 program may cause one in these ways:
 
     it reads a result slowly      a thread reads the rest into a temporary file, and so the query ends
-    its transaction is idle       a thread sees to that, too; see idle_timeout.py
+    its transaction is idle       a thread rolls it back when that is due; see idle_timeout.py
     it drops a result             the rest is read at once, because the process may end at any moment afterwards
-    it ends, and still has one    `finish_all`
+    it ends with a result unread  `finish_all` reads the rest
     it drops a transaction        the connection is closed when its session is freed
 
-One thread of the process watches all sessions that hold something, and ends when there are none. The program and the
-threads never use a connection at the same time: each holds the keeper's lock.
+Each session has a `Keeper`, which does this work for it. One thread of the process polls the keepers that have an
+unread result or a transaction that may expire, and ends when there are none. The program and the threads never use a
+connection at the same time: each holds the keeper's lock. To "read on" means to store the rows that have arrived in the
+temporary file, from which the program fetches them later.
 """
 
 from __future__ import annotations
@@ -40,16 +42,17 @@ if TYPE_CHECKING:  # every run of the program ends with `finish_all`, but many n
 
 _log = Logger(__name__)
 
-_TICK_SECONDS = 0.05  # seconds between two looks at the sessions
+_TICK_SECONDS = 0.05  # seconds between two polls of the sessions
 _HEAD_START_SECONDS = 0.1  # seconds for which a program may be slower than the node
 _MAX_ROUND_SECONDS = 2.0  # seconds within which a round of reading on is over, also on a busy machine
 _PAUSE_SECONDS = 0.005  # seconds for which the program has the connection between two rounds of reading on
 
 
 class Keeper:
-    """Looks after the session with this `state`. Whoever uses the session's connection does so inside `with keeper`.
+    """The lock on one session's connection, and the background work that ends that session's open reads.
 
-    `when_free` is called once, when the outermost `with` ends.
+    Whoever uses the connection does so inside `with keeper`. `when_free` is called once, when the outermost `with`
+    ends.
     """
 
     def __init__(self, state: State, idle: IdleTransaction) -> None:
@@ -97,7 +100,7 @@ class Keeper:
         return self._depth > 1
 
     def between(self, pages: Iterator[Page]) -> Pages:
-        """The same pages. Between them, the keeper may use the connection."""
+        """Wrap the pages of a result, so that each is read under the lock, and threads can work between them."""
         return Pages(self, pages)
 
     def skip(self, pages: Iterator[Page]) -> None:
@@ -139,7 +142,7 @@ class Keeper:
 
     @property
     def is_reading(self) -> bool:
-        """Whether the session endangers its node for as long as nothing happens."""
+        """Whether the session has an open read that endangers its node: an unread result, or a snapshot."""
         return self._has_unread_results or self.idle.holds_snapshot
 
     @property
@@ -271,7 +274,7 @@ class Pages:
         return page
 
     def close(self, in_finalizer: bool = False) -> None:
-        """Nobody wants the rest."""
+        """Give up the remaining pages."""
         if not self._is_over:
             self._is_over = True
             skip = self._keeper.drop if in_finalizer else self._keeper.skip
@@ -282,7 +285,7 @@ class Pages:
 
 
 class _Watcher:
-    """The thread that looks at the keepers.
+    """The thread that polls the keepers.
 
     A session that its program has dropped may be collected as garbage, which closes its connection. But not before its
     result is read: that long, its keeper is also in `_reading`.
@@ -329,7 +332,7 @@ class _Watcher:
                 self.reset()
 
     def _look(self) -> bool:
-        """Returns whether there was a keeper to look at."""
+        """Poll each keeper once. Returns whether there was any."""
         with self._lock:
             keepers = list(self._watched)
             self._is_running = bool(keepers)

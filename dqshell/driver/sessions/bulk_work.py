@@ -1,4 +1,10 @@
-"""Define what a session needs to know of work that is more than one statement."""
+"""Define what a session needs to know of work that is more than one statement.
+
+An import sends thousands of rows in many requests. For that, it calls `session.run(insert, work)` once, with a
+`BulkWork` in place of the parameters. The session checks the INSERT as usual, and then lets `work.send` use the
+connection. If the leader hangs meanwhile, retry_rule.py uses `parts` and `continues` to judge whether the work may be
+repeated. The subclasses are in bulk/.
+"""
 
 from __future__ import annotations
 
@@ -10,14 +16,14 @@ from ..node.exchange import Patience
 
 
 class BulkWork:
-    """Replaces the parameters of a statement to do more work than one statement. Only inside a transaction.
+    """Work of several statements or requests that a session runs like one statement. Only inside a transaction.
 
     It does not report what it changes, or what remains after a failure. The caller must roll that back.
 
     The session keeps the last one. So it must not refer to the session, or a dropped session would keep its locks.
     """
 
-    requests = 1  # into which it is divided
+    requests = 1  # how many requests it takes
     updates = False  # whether it may also update rows of the table into which its statement inserts
 
     def send(self, connection: Connection, statement: Statement, reply_timeout: Callable[[], Patience]) -> None:

@@ -1,4 +1,9 @@
-"""Ask the server which other tables a DROP TABLE or a DELETE would change through their foreign keys."""
+"""Ask the server which other tables a DROP TABLE or a DELETE would change through their foreign keys.
+
+If `books` refers to `authors` with ON DELETE CASCADE, then `DROP TABLE authors` also deletes books, without a word.
+foreign_keys.py refuses or reports such statements, and asks here first: `of_drop("authors")` returns ["books"],
+provided that a book really refers to an author. Only direct children count, and the queries change nothing.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,11 @@
 """Find out which counters of changes a statement reads: in its own text, or through views, triggers and defaults.
 
-This is needed only after a counter was lost (see counters.py). Triggers that only the action of a foreign key sets off
-are not followed.
+The counters are last_insert_rowid(), changes() and total_changes(). They begin at 0 on a new connection, so after a
+failover, counters.py refuses a statement that would read one. The call need not be in the statement's text: `DELETE
+FROM books` reads a counter if a trigger on `books` stores last_insert_rowid().
+
+The schema is read only after a counter was lost. Triggers that only the action of a foreign key sets off are not
+followed.
 """
 
 from __future__ import annotations

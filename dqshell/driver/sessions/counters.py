@@ -3,12 +3,16 @@
 SQLite keeps these counters for each connection. A session replaces its connection when the leader changes, after an
 interrupt, and when a result is given up. The counters are 0 there, and a script would store that without an error.
 
+    INSERT INTO authors(name) VALUES ('Ada');                -- then the leader changes
+    INSERT INTO books(author) VALUES (last_insert_rowid());  -- would store 0, so it is refused
+
     counter               is lost if the old connection has   is right again after
     last_insert_rowid()   inserted a row that has a rowid     the next such row
     changes()             changed rows with its last write    the next INSERT, UPDATE or DELETE
     total_changes()       run any INSERT, UPDATE or DELETE    `forget`, which accepts the count of the new connection
 
-Two things of our own disturb the counters on a connection that lives: commit tokens, and a batch that is run again.
+A counter is "disturbed" if our own statements have changed it on a connection that lives: the extra row that
+exactly_once writes with each commit (its commit token), or a batch that is run again. Reading it is refused, too.
 
 A virtual table may also overwrite changes(), in the COMMIT that we add to a statement (see autocommit.py). We know the
 right value then, so nothing is refused: sending.py writes that value into a statement that asks for it.

@@ -1,8 +1,9 @@
 """Prevent databases from being created by mistake.
 
-dqlite creates a database when it is opened, and then keeps it. So if a database does not exist (see `databases`), we
-do not open it before a statement that creates something, and that SQLite on this machine accepts. Until then the
-connection is "bare", and statements are handled like this:
+dqlite creates a database when it is opened, and then keeps it. A query on the mistyped name `libary` would leave a new
+database behind. So if a database does not exist (see routing/databases.py), a session does not open it before a
+statement that creates something, and that SQLite on this machine accepts. Until then the connection is "bare", and
+statements are handled like this:
 
     statement                       action
     BEGIN, SAVEPOINT, ...; PRAGMAs  keep, and send when the database is opened
@@ -156,7 +157,7 @@ class Creation:
         assert self._link.connection is not None
         self._check_name()
         self._announce(only_if_risky=True)
-        if self._link.is_bare:  # a name that is remembered, or that of an application, was opened without a look
+        if self._link.is_bare:  # a name that is remembered, or that of an application, was opened without a check
             with Unsent(self._link.connection):
                 self._make(self._link.connection)
 
@@ -212,8 +213,9 @@ def creates(statement: Statement) -> bool:
 
 
 def _obstacle(statement: Statement, behind: Iterable[str], settings: Iterable[Statement] = ()) -> str | None:
-    """Why these statements would create nothing in an empty database, to be added to a message; None if they would.
+    """Why these statements would create nothing in an empty database; None if they would create something.
 
+    The reason is appended to "there is no database X", and is "" if that says it all.
     `settings` are the PRAGMAs before them. Dot-commands among those `behind` are skipped.
     """
     import sqlite3

@@ -1,4 +1,15 @@
-"""Record how a session's recent statements have run, such as which were quick, as evidence for the retry rule."""
+"""Record how a session's recent statements have run, such as which were quick, as evidence for the retry rule.
+
+If a leader stops answering during a statement, retry_rule.py must decide whether that statement may have hung it. This
+module keeps two records for that decision.
+
+`QuickRuns` can clear a statement. If `SELECT count(*) FROM jobs` took 3 ms a moment ago, it does not count as the cause
+now. A run counts if it had the same SQL and values, took less than a second, and ended within the last minute, and if
+the session has changed at most 200 rows since.
+
+`Changes` lists the writes of the open transaction. The next leader does not have them, so an estimate of the
+statement's work (see bound/) must add them to what that leader has.
+"""
 
 from __future__ import annotations
 
@@ -12,9 +23,9 @@ from .bulk_work import BulkWork
 _Value = TypeVar("_Value")
 
 QUICK_SECONDS = 1.0
-"""A node that needs less for a request is not missed by the others."""
+"""A request that takes less time does not block its node for so long that the other nodes notice."""
 
-_RECENT_SECONDS = 60.0  # for so long, a quick run speaks for the next one
+_RECENT_SECONDS = 60.0  # how long a quick run counts as evidence
 _MAX_RECENT_STATEMENTS = 64
 _MAX_ROWS_CHANGED_SINCE = 200  # by the session itself; more can make the same statement slow
 _MAX_KEPT_CHARACTERS = 4 << 20  # of the statements of one transaction
@@ -24,8 +35,8 @@ _MAX_KEPT_STATEMENTS = 2000
 class QuickRuns:
     """The statements that have just finished quickly, and the last batch if it has.
 
-    A run speaks for the next one only if the session has done nothing in between whose effect is unknown. A write is
-    known if its SQL has run before, as in a loop. Only its own rows can be counted, and not those of its triggers.
+    All runs are forgotten after a write whose effect is unknown, because it may have made them slow. A quick write
+    counts as known if its SQL has run before, as in a loop. Only its own rows are counted, not those of its triggers.
     """
 
     def __init__(self) -> None:

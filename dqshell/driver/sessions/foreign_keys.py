@@ -2,17 +2,20 @@
 
 Such SQL changes a table by copying its rows to a new one, and dropping the old one. With foreign keys, DROP TABLE first
 deletes all rows, and ON DELETE CASCADE then empties other tables. PRAGMA foreign_keys=OFF prevents that, but SQLite
-ignores it inside a transaction, in silence.
+ignores it inside a transaction, in silence:
 
-A statement is refused only if rows of other tables would go that have no copy, and the session shows that they should
-stay:
+    BEGIN; PRAGMA foreign_keys=OFF; CREATE TABLE new_authors(...); INSERT INTO new_authors SELECT * FROM authors;
+    DROP TABLE authors;   -- would delete all books, so it is refused
+
+sending.py calls this module before each write. A statement is refused only if other tables would lose rows of which
+the session has made no copy, and its earlier statements show that those rows should stay:
 
     DROP TABLE, DELETE      after a PRAGMA foreign_keys=OFF that this transaction has ignored
     DROP TABLE              of a table whose rows were copied to a successor: a new table that is declared much like it,
                             or any similar one if the script goes on to bring the table back
     CREATE TABLE, RENAME    that brings back a table which this transaction has copied and dropped
 
-Any other DROP TABLE that reaches other tables gives a notice, unless a question has named them.
+Any other DROP TABLE that reaches other tables gives a notice, unless the user has just confirmed that.
 """
 
 from __future__ import annotations

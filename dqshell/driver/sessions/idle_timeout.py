@@ -1,4 +1,8 @@
-"""End a transaction that is left open for too long. The first line that fits decides when:
+"""End a transaction that is left open for too long.
+
+From dqlite 1.18.2 on, an open transaction that has read holds a snapshot of the data, and the node crashes if others
+write about 33 MB meanwhile. A forgotten `BEGIN; SELECT ...` is enough. So a thread of background.py rolls such a
+transaction back. The first line that fits decides when:
 
     the user has set a limit                  after that time without a statement or a fetch, as in PostgreSQL
     it has the write lock                     never: it keeps other writers out, so it does no harm to the node
@@ -37,7 +41,7 @@ _NEEDS_NO_SNAPSHOT = (COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO)
 
 
 class IdleTransaction:
-    """Applies these rules to the transaction of the session with this `state`.
+    """Decides when the idle transaction of the session with this `state` must end, and ends it.
 
     is_attended  a person types the statements, and sees the listener's warnings
     has_fetched  set it when the program takes rows; that is cheaper than to read the clock for each

@@ -1,4 +1,8 @@
-"""Notice a PRAGMA that SQLite has accepted and ignored. For PRAGMA foreign_keys, see foreign_keys.py."""
+"""Notice a PRAGMA that SQLite has accepted and ignored. For PRAGMA foreign_keys, see foreign_keys.py.
+
+SQLite reports no error for a mistyped name, as in `PRAGMA user_versoin=3`, or for a setting that comes too late. So the
+shell and the PEP 249 interface ask here after a PRAGMA without rows, and tell the user.
+"""
 
 from __future__ import annotations
 

@@ -1,10 +1,17 @@
 """Warn, and mark the node, when a commit that may have been large has lost its leader (KEEPS_LOST_COMMITS).
 
-A node keeps the commit that brings its WAL to 1,000 pages, even if the cluster does not. No client sees the WAL, so for
-a commit of N pages the chance is N in 1,000. Nothing is said about small ones.
+From dqlite 1.18.3 on, the leader copies the commit that brings its write-ahead log (WAL) to 1,000 pages into its
+database before it is replicated. If the node loses the leadership then, it keeps data that the cluster does not have,
+and damages the others when it leads again. A restart mends that, so we set its restart marker (node/restart_marker.py).
+No client sees the WAL, so for a commit of N pages the chance is N in 1,000. Nothing is said about small ones.
 
 The size must be known beforehand, because a node that has lost the leadership answers no query. So a check goes in the
-same request as each COMMIT. It lets a small commit through. It stops a large one, whose COMMIT is then sent by itself.
+same request as each COMMIT:
+
+    SELECT 1 ... WHERE (the transaction is large); COMMIT
+
+For a small commit, the check returns nothing, and the COMMIT runs. For a large one, its row makes the server end the
+request with an error. We then know that it is large, and send the COMMIT by itself.
 
 That check compares with the size at the beginning of the transaction. Asking for it would cost a round trip each time.
 So a first check travels with the beginning, and fails only if the size that we know is out of date. It may share a
@@ -81,7 +88,7 @@ def _size_of(sql: str, params: Params) -> int:
 
 
 class LargeCommits:
-    """Commits the transactions on the connections of `link`. `is_off`: send everything as it is.
+    """Sends a session's BEGINs and COMMITs with the checks of their size. `is_off`: send everything as it is.
 
     are_dangerous  the connected node can keep a lost commit
     rows           how many rows the statements of the present transaction have reported as changed
@@ -146,7 +153,7 @@ class LargeCommits:
         return send("")
 
     def begin_with_lock(self, connection: Connection, begin: str, limit: ReplyTimeout) -> Result:
-        """The same for BEGIN IMMEDIATE."""
+        """Send the user's BEGIN IMMEDIATE, with the first check behind it."""
         self._bytes_before = connection.bytes_sent
         try:
             return connection.exec(terminated(begin) + self._first_check(), reply_timeout=limit)
@@ -159,7 +166,7 @@ class LargeCommits:
             raise
 
     def begin_without_lock(self, connection: Connection, begin: str, limit: ReplyTimeout) -> Result:
-        """The same for a plain BEGIN or a SAVEPOINT. The check comes first, so that it takes no snapshot for them."""
+        """Send a plain BEGIN or a SAVEPOINT. The first check precedes it, or the transaction would get a snapshot."""
         check = self._first_check()
         connection.foresee((ExecSql(0, check, ()), 0), (ExecSql(0, begin, ()), 0))
         requests, self._bytes_before = connection.requests, connection.bytes_sent
@@ -181,14 +188,14 @@ class LargeCommits:
         return f"SELECT ({_FAIL}) {_COUNTS} WHERE {has_more_rows} OR {has_other_size}"
 
     def _take_numbers(self, error: DatabaseError) -> bool:
-        """Returns whether the error is that of the first check."""
+        """If the error is that of the first check, store the sizes that it quotes. Returns whether it is."""
         measured = re.fullmatch(_FAILED, error.reason)
         if measured is not None:
             self._rows_before, self._pages_before = map(int, measured.groups())
         return measured is not None
 
     def begin_for_query(self, connection: Connection) -> None:
-        """The same before a write that returns rows, whose request can hold no other SQL. Raises DatabaseError."""
+        """Measure the size before a write with RETURNING, whose request can hold no check. Raises DatabaseError."""
         if self.are_dangerous:
             with Unsent(connection):
                 self._measure(connection)

@@ -1,8 +1,11 @@
 """Warn before a load that can crash its leader, and pause it after it may have done so (DIES_OF_READERS).
 
-Beside a long reader, or short ones that overlap, a node aborts once its WAL reaches the size that DIES_OF_READERS
-gives. No client sees those readers. They follow the leadership, so a load that simply went on would crash one voter
-after another.
+From dqlite 1.18.2 on, a node crashes if about 33 MB are written while another client keeps a read open, or while short
+reads overlap without a gap. No client sees those readers. They follow the leadership, so an import that simply went on
+after the crash would bring down one voter after another.
+
+So a load of more than 16 MiB gets a warning. If its leader then fails, the load waits until the cluster can tolerate
+another failure, and stops with LoadStopped if that takes too long.
 
 A load is work that goes on with the next leader by itself: an import, a restore, a script, `executemany`, and
 `run_transaction`. Only a load that has got the warning is held back, and never a single statement.
@@ -45,7 +48,7 @@ class LoadStopped(TimedOut):
 
 
 class Load:
-    """What the session that has this `link` is loading. Nothing counts unless it `is_running`."""
+    """Tracks the size of the load that one session is running, and the failure of its leader, while it `is_running`."""
 
     def __init__(self, link: Link) -> None:
         self.is_running = False
@@ -110,9 +113,10 @@ class Load:
         self._bytes_sent = 0
 
     def lost(self, error: DatabaseError, was_idle: bool) -> None:
-        """The connection has failed. A node that has said why, as in a transfer, is alive.
+        """The connection has failed. Record its node as failed, unless the cause is harmless.
 
-        One that has closed an idle connection was stopped in order if another leads already, as after a drain.
+        A node that has answered with an error, as in a transfer, is alive. One that has closed an idle connection was
+        shut down on purpose if another node leads already, as after a drain.
         """
         link = self._link
         has_answered = error.code is not None or isinstance(error, NotLeader)
@@ -127,7 +131,7 @@ class Load:
         return self.is_running and bool(self._failed) and self._has_warned and self._size > LARGE_LOAD_BYTES
 
     def stopped_by(self, error: Error) -> None:
-        """If it ends before it could `wait`, as when no leader is left, the error does not name the likely cause."""
+        """Name the likely cause in a warning if the load ends before it could `wait`, as when no leader is left."""
         is_loss = error.exit_code in (ExitCode.NO_LEADER, ExitCode.NOT_APPLIED, ExitCode.UNKNOWN)
         if is_loss and self.must_wait and not self._has_named_cause:
             self._has_named_cause = True

@@ -1,8 +1,12 @@
 """Estimate how much others write while a transaction of ours holds a snapshot.
 
-The node crashes once they have written too many pages (see releases.DIES_OF_READERS). No request shows how many they
-have written. A second connection sees only how the size of the database changes, and whether anybody has committed
-since its last look. All sessions of a process share that connection, but each transaction counts for itself.
+From dqlite 1.18.2 on, a node crashes if about 8,000 pages are written while a transaction keeps reading an older state
+(see releases.DIES_OF_READERS). idle_timeout.py ends our transaction before that, and asks here how near the danger is.
+
+No request shows how many pages were written. So a second connection polls the size of the database, and whether anybody
+has committed since the last poll (or "look"). Growth by 7,000 pages counts as writing "much". Growth by 4,000 pages, or
+frequent commits, count as writing "steadily". All sessions of a process share that connection, but each transaction
+counts for itself.
 """
 
 from __future__ import annotations
@@ -27,11 +31,11 @@ _log = Logger(__name__)
 
 _VERSION_AND_SIZE_QUERY = """SELECT data_version, page_count - freelist_count
     FROM pragma_data_version, pragma_page_count, pragma_freelist_count"""
-_POLL_SECONDS = 0.05  # seconds between two looks; a quick writer needs ten of them to end the node
+_POLL_SECONDS = 0.05  # seconds between two polls; a quick writer needs ten of them to crash the node
 
 _MAX_GROWTH_PAGES = 7000  # pages of growth; the WAL may have had 1,000 before
-_STEADY_WRITING_PAGES = 4000  # half of what ends the node
-_STEADY_WRITING_LOOKS = 50  # looks that have found a commit
+_STEADY_WRITING_PAGES = 4000  # half of what crashes the node
+_STEADY_WRITING_LOOKS = 50  # polls that have found a commit
 # An UPDATE can write the whole database without changing its size. So a few commits in a short time count as steady
 # writing, too, if the database is large enough for them to have written this many pages.
 _BURST_LOOKS, _BURST_SECONDS, _BURST_PAGES = 3, 10.0, 2500
@@ -50,7 +54,7 @@ class _Place(NamedTuple):
 
 
 class OtherWriters:
-    """What was seen of other writers.
+    """What the polls have shown of other writers during one transaction.
 
     write_much      the database has grown by so much that the node is certainly in danger
     write_steadily  they commit so often, or have added so much, that it may be
@@ -63,16 +67,16 @@ class OtherWriters:
         self.wrote_after = 0.0
         self._last_look: tuple[float, int, int] | None = None
         self._growth = 0
-        self._series = 0  # looks that have found a commit since the last pause of _SERIES_GAP_SECONDS
+        self._series = 0  # polls that have found a commit since the last pause of _SERIES_GAP_SECONDS
         self._commits: deque[float] = deque(maxlen=_STEADY_WRITING_LOOKS)  # when they were seen
 
     def watch(self, link: Link, node: str) -> None:
-        """Look from a thread, for as long as anybody keeps this object."""
+        """Poll from a thread, for as long as anybody keeps this object."""
         ids = frozenset(member.id for member in link.members)
         _watches.add(self, _Place(node, link.database, ids, repr(link.network.via.routes)), link.network)
 
     def see(self, now: float, version: int, pages: int) -> None:
-        """Take note of a look that began at the time `now`."""
+        """Take note of a poll that began at the time `now`."""
         then, old_version, old_pages = self._last_look or (now, version, pages)
         self._last_look = now, version, pages
         if version == old_version:
@@ -97,7 +101,7 @@ class OtherWriters:
 
 
 class _Watches:
-    """The threads that look, one for each database. Each ends when nobody keeps one of its OtherWriters any more."""
+    """The threads that poll, one for each database. Each ends when nobody keeps one of its OtherWriters any more."""
 
     def __init__(self) -> None:
         self.reset()
@@ -132,7 +136,7 @@ class _Watches:
             self._give_up(place, error)
 
     def _look(self, place: _Place, connection: Connection) -> bool:
-        """Returns whether anybody has wanted it."""
+        """Poll once. Returns False, without a poll, if no OtherWriters is left for this place."""
         with self._lock:
             served = list(self._served[place])
             if not served:

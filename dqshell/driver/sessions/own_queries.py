@@ -1,5 +1,8 @@
 """Run queries of our own before the user's statement, in one round trip, and leave the transaction as it was.
 
+Before it sends a DELETE or a slow query, the prompt may inspect the schema or count rows, to ask the user for
+confirmation. That must not change what happens to the user's transaction.
+
 The first read of a transaction gives it a snapshot, and its first write then fails if another client has committed in
 between. So if the user has not read or written anything yet, the queries are followed by ROLLBACK and by the statements
 that began the transaction. A second connection would avoid the snapshot, too, but it would cost more round trips, and

@@ -1,15 +1,16 @@
 """Decide whether work whose node has failed may be retried on the next leader. Every retry is checked here.
 
 outcome.py makes sure that nothing is applied twice. This module makes sure that a statement which may have hung its
-node is never sent to the next leader, because a cluster of three does not survive the loss of a second node.
+node, such as a join of two huge tables, is never sent to the next leader. A cluster of three does not survive the loss
+of a second node. The statement that a node had when it fell silent is called the "suspect".
 
-First, what was seen counts. A statement is no suspect if
+A statement is cleared without further checks if
 
     - the node has answered it, even with an error, or answers again;
     - the node has closed the connection at once, or its machine has never acknowledged the request;
     - the same statement, or the batch before it, has just finished quickly (see evidence.py).
 
-Otherwise it goes on only if an upper bound of its work is small (see bound/). What has no bound counts as long.
+Otherwise it is retried only if an upper bound of its work is small (see bound/). What has no bound counts as long.
 A crash is for node/crashes.py to judge, unless the guards against crashes were off (`unsafe`).
 
 A large load can end a node although each of its statements is harmless. That is not the fault of the load alone, so it
@@ -49,7 +50,7 @@ _MAX_LOST_CONNECTIONS = 2  # connections that may die during it; the second is n
 
 @dataclass
 class Suspect:
-    """What `node` had when it stopped answering, without the statements that are known to be quick.
+    """The statements that may have hung `node`: those that it had when it stopped answering, except known quick ones.
 
     parts       the SQL of the statement, or of each one in a batch, with how often it was to run
     params      the values of a single statement
@@ -67,7 +68,7 @@ class Suspect:
 
 
 class RetryRule:
-    """Judges the statements of the session that has this `link`. `suspect` is the latest one that needs it.
+    """Decides for one session whether a failed statement may be sent again. `suspect` is the latest one in question.
 
     `had_changes` always says whether the transaction of a statement had changes before it.
     """

@@ -8,6 +8,9 @@ was not is run on the next leader, but only if the cluster caused the failure.
       outcome.py        has the rules: what an error means, and whether another attempt is safe
       retry_rule.py     forbids another attempt if the statement may have stopped its node
       settling.py       applies them after the last attempt, and brings the session's state up to date
+
+For example, if an INSERT is refused because its node has lost the leadership, it is sent to the next leader. If the
+connection breaks after it was sent, the caller gets OutcomeUnknown. `Session.run` makes one `Run` for each statement.
 """
 
 from __future__ import annotations

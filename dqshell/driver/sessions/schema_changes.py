@@ -1,8 +1,13 @@
 """Let our own commands ALTER and DROP without making a database look as if it had been vacuumed.
 
-Such a database can no longer be copied from followers (see quirks/shrinking.py). We know that our own change is no
-VACUUM. So if there was none before, we advance the schema's version to the next one that says so. Setting it back
-instead would make other connections trust a schema that they have cached earlier.
+From dqlite 1.18.3 on, a node can crash when it copies a database for a backup after a VACUUM. dqshell rules a VACUUM
+out if the schema version equals the number of tables, indexes and other objects, apart from a multiple of 2**20 (see
+quirks/shrinking.py). But ALTER and DROP also break that equality, and the database could then no longer be copied from
+followers.
+
+`import` and `restore` know that their own change is no VACUUM. So if there was none before, they advance the version to
+the next one that says so. With 5 objects at version 5, a DROP leaves 4 objects at version 6, and we set 2**20 + 4.
+Setting it back to 4 would make other connections trust a schema that they have cached earlier.
 """
 
 from __future__ import annotations
@@ -30,6 +35,7 @@ def keeping_copies_safe(session: Session) -> Iterator[None]:
 
 
 def _may_expire(session: Session) -> bool:
+    """Whether the schema version rules a VACUUM out, on a server where that matters."""
     if not session.kind.may(CRASHES_ON_DUMP):
         return False
     return Shape.from_row(session.run(SchemaQuery(SHAPE)).fetchall()[0]).was_never_vacuumed

@@ -1,5 +1,8 @@
 """Make one attempt to run a statement on one connection.
 
+run.py calls `attempt` for each leader that it tries. The work-arounds for the flaws of servers meet here, so a plain
+`INSERT ...` may be preceded by queries about the schema, and be sent as `BEGIN IMMEDIATE; INSERT ...; COMMIT`.
+
     attempt
       _prepare            refuse what would crash the server, and ask it what must be known before
       _send_wrapped       add the transaction or the commit token that the statement needs
@@ -76,7 +79,7 @@ class Sender:
     """Sends one statement, as often as `attempt` is called. For the last arguments, see Session.run.
 
     statement       as it is sent; it may have the values of its parameters, or that of changes(), written into it
-    once            has the tokens of writes that must be applied exactly once; None if that is off
+    once            adds the commit tokens of exactly_once (see exactly_once/); None if that is off
     had_changes     whether its transaction had changes before it
     phase           how far the present attempt has come
     was_sent_ahead  the statement is a query that was sent along with another, so the next attempt only reads

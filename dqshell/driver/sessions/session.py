@@ -1,4 +1,15 @@
-"""Run statements on a cluster, whichever node leads it."""
+"""Run statements on a cluster, whichever node leads it.
+
+A `Session` is what the shell and the PEP 249 interface run the user's SQL through. It finds the leader, connects again
+after a failover, and repeats a statement only if that is certainly safe. Each error says what became of its statement.
+
+    with Session(["10.0.0.1:9001", "10.0.0.2:9001"], "library") as session:
+        rows = session.run("SELECT title FROM books WHERE id = ?", [7]).fetchall()
+        session.confirm()  # raises Outdated unless a majority confirms that the read was not stale
+
+This class mostly wires the parts together. run.py runs a statement, state.py holds all that ends with a connection, and
+routing/link.py keeps the connection. Background threads use it, too, so each use takes the lock of `keeper`.
+"""
 
 from __future__ import annotations
 
@@ -141,7 +152,7 @@ class Session:
 
     @property
     def kind(self) -> Releases:
-        """The kind of the server that answered last."""
+        """The range of releases that the last leader may run."""
         return self._state.link.kind
 
     @property

@@ -1,4 +1,16 @@
-"""Decide the outcome of a statement that has failed or was interrupted, and bring the session's state up to date."""
+"""Decide the outcome of a statement that has failed or was interrupted, and bring the session's state up to date.
+
+run.py turns to this module when an attempt has failed. outcome.py has the rules for what an error means; this module
+applies them, adds advice, and asks the server what the error alone does not tell:
+
+    after                              it finds out
+    an error inside a transaction      whether the transaction is still open; a full disk, for example, can end it
+    a violated constraint              whether some rows stay, as with INSERT OR FAIL
+    an unanswered COMMIT with a token  whether it was applied, from the next leader (only with exactly_once)
+    Ctrl-C                             whether the statement may have been committed, from how far it had come
+
+A "verdict" is the error that the caller gets in the end. Its `outcome` is applied, not applied, or unknown.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +56,7 @@ _STOPPED_WAITING = "interrupted while waiting for the answer"
 
 
 class Settlement:
-    """Settles the statement that `sender` sends."""
+    """Works out the final error, with its outcome, for the failed or interrupted statement that `sender` sends."""
 
     def __init__(self, state: State, sender: Sender, attempts: Attempts) -> None:
         self._attempts = attempts
@@ -127,7 +139,11 @@ class Settlement:
             self._state.transaction.ended()
 
     def _check_still_open(self, connection: Connection, surprise: str, quietly: bool) -> None:
-        """Ask the server. After a `surprise`, refuse what follows, because it was meant for the transaction."""
+        """Ask the server whether the transaction is still open.
+
+        `surprise` is the error's message if the user cannot expect it to end a transaction. The statements that follow
+        are then refused, because they were meant for that transaction.
+        """
         state = self._state
         try:
             if partial_effects.is_open(connection):

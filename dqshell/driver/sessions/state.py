@@ -1,4 +1,13 @@
-"""Hold the connection of a session, and all state that is lost when that connection closes."""
+"""Hold the connection of a session, and all state that is lost when that connection closes.
+
+A session outlives its connections, but the server keeps the transaction, temporary tables and counters such as
+last_insert_rowid() for one connection only. If the session went on after a failover as if nothing had happened, the
+second half of a transaction would be applied without the first. So `State.drop` tells each part that the connection has
+ended, and `State.ready` prepares them for the next one. The other files of sessions/ share this object.
+
+It also tracks whether reads may be stale. A read is "confirmed" once a majority of the voters has named its node as the
+leader. Asking them is called a "vote" (see routing/stale_reads.py).
+"""
 
 from __future__ import annotations
 
@@ -107,7 +116,7 @@ class State:
                 connection.is_checking = False
 
     def _check_after_pause(self, connection: Connection) -> None:
-        """The members are asked for first, because a node still knows them if it leads no longer."""
+        """Check that the node still leads. Ask for the members first, because even a former leader knows them."""
         # A read inside a transaction could make it impossible to write later.
         may_read = not (self.transaction.is_open or self.link.is_bare)
         question = QuerySql(0, SCHEMA_VERSION) if may_read else Leader()
@@ -174,7 +183,7 @@ class State:
         return VOTE_BEFORE_READ_SECONDS + 4 * self.link.delay
 
     def has_read(self, is_confirmed: bool, seconds: float) -> None:
-        """The first rows have arrived, `seconds` after they were requested."""
+        """Record whether a read still needs a check. Its first rows arrived `seconds` after they were requested."""
         is_quick = seconds < QUICK_ANSWER_SECONDS + 2 * self.link.delay
         if not (is_confirmed and is_quick):
             self.reads.unconfirmed = True

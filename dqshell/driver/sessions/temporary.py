@@ -1,4 +1,10 @@
-"""Track temporary objects and attached databases, and refuse statements after they were lost with their connection."""
+"""Track temporary objects and attached databases, and refuse statements after they were lost with their connection.
+
+They exist only on one connection, so a failover ends them. A session checks each statement here, to prevent this:
+
+    CREATE TEMP TABLE books AS SELECT * FROM main.books;   -- then the leader changes
+    DELETE FROM books;                                     -- would empty the permanent table
+"""
 
 from __future__ import annotations
 

@@ -5,6 +5,10 @@ without its user. It is then *lost*, and every statement is refused, because the
 applied without the first. Only the code that began the transaction may leave that state. Our own code uses atomic.py
 for that.
 
+    BEGIN; UPDATE accounts ...;   -- OPEN; then the leader fails: CUT_OFF
+    UPDATE accounts ...;          -- refused with TransactionLost
+    ROLLBACK;                     -- NONE, and statements run again
+
 There are two questions, which must not be confused:
 
     in_progress  Does the user count on a transaction? Ask this to decide whether work is a part of it.

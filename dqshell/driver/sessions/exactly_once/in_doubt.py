@@ -1,4 +1,15 @@
-"""Find out the outcome of in-doubt transactions: those of this session, and those that earlier sessions have left."""
+"""Find out the outcome of in-doubt transactions: those of this session, and those that earlier sessions have left.
+
+A "doubt" is the record of a transaction whose COMMIT had no answer. With exactly_once, that transaction has also
+written its number, the commit token, into a table. To "settle" the doubt is to ask a leader about that token, in a way
+that also keeps a late COMMIT from being applied (see token.py). That is tried at three times:
+
+    Doubts.settle     at once, while the statement waits for the next leader
+    Doubts.look_back  on each later connection, also for the doubts that earlier sessions have left in the journal
+    settle_later      by `dqshell settle`
+
+The journal is a folder on this machine (see journal.py). A doubt is stored there before the first attempt.
+"""
 
 from __future__ import annotations
 

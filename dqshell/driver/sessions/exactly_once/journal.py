@@ -1,4 +1,10 @@
-"""Store in-doubt transactions until their outcome is known. Each has its own file, which is written atomically."""
+"""Store in-doubt transactions until their outcome is known. Each has its own file, which is written atomically.
+
+If the answer to a COMMIT is lost, and no leader can be reached, the process may end without knowing the outcome. With
+exactly_once, the transaction has written a commit token, from which a leader can tell that later (see token.py). So
+in_doubt.py stores the token and its cluster here, as SESSION-NUMBER.json. `dqshell settle`, or the next session with
+exactly_once, finds the outcome and removes the file.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +22,7 @@ _SUFFIX = ".json"
 
 
 class Doubt:
-    """A transaction whose COMMIT had no answer.
+    """The record of an in-doubt transaction: one whose COMMIT had no answer.
 
     token      its commit token
     statement  COMMIT, or the SQL of a single statement

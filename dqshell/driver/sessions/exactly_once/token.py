@@ -1,11 +1,14 @@
-"""Commit tokens: marks in the user's database that are committed with a transaction, and so tell whether it was
-applied.
+"""Write and check commit tokens: numbers that are committed with a transaction, and so tell whether it was applied.
 
 Each session has a row in a small table, which holds the number of its last transaction. Each transaction that may write
 also writes its own number there. If its COMMIT has no answer, we *claim* the number with a separate write. Either the
 row already has the number: then the transaction was applied. Or the claim takes the number: then the transaction was
 not applied and never will be, however late its COMMIT arrives. docs/internals/exactly-once-proof.md explains why that
 is certain.
+
+    the row has    the claim of number 8 finds that    and leaves
+    8              transaction 8 was applied           8
+    7              it was not applied                  8, so transaction 8 fails if it still arrives
 
 Every claim changes its row. So when it is answered, it has passed through the present leader and a majority; a node
 that has fallen behind cannot answer it. The result is final. If the answer to the claim is lost, it can be repeated.

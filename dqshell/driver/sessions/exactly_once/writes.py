@@ -1,4 +1,15 @@
-"""Add transactions and commit tokens to a session's writes, so that each is applied exactly once."""
+"""Add transactions and commit tokens to a session's writes, so that each is applied exactly once.
+
+If the answer to a COMMIT is lost, the client cannot tell whether the transaction was applied. So with exactly_once,
+each transaction also writes its number, the commit token, into the session's row of the table dqshell_sessions (see
+token.py). sending.py hands the statements that commit to this module, which sends:
+
+    for a single INSERT    BEGIN IMMEDIATE; (write the token); INSERT ...; COMMIT
+    for the user's COMMIT  (write the token); COMMIT
+
+Until the answer arrives, the transaction is `in_doubt`. If none arrives, `settle` asks the next leader about the token
+(see in_doubt.py). A "doubt" is the record of such a transaction.
+"""
 
 from __future__ import annotations
 
