@@ -1,4 +1,14 @@
-"""Insert the rows of one batch inside a transaction, and find those among them that cannot be inserted."""
+"""Insert the rows of one batch inside a transaction, and find those among them that cannot be inserted.
+
+A batch is a list of packs, and a pack is the rows of one INSERT (see pack.py). If an INSERT of 100 rows violates a
+constraint, the server does not say which row is bad. So insert.py first sends a batch without precautions. If that
+fails, it sends the rows again as a "careful" insert: each INSERT gets a savepoint, and one that fails is rolled back
+and tried in halves. For a pack of 8 rows, of which the sixth is bad:
+
+    1-8 fails, 1-4 is inserted, 5-8 fails, 5-6 fails, 5 is inserted, 6 is rejected, 7-8 is inserted
+
+After a pack in which more than a quarter of the rows were bad, the next pack is tried row by row.
+"""
 
 from __future__ import annotations
 
@@ -69,7 +79,7 @@ class BadRow(Exception):
 
 
 class InsertStatement(BulkWork):
-    """The INSERT statement for any number of rows, up to `most`."""
+    """The INSERT statement for any number of rows, up to `most`. For the arguments, see Bulk in insert.py."""
 
     def __init__(
         self,

@@ -1,8 +1,15 @@
 """Insert many rows into one table, each exactly once.
 
+One request and one commit for each row would make `import`, `restore` and `executemany` slow. So `Bulk` collects rows
+into packs, which are the rows of one INSERT, and packs into batches, each of which is one transaction. With 5 short
+columns, a pack has 51 rows, and a batch 10,000.
+
 Rows are bound to a prepared INSERT, as many as 255 parameters allow. A batch is sent only when it is complete, so other
 writers wait no longer than necessary. It is kept until its COMMIT is confirmed. If the leadership moves before that,
 the batch is sent again to the next leader.
+
+If a row violates a constraint, the batch is rolled back. It is then sent again in small, "careful" transactions, which
+find the bad rows (see batch.py).
 """
 
 from __future__ import annotations
@@ -277,7 +284,7 @@ class Bulk:
         except IntegrityError as error:  # of the COMMIT
             if batch.check or not self._references:
                 raise BadRow(error) from None
-            # Committing its halves would part rows from their parents.
+            # Committing the batch in halves would separate rows from their parents.
             batch.check = partial(self._refuse_orphans, error)
             self._attempt(batch, careful)
         else:

@@ -1,5 +1,10 @@
 """Decide whether one INSERT of several rows certainly does the same as one INSERT for each row.
 
+`executemany` and scripts are much faster if they send the second line in place of the first:
+
+    INSERT INTO t VALUES (1); INSERT INTO t VALUES (2);
+    INSERT INTO t VALUES (1), (2);
+
 The two differ wherever the end of a statement matters:
 
 - changes() and total_changes() count only finished statements, and a default or a trigger may call them;

@@ -1,8 +1,8 @@
 """Insert the rows that a table lacks, and update or skip those that it has.
 
-SQLite's upsert cannot do this job. It first builds a whole new row, so a row of only `id` and `price` fails at any
-other column that is NOT NULL. It also fires BEFORE INSERT triggers and uses up an AUTOINCREMENT number for each update,
-and does not tell how many rows were new.
+This is for `import --on-conflict`. SQLite's upsert cannot do the job. It first builds a whole new row, so a row of only
+`id` and `price` fails at any other column that is NOT NULL. It also fires BEFORE INSERT triggers and uses up an
+AUTOINCREMENT number for each update, and does not tell how many rows were new.
 
 So the rows go into a temporary table, whose trigger does the work for one row after another:
 
@@ -12,6 +12,9 @@ So the rows go into a temporary table, whose trigger does the work for one row a
 
 Only a new row gets past the trigger. So the server's count of inserted rows is that of the new ones. Whatever else the
 steps have to tell, they `note` in a second temporary table.
+
+A "place" is the position of a column in a row. A "lookalike" is a second value that a field of a file may stand for:
+`export` writes both the number 1 and the text '1' as 1 in CSV. It is sent in a further column beside the value.
 """
 
 from __future__ import annotations
@@ -41,9 +44,9 @@ class Merge(NamedTuple):
     columns  those that the rows have values for
     updated  those of them that may be set in an existing row
     steps    returns the statements of the trigger, which get the values from `incoming_value`. It is given the places
-             that have been DEFAULT in all rows so far: to set such a column to itself would fire its triggers. It is
-             also given those that have had lookalikes (see Pack), which the statements get from `incoming_lookalike`,
-             and those of them in which a lookalike was a blob or an empty text
+             1. that have been DEFAULT in all rows so far: to set such a column to itself would fire its triggers;
+             2. that have had lookalikes, which the statements get from `incoming_lookalike`;
+             3. in which a lookalike was a blob or an empty text
     notes    collects the words that these statements `note`
 
     `may_try_insert`: a plain INSERT either does the same as the steps, or fails and leaves no trace, as long as
@@ -124,13 +127,13 @@ class MergeStatement(InsertStatement):
 
     @property
     def _incoming(self) -> str:
-        """The name of the temporary table. Other steps get another one."""
+        """The name of the temporary table. It changes whenever the trigger needs other steps."""
         return f"{_INCOMING}_{len(self._unused)}_{len(self._ambiguous)}_{len(self._odd)}"
 
     def _send_literals(
         self, connection: Connection, sql: str, pack: Pack, reply_timeout: Callable[[], Patience]
     ) -> Result:
-        """They go through a second table, or the server would compile the whole trigger anew for each pack."""
+        """Send values as literals. A second table takes them, or the server would compile the trigger for each pack."""
         name = self._incoming
         if not sql.startswith(f"INSERT INTO {name} "):
             return super()._send_literals(connection, sql, pack, reply_timeout)

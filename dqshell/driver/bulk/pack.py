@@ -1,4 +1,15 @@
-"""Group rows for one statement, and statements for one batch. They are kept until they are known to be applied."""
+"""Group rows for one statement, and statements for one request.
+
+A request costs a server much more than a row, so loads send many rows at once. They keep these groups until they are
+known to be applied, because a group must be sent again after a failover, or in parts to find a bad row.
+
+    Pack        the rows of one INSERT, as a flat list: (1, 'a') and (2, 'b') are [1, 'a', 2, 'b'], with the width 2
+    JoinedPack  the same as bytes from a file, b"1,a,2,b", which `import` encodes without a Python value for each field
+    OneRequest  several whole statements of a script
+
+A "place" is a position, counted from 0. A "lookalike" is a second value that a field of a file may stand for, such as
+the number 1 beside the text '1'. Only `import --on-conflict` has those (see merge.py).
+"""
 
 from __future__ import annotations
 

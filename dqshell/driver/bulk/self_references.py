@@ -1,7 +1,8 @@
 """Insert a batch into a table that refers to itself, although a row may come before the one that it refers to.
 
-If the order of the file fails, the parents go first. Rows that refer to each other in a cycle go into one statement,
-because SQLite checks foreign keys at its end.
+A file may list the employee (id 1, boss 2) before that boss (id 2), and inserting the child before its parent violates
+the foreign key. So if the order of the file fails, `Bulk` (insert.py) uses this module to insert the parents first.
+Rows that refer to each other in a cycle go into one statement, because SQLite checks foreign keys at its end.
 
 PRAGMA defer_foreign_keys would be simpler. But while one parent is missing, SQLite searches for the children of each
 new row. Without an index, one orphan then makes a batch hold the write lock for minutes, and its COMMIT names no row.
@@ -80,7 +81,7 @@ class ParentsFirstBatch(Batch):
         parents = [[parent for parent in of_row if parent < count] for of_row in self._parents[:count]]
         with self._session.atomic(write=True) as block:
             for rows in _statements(parents, self._insert):
-                self._insert.is_bad = False  # to try the rows one by one would part those of a cycle
+                self._insert.is_bad = False  # to try the rows one by one would split a cycle
                 part = Batch(self._session, self._insert, [self._pack_of(rows)], self._stops)
                 part.check = self.check
                 part.insert(careful=True)
@@ -125,7 +126,7 @@ def _keys(row: Row, places: Sequence[int]) -> list[tuple[str, ...]]:
 
 
 def _statements(parents: Sequence[Sequence[int]], insert: InsertStatement) -> Iterator[list[int]]:
-    """The rows for each statement. A cycle gets one of its own, so that the search for a bad row does not part it."""
+    """The rows for each statement. A cycle gets one of its own, so that the search for a bad row does not split it."""
     largest_cycle = min(_MAX_CYCLE_ROWS, _MAX_CYCLE_VALUES // insert.width)
     singles: list[int] = []
     for group in _groups(parents, largest_cycle):

@@ -1,4 +1,10 @@
-"""Offer a session through Python's database API (PEP 249), as the module sqlite3 does."""
+"""Offer a session through Python's database API (PEP 249), as the module sqlite3 does.
+
+connecting.py has `connect`, which returns the connection of connection.py, where the cursors are, too. They use
+adapting.py for parameters, fetching.py for rows, and executemany.py for many rows at once. transactions.py repeats a
+transaction after a failover. Unlike in sqlite3, even a query begins a transaction by default; overlapping.py and
+postponed_pragma.py deal with two consequences of that.
+"""
 
 from .connecting import connect
 from .connection import Connection as DatabaseConnection

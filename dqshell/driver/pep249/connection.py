@@ -73,7 +73,7 @@ _BEGIN_NO_TRANSACTION = frozenset(("", "PRAGMA", "VACUUM", "ATTACH", "DETACH"))
 class Connection:
     """A connection of PEP 249, as `connect` returns it. Use it from one thread at a time.
 
-    session       can do what PEP 249 does not know
+    session       the Session below it, for features that PEP 249 lacks
     row_factory   what new cursors get as their `row_factory`
     text_factory  makes each text of a result from its bytes
     """
@@ -87,7 +87,7 @@ class Connection:
         self.session = session
         self.row_factory: RowFactory | None = None
         self.text_factory: Callable[[bytes], Any] = str
-        self.is_supervised = False  # run_transaction ends the transaction, and nobody else
+        self.is_supervised = False  # whether run_transaction is running, and so alone may end the transaction
         self.has_only_read = False  # a query has begun the open transaction, and only queries have followed
         self._autocommit = autocommit
         self._begin = begin  # the setting: "deferred", "immediate" or "sqlite3"

@@ -1,4 +1,13 @@
-"""Run a statement for many rows of parameters. An INSERT takes many rows at a time if that means the same."""
+"""Run a statement for many rows of parameters. An INSERT takes many rows at a time if that means the same.
+
+This is the work behind `Cursor.executemany`. For 300 rows, `INSERT INTO t VALUES (?, ?)` is sent as `INSERT INTO t
+VALUES (?,?),(?,?),...` with up to 127 rows each, through bulk/insert.py. bulk/joining.py decides whether rows may be
+joined like that. The last row goes alone, so that changes() then returns what it would in sqlite3. UPDATE and DELETE
+run once for each row.
+
+Outside a transaction, an error can come after some rows were committed. `after_changes` adds that to the error, so that
+the program does not repeat all rows.
+"""
 
 from __future__ import annotations
 

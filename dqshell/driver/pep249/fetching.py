@@ -1,4 +1,9 @@
-"""Hold the rows of a result until a cursor fetches them, and give them the form that the program has chosen."""
+"""Hold the rows of a result until a cursor fetches them, and give them the form that the program has chosen.
+
+Rows normally arrive from the node as the cursor fetches them. But a node sends one result at a time, so before another
+statement, connection.py calls `receive`, which reads the rest into memory. `row_maker` applies sqlite3's `row_factory`
+and `text_factory`.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +24,7 @@ Values = tuple[Value, ...]
 
 
 class Unfetched:
-    """The rows of a result that are `left`. If nobody wants them any more, they are not kept."""
+    """The rows of a result that were not fetched yet. `left` iterates over them. Unwanted ones are not kept."""
 
     __slots__ = ("_pages", "is_wanted", "left")
 
@@ -29,13 +34,13 @@ class Unfetched:
         self.is_wanted = True
 
     def discard(self, in_finalizer: bool = False) -> None:
-        """Nobody wants them any more. If the node must not wait for that, read them now."""
+        """Give the rows up. If an open query endangers this node, they are read to their end now."""
         self.is_wanted = False
         if isinstance(self._pages, Pages):
             self._pages.close(in_finalizer)
 
     def receive(self) -> None:
-        """Receive all of them, so that the node can answer something else. An error is raised when it is fetched."""
+        """Read all rows, so that the node can answer something else. A failure is raised when a fetch reaches it."""
         rows: list[Values] = []
         try:
             if self.is_wanted:

@@ -1,6 +1,11 @@
 """Warn once if the transactions that queries begin overlap without a gap, as those of a thread pool do.
 
-For the node, they are one long reader (releases.DIES_OF_READERS). None of them is idle, so no idle rule ends them.
+By default, even a query begins a transaction, which lasts until the program commits or rolls back. From dqlite 1.18.2
+on, a node makes no checkpoint while any transaction reads, and crashes if about 33 MB are written meanwhile
+(releases.DIES_OF_READERS). If thread B begins before A ends, and C before B ends, the node sees one long reader. None
+of these transactions is idle, so the idle timeout does not end them.
+
+connection.py reports each such transaction here. The warning comes when 20 in a row have overlapped another one.
 """
 
 from __future__ import annotations

@@ -1,8 +1,13 @@
 """Let PRAGMA foreign_keys work after queries, as it does in sqlite3, without weakening their transaction.
 
-SQLite ignores that PRAGMA inside a transaction. In sqlite3, a query begins none; in our PEP 249 interface it does. The
-setting only concerns writes, so it waits for the first one. Then the transaction, which has only read, is replaced by a
-new one. That goes on only if it sees the same data, just as the old one could have written only then.
+SQLite ignores that PRAGMA inside a transaction. In sqlite3, a query begins none; in our PEP 249 interface it does:
+
+    SELECT ...                  begins a transaction
+    PRAGMA foreign_keys=OFF     would be ignored, so connection.py postpones it
+    DROP TABLE authors          before this, we end the transaction, set the PRAGMA, and begin another
+
+The setting only concerns writes, so it can wait for the first one. If another client has written since the query, the
+write gets BusySnapshot, as it would have in the old transaction.
 """
 
 from __future__ import annotations
