@@ -42,13 +42,13 @@ _LOST = "the node is idle, so the network has lost the answer"
 def find_loss(dial: Dial, step: float, address: str, awaited: Awaited) -> str:
     """What the network has lost; "" if the node may still be working. Takes `step` seconds, or a few times that."""
     seconds = max(step, _MIN_WATCH_SECONDS)
-    loss = _SecondLook(partial(Connection.connect, address, seconds, dial), awaited, seconds).find_loss()
+    loss = _NetworkTest(partial(Connection.connect, address, seconds, dial), awaited, seconds).find_loss()
     _log.info("tested the network to %s on new connections: %s", address, loss or "no loss was found")
     return loss
 
 
 @dataclass(frozen=True)
-class _SecondLook:
+class _NetworkTest:
     """A test of the network to the node that `connect` reaches. It takes `seconds`, and uses only new connections."""
 
     connect: Callable[[], Connection]

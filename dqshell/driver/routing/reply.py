@@ -106,13 +106,13 @@ class ReplyTimeout:
         if silent:
             self._listener.pausing()  # so that the rows so far are shown
         if silent >= step:
-            self._look_around(silent)
+            self._check_for_new_leader(silent)
             return min(step, _CHECK_INTERVAL_SECONDS)
         if silent < _MAX_REPORTED_PAUSES * _PAUSE_SECONDS:
             return min(step - silent, _PAUSE_SECONDS)
         return step - silent
 
-    def _look_around(self, silent: float) -> None:
+    def _check_for_new_leader(self, silent: float) -> None:
         """Raise NoAnswer if another node leads by now. Otherwise, tell the user that the wait goes on."""
         link = self._link
         node = link.address

@@ -26,7 +26,7 @@ from .session import Session
 @contextmanager
 def keeping_copies_safe(session: Session) -> Iterator[None]:
     """Use it around changes of the schema, inside a transaction. Raises Error."""
-    was_safe = _may_expire(session)
+    was_safe = _rules_out_vacuum(session)
     yield
     if was_safe:
         [row] = session.run(SchemaQuery(SHAPE)).fetchall()
@@ -34,7 +34,7 @@ def keeping_copies_safe(session: Session) -> Iterator[None]:
             session.run(f"PRAGMA schema_version={next_unvacuumed_version(row)}")
 
 
-def _may_expire(session: Session) -> bool:
+def _rules_out_vacuum(session: Session) -> bool:
     """Whether the schema version rules a VACUUM out, on a server where that matters."""
     if not session.kind.may(CRASHES_ON_DUMP):
         return False
