@@ -35,8 +35,7 @@ from .starting import log_of, start_nodes, wait_for_port, wait_until
 
 FIRST_PORT = 9001
 
-# A node with this id makes a cluster of itself when its directory is empty (dqlite src/server.c,
-# maybeBootstrap).
+# A node with this id makes a cluster of itself when its directory is empty (dqlite src/server.c, maybeBootstrap).
 BOOTSTRAP_ID = 1
 
 # The default launcher of sandboxes. The tests use it to run the nodes on another libdqlite.

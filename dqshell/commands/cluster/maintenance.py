@@ -177,9 +177,8 @@ def _report_lost_tolerance(admin: InteractiveAdmin, plan: Plan, node: Member) ->
         admin.explain(f"{text}." if text.startswith(node.address) else f"{text[0].upper()}{text[1:]}.")
         return
     if meanwhile.works:
-        text += (
-            f": while it is down, the cluster tolerates {meanwhile.tolerates} instead of {before.tolerates} failures"
-        )
+        failures = f"{meanwhile.tolerates} instead of {before.tolerates} failures"
+        text += f": while it is down, the cluster tolerates {failures}"
     else:
         text += ": while it is down, the cluster does not work"
     tell = admin.console.notice if admin.dry_run else admin.console.detail

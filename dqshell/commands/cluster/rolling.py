@@ -244,9 +244,8 @@ def _short_schedule(admin: InteractiveAdmin, rolling: RollingRestart) -> list[st
         lines.append(f"It leaves out {listed(left_out)}.")
     if schedule.elections:
         leaders = [address for plan in schedule.drains.values() for address in plan.former_leaders]
-        lines.append(
-            f"The leadership moves {_times(schedule.elections)}. {consequences(leaders, admin.target.network)}"
-        )
+        effects = consequences(leaders, admin.target.network)
+        lines.append(f"The leadership moves {_times(schedule.elections)}. {effects}")
     if any(plan.takes_vote_of(rolling.reports[address].node) for address, plan in schedule.drains.items()):
         lines.append("A voter gives up its vote for its restart, and gets it back afterwards.")
     return [*lines, f"While a node is down, {others_may_fail(schedule.at_worst)}."]

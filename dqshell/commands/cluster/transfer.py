@@ -52,9 +52,8 @@ def transfer(
     """
     admin = call.admin()
     console, target = admin.console, admin.target
-    plan = moving.plan(
-        admin.probe_with_leader(), voter, expected=expect_leader, away_from=away_from, policy=admin.policy
-    )
+    view = admin.probe_with_leader()
+    plan = moving.plan(view, voter, expected=expect_leader, away_from=away_from, policy=admin.policy)
     before, chosen = admin.known_members(), plan.next_leader.address
     result = partial(admin.result, before=before, leader=chosen, leaderless_ms=None)
     if plan.is_done:

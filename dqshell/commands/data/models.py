@@ -48,9 +48,8 @@ def models(call: Call, *, query: str | None) -> CommandResult | ExitCode:
     if not all_models:
         raise Error(why_none(application, call.target, call.console))
     if query is None:
-        return CommandResult.table(
-            ("name", "owner", "database"), [(model.name, model.owner, model.database) for model in all_models]
-        )
+        rows = [(model.name, model.owner, model.database) for model in all_models]
+        return CommandResult.table(("name", "owner", "database"), rows)
     return _query_all(call, all_models, query)
 
 

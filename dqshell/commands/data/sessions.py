@@ -84,14 +84,13 @@ def _where_clause(expire: float | None, remove: str | None) -> str:
     """The clause that selects the sessions to remove; "" if they are only listed. Raises InterfaceError."""
     if expire is not None and remove is not None:
         raise InterfaceError("--expire and --remove exclude each other")
-    where = ""
     if expire is not None:
-        where = f"WHERE used < CAST(strftime('%s', 'now') AS INTEGER) - {round(expire * 86400)}"
-    elif remove is not None:
-        if not remove or set(remove) - set("0123456789abcdef"):  # this also makes it safe inside the SQL
-            raise ConfigurationError(f"{remove!r} is not the beginning of a session's id")
-        where = f"WHERE id GLOB '{remove}*'"
-    return where
+        return f"WHERE used < CAST(strftime('%s', 'now') AS INTEGER) - {round(expire * 86400)}"
+    if remove is None:
+        return ""
+    if not remove or set(remove) - set("0123456789abcdef"):  # this also makes it safe inside the SQL
+        raise ConfigurationError(f"{remove!r} is not the beginning of a session's id")
+    return f"WHERE id GLOB '{remove}*'"
 
 
 def _row(id: object, client: object, sequence: object, applied: object, begun: object, used: object) -> list[Cell]:

@@ -29,6 +29,7 @@ class Action(Enum):
 
 
 _WRITING = {Action.LOCK, Action.WRITE}
+_CREATING = {*_WRITING, Action.CREATE}
 _HANDING_OVER = {Action.LOCK, Action.LEADERSHIP}  # the lock lets a running write end first
 _CATCHING_UP = {*_WRITING, Action.COPY}  # see cluster/readiness/catch_up.py
 _TAKING_A_VOTE = {*_HANDING_OVER, Action.ROLE, Action.WRITE}  # a test write, if the voter is stopped
@@ -143,7 +144,7 @@ _ENTRIES = (
         "restore",
         "data.copies",
         "load a backup or another SQLite file into a database",
-        may={*_WRITING, Action.CREATE, Action.COPY},
+        may=_CREATING | {Action.COPY},
         may_with={"--dry-run": {Action.LOCK, Action.CREATE, Action.COPY}},
     ),
     CommandEntry(
@@ -154,19 +155,13 @@ _ENTRIES = (
         "sql",
         "sql.run",
         "run SQL: at a prompt, from arguments, from files, or from stdin",
-        may={*_WRITING, Action.CREATE, Action.COPY},
+        may=_CREATING | {Action.COPY},
     ),
     CommandEntry("Data", "backup", "data.copies", "make a backup of a database, or verify one", may={Action.COPY}),
     CommandEntry(
         "Data", "export", "data.tables", "write a table, or the result of a query, to a file", may={Action.COPY}
     ),
-    CommandEntry(
-        "Data",
-        "import",
-        "data.tables",
-        "load a csv, tsv, JSON or xlsx file into a table",
-        may={*_WRITING, Action.CREATE},
-    ),
+    CommandEntry("Data", "import", "data.tables", "load a csv, tsv, JSON or xlsx file into a table", may=_CREATING),
     CommandEntry("Data", "archive", "history.archive", "keep a node's history, for point-in-time recovery"),
     CommandEntry("Data", "dump", "data.copies", "copy a database's files from a node", may={Action.COPY}),
     CommandEntry(

@@ -191,9 +191,8 @@ def dot_overview(commands: Mapping[str, DotCommandSpec], width: int) -> list[str
     page = _Page(width)
     for group in dict.fromkeys(command.group for command in commands.values()):
         members = [command for command in commands.values() if command.group == group]
-        _write_section(
-            page, group, [(f".{member.name} {member.arguments}".rstrip(), member.help) for member in members]
-        )
+        rows = [(f".{member.name} {member.arguments}".rstrip(), member.help) for member in members]
+        _write_section(page, group, rows)
     return page.getvalue().splitlines()
 
 

@@ -186,7 +186,7 @@ def _archive(call: Call, directory: str, to: str, keep: float | None, every: int
             for note in copied.notes:
                 console.notice(note)
             for lack in copied.lacks:
-                console.tell("warning", lack, shown=True)
+                console.warning(lack)
         assert store.last
         copied.is_left_behind = _warn_if_left_behind(console, place)
         if copied.stands_still:  # what is written below would renew the time, which must raise an alert instead
@@ -263,7 +263,7 @@ def _describe(console: Console, to: str, form: str | None, copied: ArchiveRun | 
     unaccepted = [gap for gap in overview.gaps if gap not in overview.accepted]
     for gap in unaccepted:
         if copied is None or copied.gap != gap[0]:  # the run has explained a new gap already
-            console.tell("warning", f"the archive has a gap: {lacking(gap)}", shown=True)
+            console.warning(f"the archive has a gap: {lacking(gap)}")
     _advise_on_gaps(console, to, overview)
     if form == "prometheus":
         for line in _metrics(to, overview):
@@ -355,7 +355,7 @@ def _verify(call: Call, path: str) -> CommandResult:
     for notice in dict.fromkeys(problems.unchecked):
         console.notice(notice)
     for problem in dict.fromkeys(problems.texts):
-        console.tell("warning", problem, shown=True)
+        console.warning(problem)
     with suppress(OSError):  # damage has been reported above
         _advise_on_gaps(console, path, summarize_archive(PackedFolder(path)))
     if problems.has_damaged_file:
@@ -378,9 +378,8 @@ def _verify_member(call: Call, path: str, problems: ArchiveProblems) -> Row | No
             _verify_contents(call.console, saved, problems)
     except UnusableMember as error:
         problems.texts.append(f"{error}; the next run writes it again")
-    application = (
-        by_name(saved.application_name if saved else None) or by_name(call.application) or problems.application
-    )
+    saved_name = saved.application_name if saved else None
+    application = by_name(saved_name) or by_name(call.application) or problems.application
     if saved is None and application is PLAIN:
         return None
     lacks = lacking_files(application, saved)

@@ -167,7 +167,7 @@ def _read_as_minutes(console: Console, time: str | None) -> str | None:
     """Read a time like 1M as minutes, and say so."""
     if time is None or not MINUTES_OR_MONTHS.fullmatch(time.strip()):
         return time
-    console.tell("warning", f"{time!r} is read as minutes; for a month, write 30d", shown=True)
+    console.warning(f"{time!r} is read as minutes; for a month, write 30d")
     return time.lower()
 
 
@@ -179,16 +179,14 @@ def _check_table(console: Console, log: Log, database: str | None, table: str) -
         with open_rest(log) as end:
             names.update(*tables_at_end(end, database))
     if fold(table).startswith("sqlite_"):
-        console.tell("warning", f"the rows of {table} are not listed", shown=True)
+        console.warning(f"the rows of {table} are not listed")
         console.tell("hint", "`--only schema` lists changed definitions.", shown=True)
     elif names and fold(table) not in map(fold, names):
         spelled = {fold(name): name for name in names}
         bare_name = fold(table).rpartition(".")[2]  # the list shows DATABASE.TABLE, which may have been copied
         near = [repr(spelled[name]) for name in similar(bare_name, spelled, most=3)]
         advice = did_you_mean(near) or "--summary lists the tables that were changed."
-        console.tell(
-            "warning", f"there is no table {table!r}, and these entries changed no table of that name", shown=True
-        )
+        console.warning(f"there is no table {table!r}, and these entries changed no table of that name")
         console.tell("hint", advice, shown=True)
 
 
@@ -297,9 +295,8 @@ class _Caveats:
         self._tell_unreadable(console)
         if lost:
             console.warning(f"lost because of damage: {', and '.join(lost)}")
-            console.tell(
-                "hint", f"To see the damage, run:\n  {shell_command('dqshell', 'inspect', directory)}", shown=True
-            )
+            inspect = shell_command("dqshell", "inspect", directory)
+            console.tell("hint", f"To see the damage, run:\n  {inspect}", shown=True)
         if lost or self._unreadable:
             return ExitCode.FAILED
         return ExitCode.OK
@@ -316,10 +313,10 @@ class _Caveats:
 
     def _tell_unreadable(self, console: Console) -> None:
         for index, why in list(self._unreadable.items())[:_MAX_NAMED_ENTRIES]:
-            console.tell("warning", f"entry {index} cannot be read: {why}", shown=True)
+            console.warning(f"entry {index} cannot be read: {why}")
         more = len(self._unreadable) - _MAX_NAMED_ENTRIES
         if more > 0:
-            console.tell("warning", f"{more} more {plural(more, 'entry', 'entries')} cannot be read", shown=True)
+            console.warning(f"{more} more {plural(more, 'entry', 'entries')} cannot be read")
 
 
 def _why_it_begins(log: Log) -> str:

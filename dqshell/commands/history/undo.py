@@ -55,7 +55,7 @@ def print_undo(
         has_gap = isinstance(log.files, PackedFolder) and log.files.runs()[-1][0].first > log.last
         if log.loss or has_gap:
             warning = "later entries are damaged or missing, so the SQL can only check the current values of the rows"
-            console.tell("warning", warning, shown=True)
+            console.warning(warning)
     script = "".join(f"{line}\n" for line in lines) if call.has_format else ""  # it can be large
     call.show(CommandResult([{"database": undone.database, "sql": script}], [], lines))
     if undone.left_out:

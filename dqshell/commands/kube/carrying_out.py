@@ -22,7 +22,6 @@ from ...tools.kube.writing.volumes import RetainedVolume, named_volumes
 from ...wording import counted, listed
 from ..framework.call import Call
 from ..framework.result import CommandResult
-from . import options
 
 _MAX_SHOWN_PLAN_LINES = 40  # lines of a plan on a terminal; --dry-run shows all
 
@@ -95,9 +94,9 @@ def _show(call: Call, plan: plans.WritePlan, is_dry: bool) -> None:
     console = call.console
     _show_steps(call, plan, is_dry)
     for warning in plan.warnings:
-        options.warn(console, warning)
+        console.warning(warning)
     for volume in plan.erased:
-        options.warn(console, f"Kubernetes may erase the data of the volume {volume}")
+        console.warning(f"Kubernetes may erase the data of the volume {volume}")
     if any(step.action is WriteAction.RETAIN for step in plan.steps):
         call.tell("Retain keeps Kubernetes from erasing the data of a volume without a claim.", wraps=True)
     if plan.steps:
@@ -181,7 +180,7 @@ def _remainder(
     _show_steps(call, plan, is_dry=False)
     for warning in plan.warnings:
         if warning not in first.warnings:
-            options.warn(console, warning)
+            console.warning(warning)
     return plan
 
 
@@ -197,7 +196,7 @@ def _set_owners(console: Console, kine: Kine, written: WriteResult) -> None:
 
 
 def _warn_of_missing_owners(console: Console, steps: Iterable[WriteStep]) -> None:
-    options.warn(console, f"{_keys(steps)} came back without ownerReferences, and may still lack them")
+    console.warning(f"{_keys(steps)} came back without ownerReferences, and may still lack them")
 
 
 def _report(call: Call, kine: Kine, written: WriteResult, retained: list[RetainedVolume]) -> list[str]:
@@ -209,7 +208,7 @@ def _report(call: Call, kine: Kine, written: WriteResult, retained: list[Retaine
     if look.standing:
         call.tell(_tally(look.standing, is_done=True))
     for remark in look.remarks:
-        options.warn(console, remark)
+        console.warning(remark)
     _advise(call, advice)
     return look.undone
 

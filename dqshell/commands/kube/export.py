@@ -107,11 +107,11 @@ def _to_manifests(console: Console, source: KineSource, path: str, namespace: st
         _tell_about_the_rest(console, part, exported)
     for is_warning, message in exported.caveats.messages():
         if is_warning:
-            options.warn(console, message)
+            console.warning(message)
         else:
             console.notice(message)
     for problem in exported.problems:
-        options.warn(console, problem)
+        console.warning(problem)
     _tell_how_to_read(console, path)
     apply = ["kubectl", "apply"]
     if exported.has_large:  # otherwise kubectl repeats each manifest in an annotation, whose size is limited
@@ -144,9 +144,9 @@ def _tell_about_the_rest(console: Console, part: NamespaceExport, exported: mani
         console.notice("the operators for these custom resources are not included, unless they run in the namespace")
     for stored in part.referring():
         if not manifests.why_left_out(stored.key, stored.object, set()):
-            options.warn(console, f"{stored.key} refers to the namespace, but is not included")
+            console.warning(f"{stored.key} refers to the namespace, but is not included")
     for name, key in part.elsewhere.items():
-        options.warn(console, f"{key} refers to {name}, which is in another namespace and not included")
+        console.warning(f"{key} refers to {name}, which is in another namespace and not included")
 
 
 def _to_etcd(console: Console, source: KineSource, etcd: Etcd) -> CommandResult:
@@ -154,7 +154,7 @@ def _to_etcd(console: Console, source: KineSource, etcd: Etcd) -> CommandResult:
     revision = source.kine.revision()
     copied = etcd.copy(source.kine, console.progress)
     if source.is_running and (written := source.kine.revision() - revision):
-        options.warn(console, f"Kubernetes made {counted(written, 'write')} during the copy, which etcd may lack")
+        console.warning(f"Kubernetes made {counted(written, 'write')} during the copy, which etcd may lack")
     texts = [
         "If an API server has run since the copied state, stop all API servers, and export again into a new etcd",
         f"Start each API server with --etcd-servers={etcd.url}, and with its encryption configuration, if it has one",

@@ -152,7 +152,7 @@ class _ObjectDisplay:
         for text, count in self._warnings.items():
             if count > 1:
                 text += f" ({counted(count, 'object')})"
-            options.warn(self._console, text)
+            self._console.warning(text)
         if self._hidden:
             self._console.notice(f"the data of {counted(self._hidden, 'Secret')} are hidden: use --show-secrets")
         if not self._count:

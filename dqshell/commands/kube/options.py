@@ -8,7 +8,6 @@ from contextlib import contextmanager
 import click
 
 from ...errors import ConfigurationError, InterfaceError, NoLeader
-from ...output.console import Console
 from ...sql.executor import check_reads
 from ...tools.kube.catalog import ObjectCatalog
 from ...tools.kube.kine import Kine
@@ -62,7 +61,7 @@ def file_source(call: Call, path: str, past: HistoryLimits | None = None) -> Ite
         console.progress("")
         for notice in source.notices:
             if source.is_damaged:
-                warn(console, notice)
+                console.warning(notice)
             else:
                 console.notice(notice)
         for caveat in source.caveats:
@@ -96,11 +95,6 @@ def chosen_path(call: Call) -> str | None:
     if not call.application:
         raise ConfigurationError("--at needs --directory")
     return call.data_directories()[0]
-
-
-def warn(console: Console, message: str) -> None:
-    """Report what must not go unnoticed, even with --quiet."""
-    console.tell("warning", message, shown=True)
 
 
 def resources_and_names(catalog: ObjectCatalog, words: Sequence[str]) -> tuple[list[Resource], list[str]]:

@@ -221,9 +221,8 @@ def _check_cluster(call: Call) -> CheckResult:
     except Error as error:
         return CheckResult(BAD, error.message, error.advice)
     view = probe_all_nodes(call.console, target, needs_members=False)
-    examination = Examination(
-        call, view, gather(call, view, CheckScope(reads_stopped_node=not view.leader_is_confirmed))
-    )
+    scope = CheckScope(reads_stopped_node=not view.leader_is_confirmed)
+    examination = Examination(call, view, gather(call, view, scope))
     health, line = examination.health, examination.line(call.console.is_for_a_person)
     more = f"`{shell_command('dqshell', 'health')}` tells more."
     if health.state == GREEN:

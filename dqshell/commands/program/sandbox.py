@@ -78,9 +78,8 @@ def sandbox(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool)
         call.environment.choices.options["servers"] = ",".join(cluster.addresses)
         if tls:
             call.environment.choices.options.update(cert=cluster.cert, key=cluster.key)
-        session = Target(cluster.addresses, cluster.network).session(
-            DATABASE, console, create=True, same_cluster_only=False
-        )
+        target = Target(cluster.addresses, cluster.network)
+        session = target.session(DATABASE, console, create=True, same_cluster_only=False)
         interpreter = Interpreter(session, console, commands={**COMMANDS, **playground(cluster.directory)})
         are, they_end = ("is", "it ends") if nodes + spares == 1 else ("are", "they end")
         console.notice(

@@ -144,9 +144,8 @@ def _ask(call: Call, home: Home, members: Sequence[Any]) -> MemberAnswers:
     call.console.progress("asking the other members")
     application = application_of(home.owner, home.directory, home.shown, call.application)
     with explained("ask", "the other members"):
-        return ask_members(
-            members, ways_to_members(home.path, application, call.application, call.environment.variables)
-        )
+        ways = ways_to_members(home.path, application, call.application, call.environment.variables)
+        return ask_members(members, ways)
 
 
 def _result(call: Call, recovery: Recovery, dry_run: bool, kept_as: str | None = None) -> CommandResult:

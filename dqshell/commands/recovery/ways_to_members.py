@@ -41,9 +41,8 @@ def _settings(
         yield select({"cluster": name}, variables, file)  # without a name, the environment may have certificates
     if application is not PLAIN:
         with suppress(NotInstalled, AccessDenied, ConfigurationError):
-            yield _chosen(
-                application.static | application.find_settings(directory.removesuffix(f"/{application.data}"))
-            )
+            home = directory.removesuffix(f"/{application.data}")
+            yield _chosen(application.static | application.find_settings(home))
         with suppress(NotInstalled, AccessDenied, ConfigurationError):  # the directory may be a copy, or an archive
             yield _chosen(application.find(variables))
     yield _chosen({"cert": f"{directory}/cluster.crt", "key": f"{directory}/cluster.key"})

@@ -205,9 +205,8 @@ class Interpreter:
 
     def _run(self, pieces: Iterable[str] | Iterable[bytes], file: str | None) -> bool:
         """Run all pieces. `file` is None if line numbers have no meaning."""
-        self.resuming.enter(
-            source := ScriptPieces(pieces, file or "", None if isinstance(pieces, list) else self._input)
-        )
+        source = ScriptPieces(pieces, file or "", None if isinstance(pieces, list) else self._input)
+        self.resuming.enter(source)
         try:
             for piece, items in source:
                 if len(self._beginning) < _DIALECT_SAMPLE_CHARACTERS:

@@ -83,9 +83,8 @@ def open_offline(console: Console, path: str, database: str, at: str | None) -> 
         log = stack.enter_context(open_newest(places))
         if not database:
             known = ", ".join(log.databases()) or "none"
-            raise ConfigurationError(
-                "no database given", advice=f"Put its name before the SQL. Known databases: {known}."
-            )
+            advice = f"Put its name before the SQL. Known databases: {known}."
+            raise ConfigurationError("no database given", advice=advice)
         if at is None:
             index = log.last
             address = os.path.basename(log.place.shown.rstrip("/"))

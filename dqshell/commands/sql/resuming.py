@@ -344,9 +344,8 @@ def _may_begin_rebuild(statement: Statement) -> bool:
     """Whether the guard of foreign keys must know of it, to refuse a later DROP TABLE."""
     if statement.verb == "CREATE":
         return True
-    return (
-        statement.verb in ("INSERT", "REPLACE") and statement.mentions("select") and "SELECT" in tokens(statement.sql)
-    )
+    inserts = statement.verb in ("INSERT", "REPLACE")
+    return inserts and statement.mentions("select") and "SELECT" in tokens(statement.sql)
 
 
 def _missing_file(output: OutputTarget) -> str:

@@ -41,9 +41,8 @@ DQSHELL_SERVERS and DQSHELL_DATABASE set the defaults."""
 
 def console(call: Call, statements: Sequence[str]) -> Console:
     """Open the console for the options of `call`, and for the `statements` on the command line."""
-    if not _is_prompt(call, statements):
-        return open_console(call.environment, call.values, is_sql=True)
-    return open_console(call.environment, call.values, call.prompt.console_class(), is_sql=True)
+    kind = call.prompt.console_class() if _is_prompt(call, statements) else None
+    return open_console(call.environment, call.values, kind, is_sql=True)
 
 
 def _is_prompt(call: Call, statements: Sequence[str]) -> bool:
@@ -291,11 +290,9 @@ def _check_that_it_is_meant(call: Call, session: Session, *, is_prompt: bool = F
     if error is None and (not (is_prompt or is_idle) or databases.has_anywhere(name)):
         return
     # A refusal is worth the whole wait for a leader. A mere notice must not delay the prompt.
-    wait, at_most = (
-        (session.limits.wait, session.limits.patience)
-        if error or is_idle
-        else (_LEADER_SEARCH_SECONDS, _LEADER_SEARCH_SECONDS)
-    )
+    wait = at_most = _LEADER_SEARCH_SECONDS
+    if error or is_idle:
+        wait, at_most = session.limits.wait, session.limits.patience
     try:
         search = Search(session.addresses, session.network, cluster=session.cluster)
         with search.run(wait, at_most=at_most) as leader:
