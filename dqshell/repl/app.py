@@ -65,7 +65,7 @@ class Prompt:
         self._console = console = background.console
         self._runner = Runner(background)
         self._unfinished = ""  # the statement in which a command was typed
-        self._has_come_back = False  # whether the last input was an attempt to leave, which Ctrl-C has ended
+        self._has_cancelled_exit = False  # whether the last input was an attempt to leave, which Ctrl-C has ended
         self._has_script_failed = False  # whether a script that was fed to the prompt has stopped before its end
         self._is_private = False  # whether that input stays out of the history, as after a leading space
         self._private_sql: str | None = None  # the last statement that such input has run
@@ -177,7 +177,7 @@ class Prompt:
         """
         console = self._console
         way_out = harmless_end()
-        if not way_out or self._has_come_back or not self._writer.at_prompt:
+        if not way_out or self._has_cancelled_exit or not self._writer.at_prompt:
             return True
         deadline = Deadline(self._interpreter.session.limits.discard)
         try:
@@ -185,9 +185,9 @@ class Prompt:
             while harmless_end() and deadline.pause(_EXIT_POLL_SECONDS):
                 console.discarding(console.waits)
         except Cancelled:
-            self._has_come_back = True
+            self._has_cancelled_exit = True
         console.discarding("")
-        return not self._has_come_back
+        return not self._has_cancelled_exit
 
     def _end_transaction(self) -> bool:
         """Ask what to do with an open transaction. Returns False if the user stays."""
@@ -249,7 +249,7 @@ class Prompt:
         self._runner.run_typed(text)
         if self._is_private and self._interpreter.recent.latest is not before:
             self._private_sql = last_statement(self._interpreter)
-        self._has_come_back = False
+        self._has_cancelled_exit = False
         return True
 
     def _refuse_cut_line(self) -> None:

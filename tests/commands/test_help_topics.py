@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from dqshell.commands.program.sandbox import playground
+from dqshell.commands.program.sandbox import sandbox_dot_commands
 from dqshell.commands.prompt.catalog import COMMANDS
 from dqshell.commands.prompt.help_topics import TOPICS
 from dqshell.commands.sql.interpreter import Interpreter
@@ -14,7 +14,7 @@ from dqshell.driver import Session
 from tests.addresses import NOBODY
 from tests.memory import Shell, console
 
-ALL = {**COMMANDS, **playground("")}
+ALL = {**COMMANDS, **sandbox_dot_commands("")}
 
 
 def shown(line: str) -> str:

@@ -81,7 +81,7 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> CommandRe
     if strict and admin.force:
         raise ConfigurationError("--strict and --force exclude each other")
     admin.policy.needs_proof = strict
-    node, members = _look_before_drain(admin, wanted)
+    node, members = _probe_before_drain(admin, wanted)
     if strict:
         reboot_gate.check_the_others(admin, node)
     plan = _show_drain(admin, plans.drain(members, node), node, no_proof)
@@ -112,7 +112,7 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> CommandRe
     return _drain_result(admin, node, steps, members, admin.known_members(), text, is_proven=result.is_proven)
 
 
-def _look_before_drain(admin: InteractiveAdmin, wanted: str) -> tuple[Member, Members]:
+def _probe_before_drain(admin: InteractiveAdmin, wanted: str) -> tuple[Member, Members]:
     """The node, and all members. A voter that is needed, and may be catching up, first gets time for that."""
     view, members = admin.members()
     node = member(view, members, wanted)
@@ -243,47 +243,47 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> CommandResu
     view, members = admin.members(patient=not admin.dry_run)
     node = member(view, members, wanted)
     stopped = stopped_at(node, members)
-    back = _decide_undrain(admin, node, members, stopped)
-    directory = admin.running_directory(node.address) if back.may_lag else ""
-    check = _choose_check(admin, back, database, directory)
-    _show_undrain(admin, back, check)
+    undraining = _decide_undrain(admin, node, members, stopped)
+    directory = admin.running_directory(node.address) if undraining.may_lag else ""
+    check = _choose_check(admin, undraining, database, directory)
+    _show_undrain(admin, undraining, check)
     if stopped is not None:
         admin.tell("this gives up the rolling restart that has stopped here; the next one starts over")
-    was_drained = back.marker is not None or back.record is not None or stopped is not None
+    was_drained = undraining.marker is not None or undraining.record is not None or stopped is not None
     unmarking = [f"take {node.address} back into service"] if was_drained else []
     if admin.dry_run:
-        steps = [*back.plan.steps, *unmarking]
-        return admin.result(steps=steps, before=members, after=back.plan.after, node=node.address, caught_up=None)
-    _approve_undrain(admin, back, check)
-    back.carry_out(admin, check, awaits_application=not back.is_early and not admin.force)
+        steps = [*undraining.plan.steps, *unmarking]
+        return admin.result(steps=steps, before=members, after=undraining.plan.after, node=node.address, caught_up=None)
+    _approve_undrain(admin, undraining, check)
+    undraining.carry_out(admin, check, awaits_application=not undraining.is_early and not admin.force)
     if stopped is not None:
-        give_up(stopped, back.is_early)
-    if back.record is not None:
-        _report_what_is_unknown(admin, back.record, back, database, directory)
-    planned = None if node.is_managed else back.plan.after
-    text, caught_up = _result_of(admin, back)
+        give_up(stopped, undraining.is_early)
+    if undraining.record is not None:
+        _report_what_is_unknown(admin, undraining.record, undraining, database, directory)
+    planned = None if node.is_managed else undraining.plan.after
+    text, caught_up = _result_of(admin, undraining)
     if was_drained and caught_up is not False and admin.console.on_terminal:
         text += ", so it is back in service"
     return admin.conclude(text, members, *unmarking, planned=planned, node=node.address, caught_up=caught_up)
 
 
-def _approve_undrain(admin: InteractiveAdmin, back: Undrain, check: CatchUpCheck | None) -> None:
+def _approve_undrain(admin: InteractiveAdmin, undraining: Undrain, check: CatchUpCheck | None) -> None:
     """Ask before the changes. A check that can only warn is just announced, so a script needs no --yes for it."""
-    address = back.node.address
-    if back.plan.steps or (check is not None and check.is_required):
-        summary = admin.summary(back.plan)
+    address = undraining.node.address
+    if undraining.plan.steps or (check is not None and check.is_required):
+        summary = admin.summary(undraining.plan)
         if check is not None:
             summary.append(
                 f"A test write in {check.database!r} checks that {address} has caught up. It changes no row."
             )
-        admin.approve(back.while_marked, f"Undrain {address}", summary, Assumptions(needed=[address]))
+        admin.approve(undraining.while_marked, f"Undrain {address}", summary, Assumptions(needed=[address]))
     elif check is not None:
         admin.tell(f"a test write in {check.database!r} checks that {address} has caught up; it changes no row")
 
 
-def _result_of(admin: InteractiveAdmin, back: Undrain) -> tuple[str, bool | None]:
+def _result_of(admin: InteractiveAdmin, undraining: Undrain) -> tuple[str, bool | None]:
     """The text, and whether the node has caught up."""
-    node, role, caught_up = back.node, back.role, back.has_caught_up
+    node, role, caught_up = undraining.node, undraining.role, undraining.has_caught_up
     if node.is_managed:  # the application may have changed it meanwhile
         role = still_present(admin.probe_with_leader().members(), node.id, node.address).role
         if role == VOTER and node.role != VOTER:  # a promotion waits until the node has everything
@@ -350,37 +350,39 @@ def _refuse_during_rolling_restart(node: Member, members: Sequence[Member], reco
         )
 
 
-def _show_undrain(admin: InteractiveAdmin, back: Undrain, check: CatchUpCheck | None) -> None:
+def _show_undrain(admin: InteractiveAdmin, undraining: Undrain, check: CatchUpCheck | None) -> None:
     """Raises Refused if the plan is dangerous."""
-    if back.record is not None and not back.node.is_managed:
-        _report_changed_roles(admin, back.record, back.plan)
-    if back.plan.steps or admin.dry_run:
-        admin.show_plan(back.plan)
-    if back.plan.steps and not plans.may_lend_vote(back.node, back.members):
+    if undraining.record is not None and not undraining.node.is_managed:
+        _report_changed_roles(admin, undraining.record, undraining.plan)
+    if undraining.plan.steps or admin.dry_run:
+        admin.show_plan(undraining.plan)
+    if undraining.plan.steps and not plans.may_lend_vote(undraining.node, undraining.members):
         admin.tell("the application has not learned of the drain's changes, so it chooses the next voter itself")
-    for address in back.unaware:
+    for address in undraining.unaware:
         admin.warn_of_unknown_vote(address)
     if check is not None:
         admin.explain(f"test write, to see that {check.address} has caught up: {about_test_write(check.database)}")
         if check.is_required:
             admin.conditions.append("the test write succeeds")
-    if back.is_early:
+    if undraining.is_early:
         admin.console.warning(
-            f"{back.node.address} has not restarted since it was {back.marker}. If its machine is still shutting down, "
-            "take no other node down until it is back"
+            f"{undraining.node.address} has not restarted since it was {undraining.marker}. If its machine is "
+            "still shutting down, take no other node down until it is back"
         )
 
 
-def _choose_check(admin: InteractiveAdmin, back: Undrain, database: str | None, directory: str) -> CatchUpCheck | None:
+def _choose_check(
+    admin: InteractiveAdmin, undraining: Undrain, database: str | None, directory: str
+) -> CatchUpCheck | None:
     """None for no test write. Raises Error if the database does not exist."""
-    if database is None or not back.may_lag:
+    if database is None or not undraining.may_lag:
         return None
     if not is_there(database, admin.view, admin.target.network, admin.policy):
         advice = which_databases(names_at(admin.target.addresses), database)
         raise Error(f"the cluster has no database {database!r}, or nothing in it", advice=advice)
-    check = choose_check(back.node.address, database, directory, admin.target, admin.console)
+    check = choose_check(undraining.node.address, database, directory, admin.target, admin.console)
     if check is None:
-        admin.tell(not_checked([back.node.changed(role=back.role)], database))
+        admin.tell(not_checked([undraining.node.changed(role=undraining.role)], database))
     return check
 
 
@@ -398,16 +400,16 @@ def _report_changed_roles(admin: InteractiveAdmin, record: DrainRecord, plan: Pl
 
 
 def _report_what_is_unknown(
-    admin: InteractiveAdmin, record: DrainRecord, back: Undrain, database: str | None, directory: str
+    admin: InteractiveAdmin, record: DrainRecord, undraining: Undrain, database: str | None, directory: str
 ) -> None:
-    node, role = back.node, back.role
+    node, role = undraining.node, undraining.role
     before = record.roles.get(node.id)  # None in a record of an earlier version, if the node kept its role
-    if role == VOTER and before in (None, (VOTER, VOTER)) and not back.has_caught_up and database is None:
+    if role == VOTER and before in (None, (VOTER, VOTER)) and not undraining.has_caught_up and database is None:
         text = f"{node.address} stayed a voter. Cannot tell whether it has caught up"
         if needs_only_database(node.address, directory, admin.target):
             text += ", because no database is named for a test write"
         admin.console.notice(f"{text}. {how_to_check([node], '')}")
     # After a long time, another machine may have drained it, too.
     if role != VOTER and not node.is_managed and (before is None or time() - record.when > _OLD_RECORD_SECONDS):
-        by_hand = _how_to_undrain_by_hand(node, back.plan.after)
+        by_hand = _how_to_undrain_by_hand(node, undraining.plan.after)
         admin.console.notice(f"{node.address} stays a {ROLE_NAMES[role]}, but may have voted before. {by_hand}")

@@ -104,7 +104,7 @@ def add(call: Call, address: str, *, id: str | None, role: str | None) -> Comman
     admin = call.admin()
     admin.check_addition()
     view, members = admin.members()
-    newcomer = _look_at(address, admin)
+    newcomer = _probe(address, admin)
     if number is None:
         number = _known_identity(newcomer, admin)
     there = next((found for found in members if address == found.address or number == found.id), None)
@@ -115,7 +115,7 @@ def add(call: Call, address: str, *, id: str | None, role: str | None) -> Comman
         )
     if there is not None:  # an earlier run may have ended between the two steps
         return _assign(admin, members, there, there.role if role is None else new)
-    _check_that_it_is_free(newcomer, view)
+    _check_in_no_other_cluster(newcomer, view)
     absent = view.absent([newcomer])
     plan = plans.add(members, number, address, new, newcomer.is_online, bool(absent.silent), bool(absent.unusable))
     admin.show_plan(plan)
@@ -123,13 +123,13 @@ def add(call: Call, address: str, *, id: str | None, role: str | None) -> Comman
         return admin.planned(plan, node=address)
     admin.approve(plan, f"Add {address} as a {ROLE_NAMES[new]}, with the id {number:x}", admin.summary(plan))
     if newcomer.is_online:
-        newcomer = _look_at_newcomer_again(address, admin)
+        newcomer = _probe_newcomer_again(address, admin)
     admin.perform(plan)
     _forget_drain(admin, Member(number, address, new, weight=newcomer.weight, online=newcomer.is_online))
     return admin.conclude(f"{address} is a {ROLE_NAMES[new]}", members, planned=plan.after, node=address)
 
 
-def _look_at(address: str, admin: InteractiveAdmin) -> Node:
+def _probe(address: str, admin: InteractiveAdmin) -> Node:
     """What the node at this address says. The members that it lists may be long gone, so nothing waits for them."""
 
     def once_it_has_answered(heard: Sequence[Node], _waiting: Sequence[Node]) -> float | None:
@@ -138,12 +138,12 @@ def _look_at(address: str, admin: InteractiveAdmin) -> Node:
     return probe_nodes([address], admin.target.network, wait_rule=once_it_has_answered).find(address)
 
 
-def _look_at_newcomer_again(address: str, admin: InteractiveAdmin) -> Node:
+def _probe_newcomer_again(address: str, admin: InteractiveAdmin) -> Node:
     """It is no member yet, so the look after the answer has not covered it. Raises Refused."""
-    newcomer = _look_at(address, admin)
+    newcomer = _probe(address, admin)
     if not newcomer.is_online:
         raise Refused(f"not done: {address} does not answer any more", advice="Start it, then try again.")
-    _check_that_it_is_free(newcomer, admin.view)
+    _check_in_no_other_cluster(newcomer, admin.view)
     return newcomer
 
 
@@ -190,7 +190,7 @@ def _unknown_id(newcomer: Node, why: str) -> InterfaceError:
     )
 
 
-def _check_that_it_is_free(newcomer: Node, view: View) -> None:
+def _check_in_no_other_cluster(newcomer: Node, view: View) -> None:
     """Refuse a node that has another cluster's log, because it would have to discard it.
 
     A former member may know other former members, but not only those.

@@ -38,7 +38,7 @@ from ...tools.backups.unfinished import is_incomplete, staged_among
 from ...tools.recovery.soundness import check_file
 from ...wording import readable_size
 from ..framework.call import Call
-from ..framework.juju_models import keeper
+from ..framework.juju_models import application_with_models
 from ..framework.result import CommandResult
 from .arguments import only_one
 from .fetching import from_leader
@@ -65,7 +65,7 @@ class _Content:
 
     def warn_of_other_data(self, console: Console, database: str) -> None:
         """The database of a Juju controller is only a small part of what it keeps."""
-        application = keeper(None, [database])
+        application = application_with_models(None, [database])
         if application is None:
             return
         if application.resemblance(self._tables) and (elsewhere := application.data_elsewhere(self._tables)):

@@ -13,7 +13,7 @@ from ...render.renderer import Renderer
 from ...sqltext.statement import Statement
 from ...wording import counted
 from ..framework.call import Call
-from ..framework.juju_models import JujuModel, keeper, of_cluster, why_none
+from ..framework.juju_models import JujuModel, application_with_models, of_cluster, why_none
 from ..framework.options import show_options
 from ..framework.parsing import Command, ValueKind
 from ..framework.result import CommandResult
@@ -37,11 +37,11 @@ def models(call: Call, *, query: str | None) -> CommandResult | ExitCode:
     if query is not None and not Statement(query).reads:
         raise Refused("--query takes a statement that only reads", advice="To change a model, open it by its name.")
     chosen = call.target.network.application
-    application = keeper(chosen, [call.database or ""])
+    application = application_with_models(chosen, [call.database or ""])
     if application is None:
-        keepers = [known for known in applications.ALL if known.model_tables]
-        names = " or ".join(f"`-C {known.name}`" for known in keepers)
-        databases = " or ".join(known.database for known in keepers)
+        candidates = [known for known in applications.ALL if known.model_tables]
+        names = " or ".join(f"`-C {known.name}`" for known in candidates)
+        databases = " or ".join(known.database for known in candidates)
         advice = f"Use {names}, or the database {databases}."
         raise InterfaceError("this cluster is not known to have models", advice=advice)
     all_models = of_cluster(application, call.target, call.console)

@@ -326,7 +326,7 @@ class Call:
             return word
         from . import juju_models
 
-        application = juju_models.keeper_of(word, cluster, directory)
+        application = juju_models.application_of_model(word, cluster, directory)
         if application is None:
             return word
         console = early_console(self.environment, values)  # the command has not chosen its own yet

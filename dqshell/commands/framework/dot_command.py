@@ -194,7 +194,7 @@ def dot_command(group: str, usage: str, options: Iterable[str] = (), **more: Any
     return declare
 
 
-def check_free(shell: Shell) -> None:
+def check_no_transaction(shell: Shell) -> None:
     """Raise Refused inside a transaction."""
     if shell.session.transaction.in_progress:
         raise Refused("not inside a transaction", advice="COMMIT or ROLLBACK first.")

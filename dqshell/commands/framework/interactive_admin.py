@@ -156,7 +156,7 @@ class InteractiveAdmin(ClusterAdmin):
         if plan.has_check:
             self.conditions.append(CHECK_SUCCEEDS)
         if plan.dangers and not self.force:
-            raise Refused(f"not done: {'; '.join(plan.dangers)}", advice=self._ways_on(plan))
+            raise Refused(f"not done: {'; '.join(plan.dangers)}", advice=self._advice_on_dangers(plan))
         for member in plan.before:
             self._remark_on(member, plan)
         for danger in plan.dangers:
@@ -165,7 +165,7 @@ class InteractiveAdmin(ClusterAdmin):
         if plan.next_leaders and self.console.can_confirm and not self.dry_run:
             report_choice_of_database(self.view, self.target.network, self.policy, self.console)
 
-    def _ways_on(self, plan: Plan) -> str:
+    def _advice_on_dangers(self, plan: Plan) -> str:
         """The advice for a dangerous plan. The safe ways come first."""
         if self.view.application is not None and lacks_voters(plan):  # LXD 6 demotes a member that is away
             way_back = how_a_vote_returns(self.view) or how_to_wait_for_a_vote(self.view)
@@ -376,7 +376,7 @@ class InteractiveAdmin(ClusterAdmin):
     def check_addition(self) -> None:
         """Object if an application adds its members itself."""
         if application := self._guarded_application:
-            self._object(application, "prepares new members itself", f"Instead, {application.how_to_add()}")
+            self._refuse_or_warn(application, "prepares new members itself", f"Instead, {application.how_to_add()}")
 
     def check_new_role(self, node: Member, role: int) -> None:
         """Object if an application chooses the roles."""
@@ -392,7 +392,7 @@ class InteractiveAdmin(ClusterAdmin):
         else:
             name = self.view.names().get(node.address, "")
             advice = f"To remove it for good, {application.how_to_remove(name, node.address, is_lost=not node.answers)}"
-        self._object(application, why, advice)
+        self._refuse_or_warn(application, why, advice)
 
     def check_removal(self, node: Member) -> None:
         """Object if an application has the node among its own members."""
@@ -412,9 +412,9 @@ class InteractiveAdmin(ClusterAdmin):
         elif application.manages:
             why = f"would keep {node.address} in its own list, and may then refuse new members"
         how = application.how_to_remove(listed.name if listed else "", node.address, is_lost=not node.answers)
-        self._object(application, why, f"Instead, {how}")
+        self._refuse_or_warn(application, why, f"Instead, {how}")
 
-    def _object(self, application: Application, why: str, advice: str) -> None:
+    def _refuse_or_warn(self, application: Application, why: str, advice: str) -> None:
         """Raise Refused if the application would take a change back, or be broken by it. Otherwise, only warn."""
         if application.manages:
             raise Refused(f"not done: {application.title} {why}", advice=f"{advice}\n--force does it anyway.")

@@ -27,7 +27,7 @@ class JujuModel:
         return f"{self.owner}/{self.name}" if self.owner else self.name
 
 
-def keeper(application: Application | None, databases: Sequence[str] = ()) -> Application | None:
+def application_with_models(application: Application | None, databases: Sequence[str] = ()) -> Application | None:
     """The application that has models: this one, or else one whose own database is among these."""
     if application:
         candidates = [application]
@@ -59,7 +59,7 @@ def why_none(application: Application, target: Target, console: Console) -> str:
     return f"{application.database} has no models, or lists them in a way that dqshell does not know"
 
 
-def keeper_of(name: str, cluster: str | None, directory: str | None) -> Application | None:
+def application_of_model(name: str, cluster: str | None, directory: str | None) -> Application | None:
     """The application of which `name` may be a model, by the cluster's name, or else by the path of its directory."""
     application = applications.by_name(cluster)
     if application is None and directory:
@@ -71,7 +71,7 @@ def keeper_of(name: str, cluster: str | None, directory: str | None) -> Applicat
 
 def for_session(name: str, session: Session, console: Console, is_guess: bool = False) -> str:
     """The database that `.use NAME` means: that of the model with this name, or the name itself. Raises Error."""
-    application = keeper(session.network.application, [session.database, *session.known_databases])
+    application = application_with_models(session.network.application, [session.database, *session.known_databases])
     if application is None or application.uses(name):
         return name
     return choose(name, of_cluster(application, Target.of(session), console), console, is_guess)

@@ -140,13 +140,13 @@ def _list_changes(
         if not is_damaged:
             _check_log(log, database, directory)
         caveats = _Caveats(log, hides_secrets, by_name(call.application))
-        steps = caveats.watch(selected)
+        entries = caveats.watch(selected)
         if summary:
-            show_summary(console, steps, with_database=database is None)
+            show_summary(console, entries, with_database=database is None)
         elif as_table:
-            _show_table(console, steps)
+            _show_table(console, entries)
         else:
-            _show_lines(console, steps, with_database=database is None)
+            _show_lines(console, entries, with_database=database is None)
         was_table_seen = left_out.has_table or left_out.near or caveats.transactions
         if table is not None and not was_table_seen and not is_damaged:
             _check_table(console, log, database, table)
@@ -243,27 +243,27 @@ class _Caveats:
         self._is_empty = True
         self._has_unknown = self._has_masked = False
         self._unreadable: dict[int, str] = {}  # the reason for each entry
-        self._first_doubtful = 0  # the first entry that may not be committed
+        self._first_unconfirmed = 0  # the first entry that may not be committed
         self.transactions = 0
 
-    def watch(self, steps: Iterable[HistoryEntry]) -> Iterator[HistoryEntry]:
+    def watch(self, entries: Iterable[HistoryEntry]) -> Iterator[HistoryEntry]:
         """Yield the steps, and note what must be said about them."""
         committed = self._log.committed
-        for step in steps:
+        for entry in entries:
             self._is_empty = False
-            self._has_unknown |= any(change.change == UNKNOWN for change in step.changes)
-            if why := next((change.why for change in step.changes if change.change == UNREADABLE), ""):
-                self._unreadable[step.event.index] = why
-            if step.database:  # otherwise, it is an election or a change of the members
+            self._has_unknown |= any(change.change == UNKNOWN for change in entry.changes)
+            if why := next((change.why for change in entry.changes if change.change == UNREADABLE), ""):
+                self._unreadable[entry.event.index] = why
+            if entry.database:  # otherwise, it is an election or a change of the members
                 self.transactions += 1
-                if step.event.index > committed and not self._first_doubtful:
-                    self._first_doubtful = step.event.index
-            if self._hides_secrets and (application := application_of(step.tables) or self._application):
-                changes = [masked(change, application) for change in step.changes]
-                self._has_masked |= changes != list(step.changes)
-                yield replace(step, changes=changes)
+                if entry.event.index > committed and not self._first_unconfirmed:
+                    self._first_unconfirmed = entry.event.index
+            if self._hides_secrets and (application := application_of(entry.tables) or self._application):
+                changes = [masked(change, application) for change in entry.changes]
+                self._has_masked |= changes != list(entry.changes)
+                yield replace(entry, changes=changes)
             else:
-                yield step
+                yield entry
 
     def tell(self, console: Console, selection: Selection, directory: str) -> ExitCode:
         """Say what the list lacks.
@@ -275,9 +275,9 @@ class _Caveats:
             console.notice(f"no changes in entries {log.first} to {log.last} match")
         if self._has_masked:
             console.notice("secrets are masked; --show-secrets shows them")
-        if self._first_doubtful:
+        if self._first_unconfirmed:
             console.notice(
-                f"the files do not show whether the entries from {self._first_doubtful} on are committed, which is "
+                f"the files do not show whether the entries from {self._first_unconfirmed} on are committed, which is "
                 "normal for the newest ones"
             )
 
@@ -327,31 +327,31 @@ def _why_it_begins(log: Log) -> str:
     return f"the log begins with entry {log.first}: earlier changes were removed"
 
 
-def _show_lines(console: Console, steps: Iterable[HistoryEntry], *, with_database: bool) -> None:
+def _show_lines(console: Console, entries: Iterable[HistoryEntry], *, with_database: bool) -> None:
     width = console.environment.width if console.is_for_a_person else None
     has_shown_rows = has_summed_up = False
-    for step in steps:
-        bulk = bulk_changes(step.changes) if console.is_for_a_person else {}
+    for entry in entries:
+        bulk = bulk_changes(entry.changes) if console.is_for_a_person else {}
         has_summed_up |= bool(bulk)
-        for line in step_lines(step, with_database, width, bulk):
+        for line in step_lines(entry, with_database, width, bulk):
             console.line(line)
         console.shown()
-        if step.database and not has_shown_rows:  # the next transaction may be far away
+        if entry.database and not has_shown_rows:  # the next transaction may be far away
             console.flush()
             has_shown_rows = True
     if has_summed_up:
         console.tell("hint", "To see all rows, and any secrets in them, add `| less` to this command.", shown=True)
 
 
-def _show_table(console: Console, steps: Iterable[HistoryEntry]) -> None:
+def _show_table(console: Console, entries: Iterable[HistoryEntry]) -> None:
     is_json = console.settings.mode in ("json", "jsonl")
     renderer = console.renderer()
     renderer.columns(("entry", "term", "time", "database", "table", "change", "key", "before", "after"))
-    for count, step in enumerate(steps):
-        time = datetime.fromtimestamp(step.time).astimezone().isoformat(timespec="seconds")
-        entry_cells = step.event.index, step.event.term, time, step.database or None
+    for count, entry in enumerate(entries):
+        time = datetime.fromtimestamp(entry.time).astimezone().isoformat(timespec="seconds")
+        entry_cells = entry.event.index, entry.event.term, time, entry.database or None
         rows: list[Any] = []
-        for change in step.changes:
+        for change in entry.changes:
             cells: tuple[Any, ...] = change.key, change.before, change.after
             if not is_json:
                 # Other formats cannot nest values, so a row or a composite key becomes a JSON text.

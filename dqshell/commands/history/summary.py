@@ -31,19 +31,19 @@ class _Writes:
         self.bytes += size
 
 
-def show_summary(console: Console, steps: Iterable[HistoryEntry], *, with_database: bool) -> None:
+def show_summary(console: Console, entries: Iterable[HistoryEntry], *, with_database: bool) -> None:
     """Show a row for each table, and then those of the busiest rows, which have a key."""
     tables: defaultdict[_TableName, _Writes] = defaultdict(_Writes)
     rows: defaultdict[tuple[_TableName, Key], _Writes] = defaultdict(_Writes)
-    for step in steps:
-        if frames := step.event.frames:
+    for entry in entries:
+        if frames := entry.event.frames:
             size = len(frames.numbers) * frames.page_size
-            changes = [change for change in step.changes if change.change in (INSERT, UPDATE, DELETE)]
+            changes = [change for change in entry.changes if change.change in (INSERT, UPDATE, DELETE)]
             counts = Counter(change.table for change in changes)
-            for name in dict.fromkeys(change.table for change in step.changes if change.table):
-                tables[step.database, name].add(counts[name], size)
+            for name in dict.fromkeys(change.table for change in entry.changes if change.table):
+                tables[entry.database, name].add(counts[name], size)
             for change in changes:
-                rows[(step.database, change.table), change.key].add(1, size / counts[change.table])
+                rows[(entry.database, change.table), change.key].add(1, size / counts[change.table])
 
     def cells(table: _TableName, key: str | None, writes: _Writes) -> list[Cell]:
         names = table if with_database else table[1:]

@@ -203,14 +203,14 @@ def _report(call: Call, kine: Kine, written: WriteResult, retained: list[Retaine
     """Say what is still true after the controllers have had their turn. Returns what they have undone."""
     console = call.console
     with _after_the_controllers(console, written, "checking that Kubernetes has kept the changes"):
-        look = second_look.second_look(kine, written.done)
+        reaction = second_look.second_look(kine, written.done)
         advice = policy_advice(kine, retained) if retained else []
-    if look.standing:
-        call.tell(_tally(look.standing, is_done=True))
-    for remark in look.remarks:
+    if reaction.standing:
+        call.tell(_tally(reaction.standing, is_done=True))
+    for remark in reaction.remarks:
         console.warning(remark)
     _advise(call, advice)
-    return look.undone
+    return reaction.undone
 
 
 def _check_complete(written: WriteResult, undone: Sequence[str]) -> None:

@@ -16,8 +16,8 @@ from ...system import directories
 from ...system.shell_command import exact_command, shell_command
 from ...wording import counted
 from ..framework.call import Call
-from ..framework.catalog import COMMANDS as DECLARED
-from ..framework.dot_command import DotCommandSpec as DotCommand
+from ..framework.catalog import COMMANDS as PROGRAM_COMMANDS
+from ..framework.dot_command import DotCommandSpec
 from ..framework.options import message_options, output_options, sql_options, yes_option
 from ..framework.parsing import DIRECTORY, Command, ValueKind, options_of, read, together
 from ..framework.result import CommandResult, Row
@@ -80,7 +80,7 @@ def sandbox(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool)
             call.environment.choices.options.update(cert=cluster.cert, key=cluster.key)
         target = Target(cluster.addresses, cluster.network)
         session = target.session(DATABASE, console, create=True, same_cluster_only=False)
-        interpreter = Interpreter(session, console, commands={**COMMANDS, **playground(cluster.directory)})
+        interpreter = Interpreter(session, console, commands={**COMMANDS, **sandbox_dot_commands(cluster.directory)})
         are, they_end = ("is", "it ends") if nodes + spares == 1 else ("are", "they end")
         console.notice(
             f"{', '.join(cluster.addresses)} {are} running, with an empty database '{DATABASE}'; "
@@ -96,9 +96,9 @@ def _words_that_connect(cluster: Sandbox) -> str:
     return shell_command("dqshell", "-s", ",".join(cluster.addresses), *tls, DATABASE)
 
 
-def playground(directory: str) -> dict[str, DotCommand]:
+def sandbox_dot_commands(directory: str) -> dict[str, DotCommandSpec]:
     """The commands for the nodes of the sandbox in this directory, as dot-commands."""
-    declared = {name: DECLARED[f"sandbox {name}"] for name in (*_DONE, "status")}
+    declared = {name: PROGRAM_COMMANDS[f"sandbox {name}"] for name in (*_DONE, "status")}
     return {name: ClusterCommand(entry, dir=directory, address=None) for name, entry in declared.items()}
 
 
@@ -228,7 +228,7 @@ def _node_command(name: str) -> Command:
     def act(call: Call, number: str, *, dir: str | None) -> CommandResult:
         return _act_on_node(call, name, number, dir)
 
-    help = DECLARED[f"sandbox {name}"].help
+    help = PROGRAM_COMMANDS[f"sandbox {name}"].help
     example = exact_command("dqshell", "sandbox", name, "1")
     text = f"{help[0].upper()}{help[1:]}. N counts from 1.\n\nExamples:\n  {example}"
     return click.command(name, cls=Command, help=text)(act)

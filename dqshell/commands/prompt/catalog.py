@@ -8,7 +8,7 @@ from click import Option
 
 from ...errors import EXIT_CODE_MEANINGS, Error, ExitCode
 from ..framework.call import run_at_prompt
-from ..framework.catalog import COMMANDS as EVERYWHERE
+from ..framework.catalog import COMMANDS as PROGRAM_COMMANDS
 from ..framework.catalog import CommandEntry, split
 from ..framework.dot_command import DECLARED, DotCommandSpec, Shell
 from ..framework.options import connection_options, output_options
@@ -67,6 +67,6 @@ class ClusterCommand(DotCommandSpec):
         raise Error(message).amended(exit_code=code)
 
 
-_ALL = [*DECLARED.values(), *(ClusterCommand(entry) for entry in EVERYWHERE.values() if entry.at_prompt)]
+_ALL = [*DECLARED.values(), *(ClusterCommand(entry) for entry in PROGRAM_COMMANDS.values() if entry.at_prompt)]
 _ALL.sort(key=lambda command: _GROUPS.index(command.group))
 COMMANDS: dict[str, DotCommandSpec] = {command.name: command for command in _ALL}

@@ -14,7 +14,7 @@ from ...output.output_file import OutputFile
 from ...render.settings import Settings
 from ..data.arguments import is_node_address
 from ..framework.call import run_at_prompt
-from ..framework.dot_command import Shell, check_free, dot_command, no_standard_input, on_off
+from ..framework.dot_command import Shell, check_no_transaction, dot_command, no_standard_input, on_off
 from .database import known_names
 
 _ITEMS_FOR_ONE_RESULT = 2  # items of the input for which a file stays open: the command that opens it, and the next one
@@ -171,7 +171,7 @@ def _restore(shell: Shell, file: str, database: str | None = None, **options: ob
     """
     from ..data.copies import restore
 
-    check_free(shell)
+    check_no_transaction(shell)
     run_at_prompt(restore, shell, file, _chosen_database(shell, database), **options)
 
 

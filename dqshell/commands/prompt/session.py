@@ -12,7 +12,7 @@ from ...sql.parameters import argument
 from ...sqltext.parameters import parameter_names
 from ...wording import counted
 from ..framework.call import run_at_prompt
-from ..framework.dot_command import Shell, check_free, dot_command
+from ..framework.dot_command import Shell, check_no_transaction, dot_command
 from ..framework.options import choose
 from ..framework.words import on_or_off
 from . import queries
@@ -87,7 +87,7 @@ def _use(shell: Shell, database: str | None = None) -> None:
 
     if database is None:
         raise InterfaceError("usage: .use DATABASE", advice=which_databases(known_names(shell.session)))
-    check_free(shell)
+    check_no_transaction(shell)
     session = shell.session.elsewhere(juju_models.for_session(database, shell.session, shell.console))
     shell.use(session)
     is_model = session.database != database
@@ -122,7 +122,7 @@ def _connect(shell: Shell, cluster: str | None = None, database: str | None = No
       .connect 10.0.0.1:9001,10.0.0.2:9001 library
     """
     if cluster is not None:
-        check_free(shell)
+        check_no_transaction(shell)
         connect_to(shell, cluster, database)
     shell.session.connect()
 

@@ -21,14 +21,14 @@ def watch(shell: Shell, seconds: str, sql: str, values: Sequence[Value] | None =
         pause = 0.0  # refused below
     if not 0.1 <= pause <= 1e6:
         raise InterfaceError(f"{seconds!r}: expected a number of seconds, 0.1 or more")
-    rounds = WatchedStatement(shell, sql.rstrip().rstrip(";"), values)
+    watched = WatchedStatement(shell, sql.rstrip().rstrip(";"), values)
     shell.console.is_watching = True
     try:
         while True:
             shell.console.line(strftime("-- %H:%M:%S"))
             shell.console.flush()  # show the last result while the next answer is slow
             try:
-                rounds.run_once()
+                watched.run_once()
             except Interrupted:
                 return
             shell.console.done()

@@ -54,7 +54,7 @@ class ResumeTracker:
         self._sources: list[ScriptPieces] = []  # the innermost script is the last
         self._has_caught_up = self._first == 1
         self._fingerprints: dict[str, Fingerprint] = {}  # of the nested scripts, when they were read
-        self._point = _Point(self._ledger, shell.position.outputs)
+        self._point = _ResumePoint(self._ledger, shell.position.outputs)
         self._identity: object = None  # of the input and its database
         self._withheld: dict[int, str] = {}  # numbers that are wrong for reasons that the text does not show
         self._gone_past: dict[int, str] = {}  # those that become wrong as soon as the input changes anything more
@@ -106,7 +106,7 @@ class ResumeTracker:
         if shell.position.began == place.number and place.number >= self._first:
             ledger.needs.forget_uses()
             if ledger.output is not None or not self._point.is_blank:
-                self._point = _Point(ledger, shell.position.outputs)
+                self._point = _ResumePoint(ledger, shell.position.outputs)
         ledger.begin(place)
         self.use = use = _describe(shell, ledger, item, self._sources[-1].name)
         if use is not None:
@@ -286,7 +286,7 @@ class ResumeTracker:
         return LookAhead(self._ledger, first, describe).what_is_missing(pending, self._sources, self.later)
 
 
-class _Point:
+class _ResumePoint:
     """The last item at which the script could be resumed, and what has happened since then that would happen again."""
 
     def __init__(self, ledger: Ledger, outputs: list[OutputFile]) -> None:

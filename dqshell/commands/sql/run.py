@@ -100,7 +100,7 @@ def _run_on_cluster(call: Call, database: str | None, statements: Sequence[str],
     is_prompt = _is_prompt(call, statements)
     has_no_sql = (is_prompt or statements) and not any(map(is_to_be_run, statements))
     if may_be_command and has_no_sql:
-        _check_that_it_is_meant(call, session, is_prompt=is_prompt)
+        _check_database_is_meant(call, session, is_prompt=is_prompt)
     try:
         code = feed(interpreter, call, statements)
     except OSError:  # nobody reads the output any more
@@ -110,7 +110,7 @@ def _run_on_cluster(call: Call, database: str | None, statements: Sequence[str],
     has_script_option = any(call.values[option] for option in ("execute", "read", "transaction"))
     if did_nothing and may_be_command and not has_script_option:  # a mistyped `health` in a probe must not succeed
         has_script = statements or interpreter.has_read_text or _reads_file(call)
-        _check_that_it_is_meant(call, session, is_idle=not has_script)
+        _check_database_is_meant(call, session, is_idle=not has_script)
     return code
 
 
@@ -278,7 +278,7 @@ def _usual_databases(call: Call) -> list[str]:
     return names
 
 
-def _check_that_it_is_meant(call: Call, session: Session, *, is_prompt: bool = False, is_idle: bool = False) -> None:
+def _check_database_is_meant(call: Call, session: Session, *, is_prompt: bool = False, is_idle: bool = False) -> None:
     """Raise ConfigurationError if the database does not exist and its name probably means something else.
 
     Any other database that does not exist gets a notice at the prompt. It is an error if the run `is_idle`, because no
