@@ -1,4 +1,18 @@
-"""Give a command what it works with: the settings of its cluster, the cluster itself, the console, and sessions."""
+"""Give a command what it works with: the settings of its cluster, the cluster itself, the console, and sessions.
+
+The function of every command gets a `Call` as its first argument. So it need not know whether it was typed as
+`dqshell -C prod nodes`, or as `.nodes` at the prompt, where a `PromptCall` takes the same things from the open session:
+
+    call.values          the options, by name: {"cluster": "prod", "format": None, ...}
+    call.chosen          the cluster's settings, merged from options, variables and the configuration file
+    call.target          the cluster that these settings select: its addresses, certificates and time limits
+    call.console         writes results and messages, and asks questions
+    call.session(name)   a session for the user's SQL
+    call.admin()         changes the cluster, after a plan and a question
+
+All but `values` are made on first use, so a command that reads only files needs no cluster. A profile is the set of
+settings that dqshell finds by itself for an application on this machine, as for `-C lxd`.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +56,7 @@ class Quit(Exception):
 
 
 class OpenPrompt(Protocol):
-    """What commands need of the prompt, which stands above them (see repl/opening.py)."""
+    """What commands need of the prompt. They may not import repl/, so they get this object (see repl/opening.py)."""
 
     def console_class(self) -> type[Console]: ...
 
@@ -52,11 +66,11 @@ class OpenPrompt(Protocol):
 
 
 class Call:
-    """A command that was called on the command line. At the prompt, it gets a `PromptCall`, which has the same.
+    """One run of a command on the command line. At the prompt, the command gets a `PromptCall` instead.
 
     values   all options by name
-    named    whether the command's name was given, which "sql" does without
-    changes  the command's name, if it may change a cluster; then a read-only one is refused
+    named    whether the command's name was typed; the name "sql" may be left out
+    changes  the command's name if it may change a cluster, or else "". With read-only settings, it is refused
 
     Everything else is made on first use, and may raise Error.
     """
@@ -137,7 +151,10 @@ class Call:
             self.console.line(line)
 
     def end_with(self, error: Error | Cancelled) -> None:
-        """Clear the line of progress, and give the answer of a dry run. Another console reports the error."""
+        """Clear the line of progress, and after a dry run, say that a real run would fail or be refused.
+
+        The error itself is reported by the caller.
+        """
         if not self.has_console:
             return
         self.console.progress("")
@@ -169,8 +186,8 @@ class Call:
     def _offered(self, file: Configuration | None) -> str | None:
         """The name of the only known cluster, if the user agrees to use it.
 
-        Raises Refused if the user does not, and ConfigurationError, which lists what is known, if nobody can be asked,
-        or if we may not read the files.
+        Returns None if no cluster is known. Raises Refused if the user declines. Raises ConfigurationError if several
+        clusters are known, if nobody can be asked, or if we may not read the files.
         """
         from ...applications import find_installed
 
@@ -206,7 +223,7 @@ class Call:
         return self.reach()
 
     def reach(self, quietly: bool = False) -> CommandTarget:
-        """The selected cluster. `quietly`: ask and report nothing."""
+        """Prepare the addresses and certificates of the selected cluster. `quietly`: ask and report nothing."""
         chosen = self.chosen
         servers = chosen.servers()
         addresses = usable(servers)
@@ -309,7 +326,7 @@ class Call:
         return data_directories(self.environment.variables, self.application)
 
     def database_named(self, word: str, is_guess: bool = False) -> str:
-        """The database that an argument stands for: itself, unless it is the name of a model. Raises Error.
+        """The database that an argument stands for: itself, unless it names a model of Juju. Raises Error.
 
         A command that works on files finds the models there, because the cluster may be down. `is_guess`: the word may
         as well be a file or a table, so it is not worth a notice if no model has that name.
@@ -337,7 +354,7 @@ class Call:
         return juju_models.choose(word, models, console, is_guess)
 
     def leadership_moved(self) -> None:
-        """Say that this command has moved the leadership, for the session of a prompt."""
+        """Note that this command has moved the leadership. At the prompt, the session then reconnects."""
 
     def _journal(self) -> Journal:
         """The recorded transactions in doubt of the selected cluster."""
@@ -348,8 +365,10 @@ class Call:
     def known_databases(self, is_asked_for: bool = False) -> Databases:
         """The names of known databases: those found earlier, and the configured one.
 
-        If work in that one `is_asked_for`, it is opened without a check, unless nothing may be created. Otherwise it
-        may be left over from another cluster. A name after --database may be mistyped, like any argument.
+        Merely opening a wrong name can harm some releases of dqlite, so a name is normally checked first. The
+        configured database is opened without that check only if the user's work in it `is_asked_for`, and it may be
+        created. Otherwise the setting may be left over from another cluster. A name after --database is checked, too,
+        because it may be mistyped like any argument.
         """
         usual = [self.database] if self.database else []
         is_meant = is_asked_for and self.chosen.origin("database") != "--database"

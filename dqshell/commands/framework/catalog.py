@@ -1,6 +1,12 @@
 """List the commands of the command line, so that only the module of the one that is used is imported.
 
-Everything else about a command stands beside its function, in click's decorators (see parsing.Command).
+To add a command, write its function and give it a `CommandEntry` here. This entry says that `dqshell drain` is the
+function `drain` in commands/cluster/maintenance.py, and that the prompt has it as `.drain`, or `.dr` for short:
+
+    CommandEntry("Maintain", "drain", "cluster.maintenance", "prepare a node for maintenance", short="dr", may=...)
+
+`may` is the command's footprint: what it may do to a cluster beyond reading. Everything else about a command is
+declared beside its function, in click's decorators (see parsing.Command). `split` finds the command in a command line.
 """
 
 from __future__ import annotations
@@ -39,7 +45,7 @@ _DRAINING = {*_TAKING_A_VOTE, Action.WEIGHT}
 class CommandEntry(NamedTuple):
     """A command, and its line in `dqshell --help`.
 
-    group     its title there: what people want. The everyday ones come first
+    group     the heading under which it is listed there. The everyday groups come first
     short     its shortest abbreviation as a dot-command. Without one, the prompt does not get the command
     may       its footprint. The help and the manual show it, and tests/tools/backups/test_footprint.py fails on any
               request that is not declared

@@ -1,9 +1,17 @@
 """Choose the time limits for the statements that a command makes by itself, such as a test write or a restore.
 
-The settings busy_timeout and idle_timeout are chosen for the user's statements. They may be very short, so that these
-never queue behind the application, or hold it up. A restore would then fail beside any writer, or between two of its
-own statements. So the settings can only give a command more time. To make it wait less for a writer, --busy-timeout
-must be given to that very command.
+The settings busy_timeout (how long to wait for another writer) and idle_timeout (how long an open transaction may be
+idle) are meant for the user's statements. They may be very short, so that these statements never queue behind the
+application, or hold it up. A restore would then fail beside any writer, or between two of its own statements. So the
+settings can only give a command more time. To make it wait less for a writer, --busy-timeout must be given to that very
+command:
+
+    busy timeout comes from            the user's SQL waits   a restore waits
+    the configuration, as 0.1          0.1 s                  5 s, the default
+    the configuration, as 60           60 s                   60 s
+    the command's --busy-timeout 0.1   0.1 s                  0.1 s
+
+`Call.target` in call.py is such a CommandTarget.
 """
 
 from __future__ import annotations

@@ -1,4 +1,15 @@
-"""Define dot-commands, and find them by name."""
+"""Define dot-commands, and find them by name.
+
+A dot-command is a line such as `.mode csv`, which the user types between SQL statements, as in sqlite3's shell. The
+modules in commands/prompt/ declare each with its group in the help, and its usage:
+
+    @dot_command("Output", "headers on|off", short="head", offline=True)
+    def _headers(shell: Shell, flag: str) -> None: ...
+
+The usage also decides how many arguments are accepted, and what Tab offers. For the line `.head on`, the interpreter
+calls `find`, which returns this command and ["on"]. For an unknown name, `find` raises an error that suggests what the
+user may have meant, also if the name comes from another shell.
+"""
 
 from __future__ import annotations
 
@@ -184,7 +195,7 @@ DECLARED: dict[str, DotCommandSpec] = {}
 
 
 def dot_command(group: str, usage: str, options: Iterable[str] = (), **more: Any) -> Callable[[Action], Action]:
-    """Declare a function as the command `usage`, under this title in the help; see Command."""
+    """Declare a function as the command `usage`, under this title in the help; see DotCommandSpec."""
 
     def declare(action: Action) -> Action:
         command = DotCommandSpec(usage, group, action, options=map(dot_option, options), **more)

@@ -1,4 +1,9 @@
-"""Write the help: of the program, of one of its commands, and of dot-commands."""
+"""Write the help: of the program, of one of its commands, and of dot-commands.
+
+The texts come from the entries of catalog.py, the options, and the docstring of each command's function. Such a
+docstring has up to three parts: a summary, a block that begins with "Examples:", and details. `dqshell COMMAND --help`
+shows the first two, and only the man page has the details.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,19 @@
 """Share the steps of all changes to the cluster: show the plan, confirm or refuse it, carry it out, report.
 
-If the cluster's application would revert a change, or be broken by it, the change is refused or gets a warning.
+`drain`, `assign`, `remove` and the other commands in commands/cluster/ each make a `Plan`, which is a list of steps
+such as "move the leadership", and give it to an `InteractiveAdmin`. For `dqshell remove 10.0.0.3:9001`:
+
+    check_removal      object if the cluster's application would revert the change, or be broken by it
+    with_quorum_check  add the check that the other voters can commit without that node
+    carry_out          show the plan, refuse it if it is dangerous and not forced, ask, and perform its steps
+    conclude           probe the cluster again, and make the result
+
+A voter that answers may still lag behind, or be unable to reach the others. The quorum check rules that out by moving
+the leadership through the voters that remain (see cluster/leadership/quorum_check.py). If the node is stopped already,
+a test write, which changes no row, takes its place. If a check is needed and cannot be made, the user is told that the
+quorum is "not proven".
+
+With --dry-run, nothing is performed, and the result names the `conditions` that only a real run can check.
 """
 
 from __future__ import annotations
@@ -72,8 +85,8 @@ class InteractiveAdmin(ClusterAdmin):
         self.dry_run = dry_run
         self.has_format = has_format
         self.conditions: list[str] = []  # what only a real run checks, such as "the quorum check succeeds"
-        self.relies_on_test_write = False  # it takes the place of a quorum check that the plan would need
-        self.servers = ""  # that setting, which may name a cluster.yaml
+        self.relies_on_test_write = False  # a test write takes the place of a quorum check that the plan would need
+        self.servers = ""  # the setting "servers", which may name a cluster.yaml
 
     def running_directory(self, address: str) -> str:
         """The data directory that this member runs on; "" unless it can be read on this machine."""
@@ -84,7 +97,8 @@ class InteractiveAdmin(ClusterAdmin):
     def with_quorum_check(self, plan: Plan, node: Member, declined: str = "") -> Plan:
         """Add the check that the other voters can commit without `node`, if the plan needs one.
 
-        `declined`: why the user wants none. Then, or if it is impossible, say so and return the same plan.
+        `declined`: why the user wants no check, such as "--no-proof". If the check is declined or impossible, this says
+        so, and returns the same plan.
         """
         if plan.dangers:
             self.is_proven = False
@@ -116,7 +130,7 @@ class InteractiveAdmin(ClusterAdmin):
         return lacks_check and not (no_proof or self.force)
 
     def _announce_test_write(self) -> None:
-        """Say that there will be one, or why not. The change goes on without it, as it would by hand."""
+        """Say that a test write will be made, or why it cannot. Without one, the change still goes ahead."""
         if database := self._known_database():
             self.explain(f"first, a test write in {database!r} checks that the others can commit")
             self.conditions.append("the test write succeeds")
@@ -180,6 +194,7 @@ class InteractiveAdmin(ClusterAdmin):
         return f"{advice} {removals}--force does it anyway.".lstrip()
 
     def _remark_on(self, member: Member, plan: Plan) -> None:
+        """Tell the user why this member does not count, or what the plan risks with it."""
         if member.replaced and self.view.find(member.address).would_lead_alone:
             self.console.warning(f"{member.address} lists only itself as a voter. Stop it first, or it may lead alone")
         elif member.replaced:
@@ -199,7 +214,7 @@ class InteractiveAdmin(ClusterAdmin):
             self.console.notice(f"{member.address} {member.avoided}, but no other voter can take the leadership")
 
     def tell(self, line: str) -> None:
-        """Show a limit of the plan: as the text of a dry run, otherwise as a notice."""
+        """Show a caveat about the plan: as the text of a dry run, otherwise as a notice."""
         if self.dry_run and not self.has_format:
             self.console.paragraph(line)
         else:
@@ -247,7 +262,7 @@ class InteractiveAdmin(ClusterAdmin):
     def approve(
         self, plan: Plan, question: str | None, summary: Sequence[str], scope: Assumptions | None = None
     ) -> Approval:
-        """Show the summary, ask the question if there is one, and look again. Raises Refused, NoLeader."""
+        """Show the summary, ask the question if there is one, and probe the cluster again. Raises Refused, NoLeader."""
         # A node is often silent for a moment while it gets its data.
         self.policy.awaited.update(voter.address for voter in plan.new_voters if voter.online)
         was_asked = question is not None and self.console.will_ask
@@ -256,9 +271,10 @@ class InteractiveAdmin(ClusterAdmin):
         return self.approval
 
     def approve_loss(self, plan: Plan, question: str | None, node: Member, no_proof: bool) -> Plan:
-        """`approve` for a plan that may take the vote from `node`. If that is stopped, a test write follows.
+        """`approve` for a plan that may take the vote from `node`. If that node is stopped, a test write follows.
 
-        Returns the plan to carry out, which has a quorum check after all if it relied on that write in vain.
+        Returns the plan to carry out. If the test write was to replace a quorum check and has proved nothing, that plan
+        has the check after all.
         """
         is_usual_drain = plan.leaves is not None and node.answers
         summary = self.summary(plan, None if is_usual_drain else node)
@@ -274,7 +290,7 @@ class InteractiveAdmin(ClusterAdmin):
         return plan
 
     def _proven_or_with_check(self, plan: Plan, question: str | None, node: Member, database: str) -> Plan:
-        """Make the test write. If it shows nothing, ask again, because a quorum check moves the leadership."""
+        """Make the test write. If it proves nothing, add a quorum check, and ask again: that moves the leadership."""
         try:
             obstacle = check_writes_without(node.address, database, self.target, self.console)
         except Refused as error:
@@ -312,10 +328,11 @@ class InteractiveAdmin(ClusterAdmin):
     def conclude(
         self, what: str, before: Members, *last_steps: str, planned: Members | None = None, **fields: object
     ) -> CommandResult:
-        """The result of what was carried out, even if there is no leader any more. In place of the present quorum, a
-        terminal shows which voters are offline.
+        """The result of a change that was carried out, even if the cluster has no leader any more.
 
-        `planned`: the members that `what` assumes. If the one in the field `node` differs by now, that is added.
+        `what` says what was done. The present quorum is added to it; on a terminal, only the voters that are offline.
+        `planned`: the members as the plan has left them. If the membership of the node in `fields["node"]` has changed
+        since then, the text says so.
         """
         after = None
         try:
@@ -358,7 +375,7 @@ class InteractiveAdmin(ClusterAdmin):
         return f"go ahead if {listed(self.conditions)}" if self.conditions else "go ahead"
 
     def members_afterwards(self) -> Members | None:
-        """The members for a result whose text does without them. A failure to see them does not undo the change."""
+        """The members after a change, which only a result with -f needs; None without -f, or if the probe fails."""
         if not self.has_format:
             return None
         try:
@@ -422,7 +439,7 @@ class InteractiveAdmin(ClusterAdmin):
         self.console.tell("hint", advice, shown=True)
 
     def warn_of_unknown_vote(self, address: str) -> None:
-        """For a member that has got its vote from us, in an application that keeps a copy of the role."""
+        """Warn that we make this member a voter, while its application goes on using its own copy of the old role."""
         application = self.target.network.application
         assert application is not None
         self.console.warning(
@@ -449,7 +466,7 @@ class InteractiveAdmin(ClusterAdmin):
 
 
 def _state(members: Members) -> Row:
-    """It does not say which members are online, because a change hardly waits for those that do not vote."""
+    """The members for a result. It does not say which are online, because a change hardly waits for non-voters."""
     return {
         "leader": next((one.address for one in members if one.leads), None),
         **QuorumState(members).numbers,

@@ -1,4 +1,13 @@
-"""Record how a cluster was reached, so that a later run can find out the outcome of an in-doubt transaction."""
+"""Record how a cluster was reached, so that a later run can find out the outcome of an in-doubt transaction.
+
+With --exactly-once, a transaction whose outcome stays unknown is noted in a journal, which is a folder on this machine.
+`dqshell settle` may read it days later, in another directory, and without any options. So each note also has the "way"
+to its cluster, which `way` takes from the settings:
+
+    -C prod                              {"cluster": "prod"}
+    -s 10.0.0.1:9001 --cert client.crt   {"cert": "/home/ada/client.crt"}; the note has the addresses anyway
+    -s 10.0.0.1:9001 --insecure          {"left_out": "insecure"}; the user must give this option again
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,13 @@
-"""Find the database of a model by the model's name. Juju names these databases by UUIDs."""
+"""Find the database of a model by the model's name. Juju names these databases by UUIDs.
+
+Juju is an application that manages deployments, which it calls models. Each model has a database of its own, and Juju's
+main database lists them. So that nobody has to type a UUID, a model's name is accepted in place of a database, as in
+`dqshell -C juju admin/shop "SELECT name FROM unit"`, or `.use shop` at the prompt.
+
+`of_cluster` and `in_directory` read the list of models, from a running cluster or from a node's files. `choose` then
+looks the name up. A name that belongs to no model is returned as it is. call.py does this for the arguments of
+commands.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +37,7 @@ class JujuModel:
 
 
 def application_with_models(application: Application | None, databases: Sequence[str] = ()) -> Application | None:
-    """The application that has models: this one, or else one whose own database is among these."""
+    """This application, if it has models. For None, one with models whose main database is among `databases`."""
     if application:
         candidates = [application]
     else:

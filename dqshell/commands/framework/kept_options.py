@@ -1,7 +1,14 @@
 """Choose which of the user's options a suggested command must repeat, to reach the same cluster or files.
 
-Permissions, such as --yes, --force and --no-readonly, are never repeated. Neither is what the environment sets, which
-the next command has, too. But a repair gets --no-readonly if the configuration would refuse it.
+Messages often suggest a command. If the user copies it, it must not go to another cluster. After
+`dqshell -C prod drain --yes 10.0.0.2:9001`, writer.py asks `missing_options` what to add to the suggestion:
+
+    undrain 10.0.0.2:9001  ->  -C prod
+
+Nothing is added if the suggestion already names another cluster, or its own files. A private key that was given as text
+is replaced by the word FILE. Permissions, such as --yes, --force and --no-readonly, are never repeated. Neither is what
+environment variables set, because the next command has them, too. But a command that repairs something gets
+--no-readonly if the configuration would refuse it.
 """
 
 from __future__ import annotations
@@ -32,8 +39,8 @@ _DIRECTORY_WORDS = {"inspect": ["DATA_DIR"], "recover": ["DATA_DIR"], "history":
 
 class _Suggestion(NamedTuple):
     name: str
-    takes: Container[str | None]  # all options of the command
-    own: Mapping[str, Any]  # those among its words
+    takes: Container[str | None]  # the names of all options that the command has
+    own: Mapping[str, Any]  # the options that the suggestion already has, with their values
     arguments: Sequence[str]
     repairs: bool  # a read-only session would refuse it, and it does not merely load the user's data
 
@@ -46,7 +53,7 @@ def _parse(words: tuple[str, ...]) -> _Suggestion:
     read = peek(options, rest)
     own = {option: read.params[option] for option in read.meta[ORDER]}
     if name == "sql":
-        repairs = len(read.args) > 1  # we suggest statements only for that
+        repairs = len(read.args) > 1  # we suggest SQL statements only to repair something
     elif name == "health":
         repairs = "write" in own or "prove" in own
     else:
@@ -82,6 +89,7 @@ def _is_profile(name: str | None) -> bool:
 
 
 def _way_to_cluster(choices: UserChoices) -> dict[str, Any]:
+    """The options that select the cluster which is in use, also after `.connect`."""
     way = {option: choices.options.get(option) for option in _TO_CLUSTER}
     text, connected = way["servers"] or "", choices.connected
     if (known := choices.known_cluster) and known.has_lost_server:  # another cluster may have its address now
@@ -95,6 +103,7 @@ def _way_to_cluster(choices: UserChoices) -> dict[str, Any]:
 
 def _way_to_files(choices: UserChoices, suggested: str, own: Mapping[str, Any]) -> dict[str, Any]:
     # Without --directory among the options, --at is about an argument.
+    """The user's --directory and --at, if the `suggested` command is to read the same files."""
     options = choices.options
     if "directory" in options and "directory" not in own and _reads_same_files(choices.command, suggested, own):
         return {"directory": options["directory"], "at": options.get("at")}

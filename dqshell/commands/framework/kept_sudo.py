@@ -1,4 +1,13 @@
-"""Find out whether the user has typed sudo before dqshell, and what a suggested command must repeat of that."""
+"""Find out whether the user has typed sudo before dqshell, and what a suggested command must repeat of that.
+
+A command that a message suggests must work when the user copies it into the same shell. sudo drops most variables, and
+does not search the user's PATH. So writer.py begins each suggestion with the words that `typed_sudo` returns:
+
+    typed      sudo DQSHELL_CLUSTER=lxd /home/ada/.local/bin/dqshell health
+    suggested  sudo DQSHELL_CLUSTER=lxd /home/ada/.local/bin/dqshell nodes
+
+A variable whose value may be secret is passed on with --preserve-env=NAME, so that the value is not printed.
+"""
 
 from __future__ import annotations
 

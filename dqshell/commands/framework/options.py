@@ -1,5 +1,9 @@
 """Define the options that many commands share, as decorators, and read the value of -f.
 
+A command puts a single option or a whole group above its function: `@yes_option`, or `@show_options` for a command that
+shows something about a cluster. Many options only override a setting of the configuration file. They take their type
+and their help from config/schema.py. Hidden options accept sqlite3's spellings, such as -csv and -header.
+
 --help shows only the first sentence of the help of each of `sql_options`. The man page has all of it.
 """
 
@@ -69,7 +73,10 @@ def _setting_option(usage: str, read: Callable[[str], object] | None = None) -> 
 
 
 def _sqlite3_option(flag: str, name: str = "ignored", **more: Any) -> Decorator:
-    """An option of sqlite3, which is a whole word after one dash. It sets our option `name`, if the command has it."""
+    """A hidden option of sqlite3, which is a whole word after one dash. It sets our option `name`.
+
+    A command that lacks our option refuses it. Without a `name`, it is accepted and has no effect.
+    """
 
     def check(ctx: click.Context, _: click.Parameter, is_given: object) -> None:
         is_known = name == "ignored" or any(param.name == name and param.expose_value for param in ctx.command.params)

@@ -1,6 +1,14 @@
 """Map the commands and options of psql, mysql, etcdctl, patronictl, kubectl and rqlite to ours.
 
-Nothing here is ever run. It only goes into the line that an error message suggests.
+People often type what they know from another tool. The error then suggests the right command line, which suggestions.py
+builds from the guesses that are made here:
+
+    member list                   nodes                    (our_command)
+    snapshot save copy.db         backup DATABASE copy.db  (our_command)
+    --host 10.0.0.1 --port 9001   -s 10.0.0.1:9001         (with_servers)
+    -f migration.sql              --read migration.sql     (with_our_meanings)
+
+Nothing here is ever run. But the user may copy the line without reading it, so no guess is better than a harmful one.
 """
 
 from __future__ import annotations
@@ -71,7 +79,8 @@ _PORT = ("-p", "-P", "--port")
 def our_command(words: Sequence[str], databases: Callable[[], Sequence[str]] = list) -> list[str]:
     """The command and arguments that these words probably stand for; empty if there is no good guess.
 
-    A guess writes to the first word only if it is one of the `databases`: `test restore x.db` may name none.
+    A guess that could create a database named like the first word is made only if that word is one of the known
+    `databases`. In `test restore x.db`, for example, "test" may be no database at all.
     """
     if ours := our_phrase(words):
         return ours

@@ -1,4 +1,14 @@
-"""Adapt click to dqshell: its errors, its parameter types, and the syntax of sqlite3's dot-commands."""
+"""Adapt click to dqshell: its errors, its parameter types, and the syntax of sqlite3's dot-commands.
+
+Every command is declared with `@click.command(cls=Command)`. Beyond what click does, a `Command`:
+
+- raises our InterfaceError for a usage error, with advice such as the option that was probably meant;
+- records the order of the options, so that `-e A --read B -e C` runs in this order;
+- calls its function with a `Call` (see call.py), and prints the `CommandResult` that the function returns.
+
+`ValueKind` is the type of an argument or of an option's value. Its name, such as NODE, appears in the help, and selects
+what Tab offers. `read`, `peek` and `given_options` parse words by a list of options, without running a command.
+"""
 
 from __future__ import annotations
 

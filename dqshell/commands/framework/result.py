@@ -1,4 +1,15 @@
-"""Hold what a command has found or done, and print it for a person or for a program."""
+"""Hold what a command has found or done, and print it for a person or for a program.
+
+A command returns one `CommandResult` with both forms: lines of text for a person, and rows for the formats of -f.
+
+    CommandResult.record("10.0.0.2:9001 leads", leader="10.0.0.2:9001")
+
+    without -f     10.0.0.2:9001 leads
+    with -f json   [{"leader": "10.0.0.2:9001"}]
+
+The result of a dry run also ends with an answer, such as "Nothing was changed. A real run would go ahead."
+parsing.Command prints the result, and returns its exit code.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +32,7 @@ class CommandResult(NamedTuple):
     text     the lines that are shown without -f; None if the rows are shown then, too
     wraps    the text consists of sentences, which are fitted to a terminal
     would    only of a dry run: what a real run would do, such as "go ahead"
-    warns    `would` is a refusal that no other message has told
+    warns    `would` is a refusal that no other message has reported, so a script gets it, too
     """
 
     rows: Sequence[Row]

@@ -1,8 +1,13 @@
 """Suggest a corrected command line after a usage error, from the options and arguments that the command declares.
 
-Other tools have other syntax for the same things: `--json`, `-o json`, `--endpoints A`. A repair is offered only if the
-command accepts it. People may run it without reading it, so it never turns a file to write into one to run, a file to
-read into one to replace, or a node into a server.
+Other tools have other syntax for the same things. `probable_words` mends one mistake after another, until one of our
+commands accepts the words. cli/program.py then shows them in the error message, and never runs them:
+
+    member list --endpoints 10.0.0.1:9001   ->  nodes -s 10.0.0.1:9001
+    --host 10.0.0.1 --port 9001 -d shop     ->  shop -s 10.0.0.1:9001
+
+People may run the suggestion without reading it. So it never turns a file to write into one to run, a file to read into
+one to replace, or a node into a server. The commands of other tools are listed in other_tools.py.
 """
 
 from __future__ import annotations
@@ -120,7 +125,10 @@ def nothing_to_do(word: str, which_databases: str) -> ConfigurationError:
 
 
 def _repaired(words: list[str], mistakes: int = _MAX_REPAIRED_MISTAKES) -> list[str] | None:
-    """The words if a command accepts them, or else the first guess that leads to such words."""
+    """The words if a command accepts them, or else the first guess that leads to such words.
+
+    Returns None if there is no such guess. `mistakes`: how many more may be mended.
+    """
     if mistakes < 0:
         return None
     words = with_our_meanings(words)

@@ -1,4 +1,16 @@
-"""Guess what a word means: SQL, an address, a command of another tool, or a mistyped one of ours."""
+"""Guess what a word means: SQL, an address, a command of another tool, or a mistyped one of ours.
+
+If the first word of a command line is no command, it is taken for the name of a database. So `dqshell helth` would open
+a prompt on a new database. If there is no such database, commands/sql/run.py asks `mistaken_database` for an error that
+says what the user probably meant:
+
+    helth             Did you mean health?
+    switchover        Did you mean transfer?      (a command of patronictl)
+    10.0.0.1:9001     is a server, not a database
+    SELCT * FROM t    Did you mean SELECT?
+
+`unknown_at_prompt` does the same for the first word of a line at the prompt.
+"""
 
 from __future__ import annotations
 

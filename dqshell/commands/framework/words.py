@@ -1,4 +1,10 @@
-"""Split a dot-command, or the value of -f, into words; and write such words."""
+r"""Split a dot-command, or the value of -f, into words; and write such words.
+
+Scripts that were written for sqlite3's shell must work unchanged, so its rules for quotes apply, and not a Unix
+shell's:
+
+    'my file.csv' "a\tb" it's   ->  ["my file.csv", "a\tb", "it's"]
+"""
 
 from __future__ import annotations
 

@@ -1,5 +1,10 @@
 """Write the commands that we suggest on the command line: with the user's options, and with sudo if it was typed.
 
+Any message can suggest a command, by calling `shell_command` (see system/shell_command.py). While dqshell runs,
+cli/main.py lets a ShellWriter write these commands. After `sudo dqshell -C prod drain 10.0.0.2:9001`:
+
+    shell_command("dqshell", "undrain", "10.0.0.2:9001")  ->  sudo dqshell undrain 10.0.0.2:9001 -C prod
+
 Most runs suggest nothing, so the modules that do the work are imported only when a command is written.
 """
 
