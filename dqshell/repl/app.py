@@ -1,4 +1,18 @@
-"""Run the prompt: read input, pass it to the interpreter, and show the state of the cluster and of the session."""
+"""Run the prompt: read input, pass it to the interpreter, and show the state of the cluster and of the session.
+
+`Prompt` is the loop behind `dqshell DATABASE` on a terminal. An editor reads the input, a `Runner` gives it to the
+interpreter, and a `Background` watches the cluster meanwhile. Beyond that, the loop has two rules.
+
+Input that is already waiting must not run after a failure. Suppose that the user pastes these lines:
+
+    INSERT INTO old_jobs SELECT * FROM jobs;   -- fails
+    DELETE FROM jobs;
+
+`_stop_paste` then drops the second line, and says so. If all input seems to be a script that was fed to the terminal,
+as by `ssh -tt` (`console.is_fed`), the run also ends with a failure.
+
+Leaving must not lose work unnoticed. So `_may_leave` asks what to do with an open transaction, and the user may stay.
+"""
 
 from __future__ import annotations
 
@@ -46,10 +60,10 @@ _ABOUT_LAST_STATEMENT = ("\\e", "\\edit", "\\g", "\\gx", "\\watch")
 
 _COMMIT, _ROLL_BACK, _STAY = ("c", "commit"), ("r", "rollback", "roll back"), ("s", "stay")
 
-_EXIT_POLL_SECONDS = 0.2  # seconds between two looks at a query that delays the end
+_EXIT_POLL_SECONDS = 0.2  # seconds between two checks of a query that delays the end
 _STATE_WAIT_SECONDS = 0.2  # seconds that the first prompt waits for the cluster, to show its state
 _NAMES_WAIT_SECONDS = 1.0  # the same if it names the databases of the cluster
-# Seconds more if a startup command needs the leader; a silent node delays a look by one or two.
+# Seconds more if a startup command needs the leader; a silent node delays a probe by one or two.
 _LEADER_WAIT_SECONDS = 3.0
 
 
@@ -65,9 +79,9 @@ class Prompt:
         self._console = console = background.console
         self._runner = Runner(background)
         self._unfinished = ""  # the statement in which a command was typed
-        self._has_cancelled_exit = False  # whether the last input was an attempt to leave, which Ctrl-C has ended
+        self._has_cancelled_exit = False  # whether the last input was an attempt to leave, ended by Ctrl-C
         self._has_script_failed = False  # whether a script that was fed to the prompt has stopped before its end
-        self._is_private = False  # whether that input stays out of the history, as after a leading space
+        self._is_private = False  # whether the current input stays out of the history, as after a leading space
         self._private_sql: str | None = None  # the last statement that such input has run
         console.on_edited = self._add_edited_to_history
         self._writer = PromptWriter(self._interpreter)
@@ -146,7 +160,7 @@ class Prompt:
         return self._interpreter.session.node is not None or (view is not None and view.leader_is_confirmed)
 
     def _follow_colour(self) -> None:
-        """A production cluster keeps its colour if it was reached by an address instead of its name."""
+        """Give the prompt the colour that is configured for this cluster, even if it was reached by an address."""
         console = self._console
         if not console.cluster and console.prompt_color == "none":
             console.prompt_color = console.preferences.colour_at(self._interpreter.session.addresses)
@@ -162,7 +176,7 @@ class Prompt:
         self._console.notice(f"{message}. {which_databases(names, most=None)}")
 
     def _may_leave(self) -> bool:
-        """Returns False if the user stays."""
+        """Deal with an open transaction, and with a query that still runs. Returns False if the user stays."""
         if self._end_transaction() and self._wait_for_query():
             return True
         self._interpreter.left_with = None  # the exit code given to .exit
@@ -171,9 +185,11 @@ class Prompt:
         return False
 
     def _wait_for_query(self) -> bool:
-        """Keep the way back to the prompt open while a command there would end an unwanted query without harm.
+        """Before leaving, wait for an abandoned query that still runs on a node, if a command could end it without
+        harm.
 
-        Returns False if the user takes it. Somebody who then leaves again at once is not held up.
+        The user may press Ctrl-C to return to the prompt, and type that command. This then returns False. If the next
+        input is another attempt to leave, it does not wait again.
         """
         console = self._console
         way_out = harmless_end()
@@ -258,7 +274,9 @@ class Prompt:
         self._interpreter.recent.add_unsent("")  # \g must run neither what is left of it, nor the statement before
 
     def _stop_paste(self) -> None:
-        """Drop the input that waits behind a failure, a "no" or Ctrl-C. Say how much that is, and keep it."""
+        """Drop the input that waits after a failure, a "no" or Ctrl-C. Say how much that is, and let the editor keep
+        it.
+        """
         keyboard = self._console.environment.keyboard
         self._runner.must_stop = keyboard.has_cut_line = False
         items, self._interpreter.left_out = self._interpreter.left_out, []

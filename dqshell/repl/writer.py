@@ -1,4 +1,11 @@
-"""Write the commands that we suggest at the prompt as dot-commands, such as `.transfer --away-from 10.0.0.1:9001`."""
+"""Write the commands that we suggest at the prompt as dot-commands, such as `.transfer --away-from 10.0.0.1:9001`.
+
+Any message can suggest a command, by calling `shell_command` (see system/shell_command.py). While the prompt runs,
+app.py lets a PromptWriter write these commands, so that the user can type them without leaving:
+
+    shell_command("dqshell", "undrain", "10.0.0.2:9001")  ->  .undrain 10.0.0.2:9001
+    shell_command("dqshell", "inspect", "DIR")            ->  dqshell inspect DIR, because the prompt has no .inspect
+"""
 
 from __future__ import annotations
 
@@ -20,7 +27,7 @@ class PromptWriter(ShellWriter):
 
     @property
     def at_prompt(self) -> bool:
-        """A read-only session refuses most of what we suggest, and a prompt that ends reads no further input."""
+        """Whether to suggest dot-commands. A read-only session refuses most, and an ending prompt reads none."""
         return not (self._interpreter.session.readonly or self._environment.is_ending)
 
     def dqshell_command(self, words: tuple[str, ...]) -> str:

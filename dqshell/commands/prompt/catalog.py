@@ -1,4 +1,9 @@
-"""List the dot-commands: those of the prompt alone, and commands of the command line, on the session's cluster."""
+"""List the dot-commands: those of the prompt alone, and commands of the command line, on the session's cluster.
+
+The interpreter looks each dot-command up in `COMMANDS`. `.tables` exists only at the prompt and in scripts, and is
+declared in a module of this package. `.nodes` is the command `dqshell nodes`, wrapped in a `ClusterCommand`. That runs
+the same function, but takes the cluster and the format from the session, so it has no options such as -s and -f.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,12 @@
-"""Connect the shell to another cluster, which `.connect` names by its addresses or by its configured name."""
+"""Connect the shell to another cluster, which `.connect` names by its addresses or by its configured name.
+
+The two forms differ in the settings, such as the certificates, that the new session gets:
+
+    .connect prod            those of [clusters.prod] in the configuration file
+    .connect 10.0.0.1:9001   those of the present cluster
+
+Both also update `environment.choices`, so that the commands which later messages suggest go to the new cluster.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,11 @@
-"""Translate MySQL's commands, and tell completion which arguments the commands of other shells take."""
+"""Translate MySQL's commands, and tell completion which arguments the commands of other shells take.
+
+If SQLite rejects a statement as a syntax error, the interpreter asks `from_mysql` for input to run in its place:
+
+    SHOW TABLES;               .tables
+    SHOW CREATE TABLE books;   .schema books
+    USE shop;                  .use shop
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""Implement psql's backslash commands. Each either works as in psql, or says that it is not supported."""
+r"""Implement psql's backslash commands. Each either works as in psql, or says that it is not supported.
+
+Most of them translate their arguments, and call a dot-command through `_dot`: `\i setup.sql` runs `.read setup.sql`.
+`_command("i include", "FILE")` declares one with its names and its arguments. The interpreter calls `find_psql` for
+each line that begins with a backslash. help_topics.py has their help.
+"""
 
 from __future__ import annotations
 
@@ -263,7 +268,7 @@ def _watch(shell: Shell, seconds: str = "2") -> None:
 
 
 def _tell(shell: Shell, message: str) -> None:
-    """Answer somebody who types."""
+    """Show a notice, but only at the prompt, and not in a script."""
     if not shell.reads_script:
         shell.console.notice(message)
 

@@ -1,4 +1,11 @@
-"""Read the arguments of psql's commands, whose quotes differ from those of dot-commands."""
+"""Read the arguments of psql's commands, whose quotes differ from those of dot-commands.
+
+In psql, single quotes enclose a text, and are removed. Double quotes enclose the name of a table or column, and stay:
+
+    'it''s' "My Table"   ->  ["it's", '"My Table"']
+
+psql.py splits the arguments of backslash commands with `psql_words`, and later removes double quotes with `plain`.
+"""
 
 from __future__ import annotations
 

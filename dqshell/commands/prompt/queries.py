@@ -1,6 +1,6 @@
-"""Find SQL to run again: the last statement, and named queries.
+"""Find SQL to run again: the last statement, and the named queries of `.run NAME`.
 
-Those come from the configuration, and from `.save`, which writes each to its own editable file.
+Named queries come from the configuration file, and from `.save`, which writes each to its own editable file.
 """
 
 from __future__ import annotations

@@ -1,4 +1,9 @@
-"""Show the last statements with their outcomes, so that similar ones can be told apart."""
+"""Show the last statements with their outcomes, so that similar ones can be told apart.
+
+This is the list that `.last` prints. After a failover, the user must see which statement was applied and which was not.
+Long INSERTs often differ only in a value in their middle. So `abridged` does not simply cut a long statement off: it
+keeps its beginning, its end, and the places where it first differs from the others, with " ... " between them.
+"""
 
 from __future__ import annotations
 

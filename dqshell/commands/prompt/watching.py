@@ -1,4 +1,10 @@
-"""Repeat the statement of `.watch`. That continues after a failover, unless the statement may have hung its node."""
+"""Repeat the statement of `.watch`. That continues after a failover, unless the statement may have hung its node.
+
+`.watch 2 SELECT count(*) FROM jobs` runs the query every 2 seconds, until Ctrl-C. If there is no leader, or the
+statement was not applied because the leader changed, the error is shown, and the next round follows. Any other error
+ends the watch, also an unknown outcome. A statement that has crashed or hung one node could do the same to each new
+leader, so the driver's `Attempts` decides before each round whether the statement may be sent again.
+"""
 
 from __future__ import annotations
 

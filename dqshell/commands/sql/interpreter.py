@@ -1,4 +1,18 @@
-"""Run input, from the prompt, scripts or the command line: one statement or command after another."""
+"""Run input, from the prompt, scripts or the command line: one statement or command after another.
+
+Statements and dot-commands are both called items, and are numbered from 1. The `Interpreter` runs dot-commands itself,
+and gives statements to an Executor (dqshell/sql/executor.py), which may run several of them together as a batch. Each
+error goes to `Failures`, which reports it, and decides the exit code and whether the input goes on. A parameter
+`behind` has the items that follow the current one, as far as they have been read. run.py and the prompt feed the input
+to `run`, `run_file` or `run_lines`, and call `finish` at its end.
+
+Ctrl-C must not make a script fail that has done all its work:
+
+    INSERT INTO books VALUES (7);   -- Ctrl-C arrives just after this was applied
+    .quit
+
+So such an interrupt is held back in `_held_interrupt`. It is reported only if an item other than .quit follows.
+"""
 
 from __future__ import annotations
 
@@ -48,7 +62,7 @@ if TYPE_CHECKING:
 
 _DIALECT_SAMPLE_CHARACTERS = 4000  # characters of the input by which a script for another database is recognized
 _MAX_SCRIPT_DEPTH = 25  # levels of nested scripts, the same as in sqlite3
-_GIVE_A_STATEMENT = ("edit", "query-models", "run", "watch")  # dot-commands, if they have arguments
+_GIVE_A_STATEMENT = ("edit", "query-models", "run", "watch")  # dot-commands that run SQL from their arguments
 _LOOKAHEAD_ITEMS = 400  # following items that a statement is told about
 
 
@@ -61,7 +75,7 @@ class Interpreter:
     keep_going       go on after an error
     one_transaction  run all statements in one transaction
     first            skip the items before this number, which were run earlier; see resuming.py
-    in_script        nobody reads an answer before the next statement
+    in_script        the input is a script, so nobody reads an answer before the next statement runs
     """
 
     def __init__(
@@ -88,7 +102,7 @@ class Interpreter:
         self.position = InputPosition(first)
         self.resuming = ResumeTracker(self, is_on=in_script or first > 1, skips_transactions=one_transaction)
         self.failures = Failures(self._executor, console, self.position, self.resuming, in_script)
-        self.left_with: int | None = None  # the exit code that the user has chosen
+        self.left_with: int | None = None  # the exit code that the user has given to .quit
         self.left_out: list[Item] = []  # typed input behind a failure; the prompt reports and clears it
         self._commands = commands
         self.is_on_files = False  # the database was opened from files, and not on a cluster
@@ -297,7 +311,10 @@ class Interpreter:
         return goes_on
 
     def _stop_behind(self, item: Item, may_be_cut_off: bool) -> bool:
-        """Ctrl-C has ended a `.watch` or a pager, as it should. Stop what follows. Returns whether to go on."""
+        """Stop the input after an item that Ctrl-C has ended without an error, such as a `.watch` or a pager.
+
+        Returns whether to go on. `may_be_cut_off`: what `_may_be_cut_off` said before the item.
+        """
         if self._in_script and not isinstance(item, DotCommand):
             return True  # it was meant for the program that got the result
         self.failures.interrupted = True
@@ -311,9 +328,9 @@ class Interpreter:
         return True
 
     def _may_be_cut_off(self) -> bool:
-        """Whether a Ctrl-C from now on could make an incomplete input look complete, and so let it be committed.
+        """Whether a Ctrl-C from now on could make an incomplete input look complete, so that --transaction commits it.
 
-        It also ends the program that writes to our pipe. The end of the input then proves nothing.
+        Ctrl-C also ends the program that writes to our pipe. The end of the input then proves nothing.
         """
         return self._one_transaction is not None and has_writer(self._input)
 
@@ -391,7 +408,10 @@ class Interpreter:
         return bug.amended(statement=sql)
 
     def _with_lost_reads(self, error: Error) -> Error:
-        """Let the error about a lost connection also tell of unconfirmed reads, so that no notice follows it."""
+        """Add to the error about a lost connection that earlier results may be stale, so that no notice has to follow.
+
+        A read is unconfirmed until it is known that the node which answered it was still the leader.
+        """
         reads = self.session.reads
         if error.survives or not (reads.lost and self.session.was_cut_off):
             return error
@@ -452,7 +472,10 @@ class Interpreter:
                 latest.values = params
 
     def run_phrase(self, sql: str, translation: str) -> bool:
-        """Run a statement of another shell. It becomes the last statement, even if a command does its work."""
+        """Run the `translation` of another shell's statement, such as `.tables` for MySQL's SHOW TABLES.
+
+        `sql` is recorded as the last statement, even if a dot-command has done its work.
+        """
         before, failures = self.recent.latest, self.failures.count
         try:
             return self._run_instead(translation)
@@ -468,6 +491,7 @@ class Interpreter:
             return self._guard.check(statement, self.session, is_typed, self._one_transaction is not None)
 
     def labels(self, statement: Statement) -> Callable[[Page], Page] | None:
+        """A function that describes Kubernetes' binary values in a result; None if they are shown as they are."""
         if self.reads_script:
             return None
         return labels(statement, self.console)
@@ -575,6 +599,7 @@ class Interpreter:
                 self._report_failure(error, transaction.failed_at)
 
     def _sum_up(self) -> None:
+        """Report a transaction that was left open, the number of failures, and an input that ended too early."""
         transaction = self.session.transaction
         # A script may end before any statement has met the loss of its transaction.
         is_unreported = transaction.stage is Stage.EXPIRED or (self._in_script and not self.failures.count)

@@ -1,4 +1,14 @@
-"""Notice SQL that concerns Kubernetes' table `kine`. The package `kube` is imported only if there is such a table."""
+"""Notice SQL that concerns Kubernetes' table `kine`. The package `kube` is imported only if there is such a table.
+
+MicroK8s and similar applications keep all of Kubernetes' objects in this one table. Two kinds of SQL break Kubernetes
+without any error:
+
+    UPDATE kine SET value = ...   Kubernetes notices only new rows, so it misses the change
+    BEGIN IMMEDIATE               the transaction holds the write lock, so Kubernetes cannot write
+
+The interpreter calls `KubernetesGuard` before a statement that may write. The guard prints the warnings of
+tools/kube/guards.py, and asks on a terminal. `labels` makes the table's binary values readable in a result.
+"""
 
 from __future__ import annotations
 

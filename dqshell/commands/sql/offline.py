@@ -1,4 +1,17 @@
-"""Open a database without a cluster: from the data of one node, as it is or was, or as an SQLite file."""
+"""Open a database without a cluster: from the data of one node, as it is or was, or as an SQLite file.
+
+This serves `dqshell --directory DIR DATABASE`, which works even if the cluster is down. The database is rebuilt from
+the directory's snapshot and log; with --at, only up to that entry or time. A `FileNode` then answers the SQL in place
+of a real node, so the usual session and interpreter work on it.
+
+A script may also change the newest data of a stopped node:
+
+    dqshell --directory /var/lib/app/data shop "DELETE FROM jobs WHERE id = 7"
+
+Afterwards, `OfflineDatabase.write_changes` shows the changed rows, asks, and appends them to the node's log as one
+transaction. If the cluster still runs on other machines, that needs --unsafe, unless the directory is a copy. An SQLite
+file, an archive, an earlier state, and the directory of a running node are read-only.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +50,7 @@ _SHRUNK = "dqlite before 1.18.2 (except 1.17.3) never makes a snapshot of a data
 
 
 class _NeedsCluster(DotCommandSpec):
-    """Stands for a command that would take the file for a healthy cluster, or for any other database."""
+    """Takes the place of a dot-command that makes no sense on files, such as .nodes or .use, and refuses to run."""
 
     text = "Needs a running cluster."
 

@@ -1,7 +1,16 @@
 """List the dot-commands that a resumed script can skip or repeat without changing its result.
 
-This one list decides where a script can be resumed, and whether `--transaction --exactly-once` may run a transaction
-again. Each entry tells the ledger what its command leaves behind. A command that has no entry allows neither.
+With `--resume-from 4`, a script goes on in a new process, which lacks what the first three items (statements or
+dot-commands) have set. So each command has a `Treatment`:
+
+    1  .mode csv                REPEAT: the new process needs this setting, too
+    2  .import books.csv books  SKIP: the rows are in the database, and must not be added twice
+    3  .read more.sql           ENTER: each item in that file has its own treatment
+
+`ENTRIES` has a function for each command. It returns the treatment, and tells the ledger
+(dqshell/sql/resuming/ledger.py) what the command leaves behind, such as a setting or a written file. resuming.py then
+decides from the ledger where the script can be resumed. The same list decides whether `--transaction --exactly-once`
+may run a transaction again. A command that has no entry allows neither.
 """
 
 from __future__ import annotations
@@ -99,8 +108,11 @@ def is_quit(shell: Shell, text: str) -> bool:
 def prepare_transaction(
     transaction: OneTransaction, shell: Shell, command: DotCommandSpec, words: Sequence[str]
 ) -> None:
-    """Before a command in the transaction of --transaction: begin that if the command needs it, and rule out a second
-    attempt unless that would be exact. Such an attempt repeats only the statements."""
+    """Prepare the transaction of --transaction for a dot-command that is about to run in it.
+
+    The transaction is begun if the command works in it. A second attempt of the transaction would repeat only the
+    statements, so that is ruled out if the result would then differ.
+    """
     treatment = describe(CommandUse(shell, Ledger(), command, words, shell.script))
     if treatment is Treatment.RECOMPUTE and transaction.has_begun:
         transaction.run_only_once()

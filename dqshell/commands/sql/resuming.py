@@ -1,11 +1,24 @@
 """Resume a script, but only if the result is the same as that of an uninterrupted run.
 
-Each item of a script is described to a ledger, whether it is run or skipped. When the script stops, `obstacle` says
-whether it could be resumed. A run with --resume-from does nothing until it has reached its first item and found no
-obstacle. Only then does it repeat the settings of the items that it has skipped.
+A script that stops, as after a failover, can tell the user to go on with `--resume-from N`. N counts its items, which
+are statements and dot-commands. The new process lacks all that the old one had in its memory and its connection:
 
-Only the user can know whether `.read '|COMMAND'` gets the same SQL again. No number is offered behind it, but one that
-is given is obeyed.
+    1  .mode csv
+    2  CREATE TEMP TABLE ids(id);
+    3  INSERT INTO books VALUES (7);   -- the script stops here
+    4  SELECT * FROM ids;
+
+Item 1 can be repeated. But item 4 needs the temporary table, so this script cannot be resumed at 3.
+
+The interpreter calls a `ResumeTracker` for each item, whether it is run or skipped. The tracker describes the item to a
+ledger (dqshell/sql/resuming/ledger.py), which notes what it leaves behind. When the script stops, `obstacle` says
+whether it could be resumed. A run with --resume-from does nothing until it has reached item N and found no obstacle.
+Only then does it repeat the settings of the items that it has skipped.
+
+Some obstacles do not show in the script's text, such as a file that has changed. The run that stops then "withholds"
+the number: it records it on this machine, so that a later run refuses it. Only the user can know whether
+`.read '|COMMAND'` gets the same SQL again. No number is offered after such an item, but one that the user gives is
+obeyed.
 """
 
 from __future__ import annotations
@@ -55,9 +68,9 @@ class ResumeTracker:
         self._has_caught_up = self._first == 1
         self._fingerprints: dict[str, Fingerprint] = {}  # of the nested scripts, when they were read
         self._point = _ResumePoint(self._ledger, shell.position.outputs)
-        self._identity: object = None  # of the input and its database
-        self._withheld: dict[int, str] = {}  # numbers that are wrong for reasons that the text does not show
-        self._gone_past: dict[int, str] = {}  # those that become wrong as soon as the input changes anything more
+        self._identity: object = None  # identifies the input and its database in the record of withheld numbers
+        self._withheld: dict[int, str] = {}  # numbers that a later run must refuse, each with the reason
+        self._gone_past: dict[int, str] = {}  # numbers to withhold as soon as the input changes anything more
         self._has_failed = False
         self._entered_at = 0  # the last item that is listed as running others
         self._generators: dict[int, str] = {}  # the items that have run the SQL of an unknown command, and their places
@@ -81,7 +94,7 @@ class ResumeTracker:
 
     @contextmanager
     def translating(self) -> Iterator[None]:
-        """Around an item that stands for the current one, and gets its number."""
+        """Run the translation of another shell's command in this block, so that it gets the current item's number."""
         position = self._shell.position
         number, place = position.number, position.place
         position.number = max(number - 1, 0)  # the prompt translates a phrase before it has become an item
@@ -300,7 +313,7 @@ class _ResumePoint:
 
     @property
     def is_blank(self) -> bool:
-        """Whether no file or shell command is involved, so that it can stand for a later item, too."""
+        """Whether no file or shell command is involved, so that this object can serve for a later item, too."""
         return not (self._outputs or self.shell_command or self.imported or self.sent_twice)
 
     def written_twice(self) -> str:

@@ -1,4 +1,17 @@
-"""Run SQL from the command line, from files, from a pipe, or at the prompt."""
+"""Run SQL from the command line, from files, from a pipe, or at the prompt.
+
+This is the command `sql`, which runs whenever the command line names no other one. Most of this module finds out what
+its first word means:
+
+    dqshell shop "SELECT 1"            a database of the cluster
+    dqshell "SELECT 1"                 SQL for the configured database
+    dqshell 10.0.0.1:9001 shop         a server, and then a database
+    dqshell ./backup.db "SELECT 1"     an SQLite file, which offline.py opens
+    dqshell helth                      a mistyped command, unless the cluster has such a database
+
+A mistake must end with an error that says what to type, and must not create a database. Once the database is known,
+`feed` gives the input to an Interpreter, or opens the prompt.
+"""
 
 from __future__ import annotations
 
