@@ -1,7 +1,14 @@
 """Run a cluster of dqlite nodes on this machine, each in its own process, with all files in one directory.
 
-`Sandbox.create` makes a *detached* cluster, which outlives the program; `Sandbox.open` finds it again by its directory.
-`Sandbox.private` makes one that ends with the program, however that ends.
+Such a sandbox lets users and the tests try out failures on real nodes. `dqshell sandbox` is its command. In Python:
+
+    with Sandbox.private(3) as sandbox:   # three voters, on the first free ports from 9001 on
+        sandbox.kill(1)                   # nodes are numbered from 1
+        sandbox.start(1)
+
+`Sandbox.private` makes a cluster that ends with the program, however that ends: a janitor process removes it even after
+SIGKILL. `Sandbox.create` makes a *detached* one, which outlives the program; `Sandbox.open` finds it again by its
+directory.
 
 The directory contains sandbox.json (the settings, and each node's id and address) and a directory for each node, with
 its data and log. Which nodes run is read from /proc, never from a file.

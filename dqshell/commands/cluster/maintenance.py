@@ -1,4 +1,18 @@
-"""Take a node out of service for some time, and bring it back."""
+"""Take a node out of service for some time, and bring it back.
+
+This module has the commands `drain` and `undrain`: their questions, warnings and results. The package
+dqshell/cluster/maintenance does the work. With the voters A (the leader), B and C, and the stand-by D:
+
+    drain A     moves the leadership to another voter, and makes D a voter in place of A
+    undrain A   waits until A is back, restores the roles of A and D, and checks that A has caught up
+
+A drain leaves two traces. The drain marker is on the node, so that other machines see that it may go down. The drain
+record is a file on this machine with the former roles, which `undrain` needs.
+
+A drain is "proven" if the other voters are known to commit without the node. If the steps do not show that by
+themselves, a quorum check does, by moving the leadership through these voters. A test write, which changes no row, does
+it for a node that is stopped already. `undrain` also uses a test write, to see that a node has caught up.
+"""
 
 from __future__ import annotations
 
@@ -113,7 +127,10 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> CommandRe
 
 
 def _probe_before_drain(admin: InteractiveAdmin, wanted: str) -> tuple[Member, Members]:
-    """The node, and all members. A voter that is needed, and may be catching up, first gets time for that."""
+    """The node, and all members.
+
+    If the drain would be dangerous, voters that do not follow the leader first get time to catch up.
+    """
     view, members = admin.members()
     node = member(view, members, wanted)
     if plans.drain(members, node).dangers and not (admin.force or admin.dry_run):
@@ -123,7 +140,10 @@ def _probe_before_drain(admin: InteractiveAdmin, wanted: str) -> tuple[Member, M
 
 
 def _question(admin: InteractiveAdmin, plan: Plan, node: Member) -> str | None:
-    """Without a terminal, a question would be a refusal, so ask there only if there is something to do."""
+    """The question before a drain; None if there is none.
+
+    Without a terminal, a question would be a refusal, so it is asked there only if there is something to do.
+    """
     lowers_tolerance = node.role == VOTER and node.online
     if plan.steps or admin.relies_on_test_write or (lowers_tolerance and admin.console.environment.interactive):
         return f"Drain {node.address}"
@@ -186,7 +206,7 @@ def _report_lost_tolerance(admin: InteractiveAdmin, plan: Plan, node: Member) ->
 
 
 def _warn_of_offline_members(admin: InteractiveAdmin, node: Member) -> None:
-    """The quorum does not depend on what the application counts, but its workloads may."""
+    """Warn of members that the application counts as offline. The quorum does not depend on that, but workloads may."""
     application = admin.target.network.application
     for other in admin.view.nodes:
         is_offline = other.application_state is not None and other.application_state.is_offline
@@ -297,7 +317,10 @@ def _result_of(admin: InteractiveAdmin, undraining: Undrain) -> tuple[str, bool 
 def _decide_undrain(
     admin: InteractiveAdmin, node: Member, members: Sequence[Member], stopped: RunState | None
 ) -> Undrain:
-    """Wait until the node is back, unless this is a dry run. Raises Error if its former role is unknown."""
+    """Wait until the node is back, unless this is a dry run. Raises Error if its former role is unknown.
+
+    `stopped`: the state of a rolling restart that has stopped at this node, if there is one.
+    """
     record = drain_records.find(node, members)
     if node.marker is not None and node.marker.is_rolling and stopped is None and not admin.force:
         _refuse_during_rolling_restart(node, members, record)
@@ -323,7 +346,10 @@ def _decide_undrain(
 
 
 def _how_to_undrain_by_hand(node: Member, members: Sequence[Member]) -> str:
-    """Another node may have taken its vote, and one more voter would then only make the quorum larger."""
+    """Advice for a node whose former role is unknown.
+
+    It becomes a voter only if the number of voters is even. Otherwise one more would only make the quorum larger.
+    """
     voters = QuorumState(members).voters
     commands = []
     if node.marker is not None:
@@ -341,7 +367,10 @@ def _how_to_undrain_by_hand(node: Member, members: Sequence[Member]) -> str:
 
 
 def _refuse_during_rolling_restart(node: Member, members: Sequence[Member], record: DrainRecord | None) -> None:
-    """Only on its own machine can we tell that a rolling restart has stopped."""
+    """Raise Refused if the rolling restart that has drained this node may still be running.
+
+    Only on the machine where it was started can we tell that it has stopped.
+    """
     if record is None or is_running(members):
         raise Refused(
             f"not done: {node.maintenance}",
@@ -351,7 +380,7 @@ def _refuse_during_rolling_restart(node: Member, members: Sequence[Member], reco
 
 
 def _show_undrain(admin: InteractiveAdmin, undraining: Undrain, check: CatchUpCheck | None) -> None:
-    """Raises Refused if the plan is dangerous."""
+    """Show the plan and its warnings. Raises Refused if the plan is dangerous."""
     if undraining.record is not None and not undraining.node.is_managed:
         _report_changed_roles(admin, undraining.record, undraining.plan)
     if undraining.plan.steps or admin.dry_run:
@@ -374,7 +403,7 @@ def _show_undrain(admin: InteractiveAdmin, undraining: Undrain, check: CatchUpCh
 def _choose_check(
     admin: InteractiveAdmin, undraining: Undrain, database: str | None, directory: str
 ) -> CatchUpCheck | None:
-    """None for no test write. Raises Error if the database does not exist."""
+    """The test write that shows whether the node has caught up, or None. Raises Error for a missing database."""
     if database is None or not undraining.may_lag:
         return None
     if not is_there(database, admin.view, admin.target.network, admin.policy):
@@ -387,6 +416,7 @@ def _choose_check(
 
 
 def _report_changed_roles(admin: InteractiveAdmin, record: DrainRecord, plan: Plan) -> None:
+    """Name the members that do not get back the role which they had before the drain, and say why."""
     roles = record.to_restore(plan.before)
     for found in plan.after:
         if found.id != record.id and found.role not in record.roles.get(found.id, (found.role,)):
@@ -402,6 +432,7 @@ def _report_changed_roles(admin: InteractiveAdmin, record: DrainRecord, plan: Pl
 def _report_what_is_unknown(
     admin: InteractiveAdmin, record: DrainRecord, undraining: Undrain, database: str | None, directory: str
 ) -> None:
+    """Say so if it is unknown whether the node has caught up, or whether it was a voter before."""
     node, role = undraining.node, undraining.role
     before = record.roles.get(node.id)  # None in a record of an earlier version, if the node kept its role
     if role == VOTER and before in (None, (VOTER, VOTER)) and not undraining.has_caught_up and database is None:

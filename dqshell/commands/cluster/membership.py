@@ -1,4 +1,12 @@
-"""Add and remove members, and change their roles and weights."""
+"""Add and remove members, and change their roles and weights.
+
+`add`, `remove` and `assign` each make a plan of steps from the present members. They give it to an InteractiveAdmin
+(framework/interactive_admin.py), which shows it, refuses it if it is dangerous, asks, and carries it out.
+
+`add` needs more care, because its node is no member yet. A node does not tell its own id, so without --id, that is
+taken from the cluster's list of members, or from the node's own. A node that has the data of another cluster is
+refused.
+"""
 
 from __future__ import annotations
 
@@ -139,7 +147,7 @@ def _probe(address: str, admin: InteractiveAdmin) -> Node:
 
 
 def _probe_newcomer_again(address: str, admin: InteractiveAdmin) -> Node:
-    """It is no member yet, so the look after the answer has not covered it. Raises Refused."""
+    """Check the new node again after the user's answer, because `approve` probes only members. Raises Refused."""
     newcomer = _probe(address, admin)
     if not newcomer.is_online:
         raise Refused(f"not done: {address} does not answer any more", advice="Start it, then try again.")
@@ -193,7 +201,7 @@ def _unknown_id(newcomer: Node, why: str) -> InterfaceError:
 def _check_in_no_other_cluster(newcomer: Node, view: View) -> None:
     """Refuse a node that has another cluster's log, because it would have to discard it.
 
-    A former member may know other former members, but not only those.
+    The list of a former member may have other former members, but it must also have a present one.
     """
     own = {(found.id, found.address) for found in newcomer.members if found.address != newcomer.address}
     if own and not own & {(found.id, found.address) for found in view.members()}:

@@ -1,4 +1,14 @@
-"""Restart the nodes of a cluster, one at a time."""
+"""Restart the nodes of a cluster, one at a time.
+
+For each node in turn, `rolling-restart` drains it (moves the leadership and, if possible, its vote to other nodes), has
+it restarted, and undrains it when it is back. `RollingRestart` in dqshell/cluster/maintenance/ plans and does that, and
+keeps the state from which an interrupted run continues. This module turns the options into `RollingOptions`, shows the
+schedule, asks once for the whole run, and reports what became of each node.
+
+Two checks appear in the schedule. Before a restart, a quorum check moves the leadership through the other voters, to
+prove that they can commit without the node. After it, a test write, which changes no row, shows that the node has
+caught up.
+"""
 
 from __future__ import annotations
 
@@ -176,7 +186,7 @@ def _allows_checks(admin: InteractiveAdmin, members: Members, named: list[str]) 
 def _options(call: Call, admin: InteractiveAdmin, checks: bool) -> RollingOptions:
     values = call.values
     wait = values["wait"]
-    if not wait:  # 0 is about elections; no node restarts in no time
+    if not wait:  # --wait 0 can only be meant for elections, because every restart takes some time
         wait = max(call.target.wait, _REBOOT_WAIT_SECONDS)  # the usual one is meant for an election
     return RollingOptions(
         command=values["exec"] or "",
@@ -199,7 +209,7 @@ def _options(call: Call, admin: InteractiveAdmin, checks: bool) -> RollingOption
 
 
 def _words_to_continue(call: Call) -> Iterator[str]:
-    """Permissions are left out, as in every command that we suggest."""
+    """The options for the command that continues this run. As in every suggestion, --yes and --force are left out."""
     for option in "exec", "ready", "database", "stable", "wait":
         value = call.values[option]
         if value is not None:
@@ -284,6 +294,7 @@ def _about_the_cost(admin: InteractiveAdmin, rolling: RollingRestart) -> Iterato
 
 
 def _show_the_limits(admin: InteractiveAdmin, rolling: RollingRestart, no_proof: bool) -> None:
+    """Say what the run checks only partly or not at all, and whether it restarts the node of this machine."""
     drains = rolling.schedule.drains
     nodes = [rolling.reports[address].node for address in drains]
     if no_proof and any(quorum_check.is_needed(drains[one.address], one) for one in nodes):
@@ -312,7 +323,7 @@ def _report_untested(admin: InteractiveAdmin, nodes: Members) -> None:
 
 
 def _planned_members(rolling: RollingRestart, members: Members) -> Members:
-    """In the end, all have their roles again, and only the leader may be another one."""
+    """The members as they will be after the run: all have their roles again, and only the leader may be another one."""
     last = [members, *(plan.after for plan in rolling.schedule.drains.values())][-1]
     if rolling.schedule.last_transfer is not None:
         last = rolling.schedule.last_transfer.applied(last)

@@ -1,4 +1,13 @@
-"""Move the leadership to another voter."""
+"""Move the leadership to another voter.
+
+The command `transfer` plans the move, asks, and lets dqshell/cluster/leadership/transfer.py carry it out. The leader
+may change while the question waits for its answer, so the move is planned again afterwards. Suppose that the user has
+agreed to a move from A to B, and C leads by then:
+
+    transfer B                     moves the leadership from C to B
+    transfer                       does nothing, because any voter but A was good enough
+    transfer B --expect-leader A   is refused
+"""
 
 from __future__ import annotations
 
@@ -111,7 +120,11 @@ def _about_the_move(former: str, leader: str, gap: float | None, admin: Interact
 
 
 def _from_present_leader(shown: TransferPlan, admin: InteractiveAdmin, is_named: bool, is_bound: bool) -> TransferPlan:
-    """The same transfer, by the look after the answer. Raises Refused if --expect-leader no longer holds."""
+    """Plan the `shown` transfer again, from the probe that followed the user's answer.
+
+    `is_named`: the user has named the next leader. `is_bound`: the user has named it, or has agreed to that very node.
+    Raises Refused if --expect-leader no longer holds.
+    """
     view = admin.view
     assert view.leader is not None
     leader = view.leader.address

@@ -1,4 +1,12 @@
-"""Check the arguments that several commands have in common: databases, files, directories and nodes."""
+"""Check the arguments that several commands have in common: databases, files, directories and nodes.
+
+The database may be left out if one is configured, and arguments are easily swapped. The error for such a mistake shows
+the corrected command, with the options that the user has typed. For `dqshell restore shop shop.db`:
+
+    there is no file 'shop', but 'shop.db' is one
+    Type:
+      dqshell restore shop.db shop
+"""
 
 from __future__ import annotations
 
@@ -61,6 +69,7 @@ def typed_options(call: Call, *names: str) -> list[str]:
 
 
 def are_swapped(file: str, database: str) -> bool:
+    """Whether the word in the place of the database is a file, and the word in the place of the file is not."""
     return file != "-" and os.path.isfile(database) and not os.path.exists(file)
 
 

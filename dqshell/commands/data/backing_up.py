@@ -1,4 +1,15 @@
-"""Do the work of `backup`: copy from a node or a data directory, into a file or a pipe, or check a backup."""
+"""Do the work of `backup`: copy from a node or a data directory, into a file or a pipe, or check a backup.
+
+copies.py has read the arguments, and calls `make` or `verify_file`. A backup is an ordinary SQLite file. Its manifest
+is the file FILE.json beside it, with its size, its checksum and its origin. The options choose the source:
+
+    none, or --node        `from_cluster`: the leader, or that node
+    --directory            `_extract`: the newest state in a node's data directory
+    --directory and --at   `_extract_past`: the state after an earlier entry, or at an earlier time
+
+The packages in tools/ make and check the copy. This module then tells the user what would spoil a later restore, such
+as entries that were lost to damage.
+"""
 
 from __future__ import annotations
 
@@ -53,7 +64,10 @@ class _Copy(NamedTuple):
 
 
 class _Content:
-    """What matters for a later restore. It is read from the copy before that is compressed, and told afterwards."""
+    """The tables of a backup, and any obstacle to restoring it.
+
+    `examine` reads them from the copy before that is compressed. The warnings are given later.
+    """
 
     def __init__(self) -> None:
         self._tables: list[str] = []
@@ -92,7 +106,10 @@ class _Content:
 def make(
     call: Call, database: str, path: str, node: str | None, directory: str | None, at: str | None, *, is_named: bool
 ) -> ExitCode:
-    """Returns FAILED if the directory has lost a part of its log."""
+    """Make a backup at `path`, and report it. Returns FAILED if the `directory` has lost a part of its log.
+
+    `is_named`: the database was an argument, and does not come from the settings.
+    """
     console = call.console
     content = _Content()
     remove_abandoned_folders()  # this may be the only command that runs regularly
@@ -199,7 +216,11 @@ def verify_file(console: Console, path: str) -> CommandResult:
 
 
 def _verdict_without_manifest(console: Console, path: str, plain: str, cause: Error) -> Error:
-    """Check the file as `restore` would. Raises Error if it is damaged, and otherwise returns one."""
+    """Check a backup that has no usable manifest, as `restore` would.
+
+    Raises Error if the file is damaged. Otherwise, it returns the error for the caller to raise, because --verify fails
+    without a manifest even if the file is sound.
+    """
     if (obstacle := find_obstacle(plain)) and obstacle.is_certain:
         return Error(f"{path} has no usable manifest, and {obstacle.reason}", advice=obstacle.advice)
     with SqliteFile(plain, console.progress, piped_from=path if plain != path else "") as file:

@@ -1,4 +1,8 @@
-"""Dump, back up and restore databases."""
+"""Dump, back up and restore databases.
+
+This module declares the three commands, and checks their arguments. `dump` copies the raw files of one node
+(fetching.py), `backup` makes one checked SQLite file (backing_up.py), and `restore` loads such a file (restoring.py).
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""Choose the node that a copy comes from, for `dump`, `.dump` and `backup`."""
+"""Choose the node that a copy comes from, for `dump`, `.dump` and `backup`.
+
+Without a named node, the copy comes from the leader, and the leader may change during it. `from_leader` then asks the
+new one, in at most three attempts. But if the node dies after it was asked for the copy, the request itself may have
+crashed it. It is then not repeated, because it could crash one leader after another.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Measure a session's database for `size` and `.size`, and show the result."""
+"""Measure a session's database for `size` and `.size`, and show the result.
+
+The sizes of tables and indexes come from SQLite's virtual table dbstat. If the server's SQLite cannot measure them, the
+database is copied to a temporary folder, and the SQLite of this machine measures the copy.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,14 @@
-"""Do the work of `restore`: open the file, show the plan, save the old content if necessary, and load."""
+"""Do the work of `restore`: open the file, show the plan, save the old content if necessary, and load.
+
+copies.py has read the arguments, and calls `restore_file`, `restore_tables` (for --table) or `clean_up`. dqlite cannot
+be given a database file, so tools/backups/ plans the restore as SQL, and runs that. This module does what involves the
+user: warnings, the question, the dry run and the result.
+
+A large file is loaded in many transactions, into tables beside the old ones, which they replace at the end. If that is
+interrupted, these tables stay behind as an "unfinished restore", which `clean_up` drops. A manifest is the file
+FILE.json with the checksum that `backup` has written. A commit token is a row that each transaction writes, and by
+which dqshell finds out after a failover whether that transaction was applied.
+"""
 
 from __future__ import annotations
 
@@ -94,7 +104,10 @@ def restore_tables(
 
 
 def _is_backup(source: SqliteFile, file: str) -> bool:
-    """A pipe brings no manifest, and what `backup -` has written must come back as it was."""
+    """Whether to treat the file as one of our backups: it has a manifest, or it comes through a pipe.
+
+    A pipe brings no manifest, and what `backup -` has written must come back as it was.
+    """
     return source.is_piped or backup.has_manifest(file)
 
 

@@ -1,4 +1,12 @@
-"""Manage what exactly-once sessions leave behind: commit tokens in a database, and local in-doubt transactions."""
+"""Manage what exactly-once sessions leave behind: commit tokens in a database, and local in-doubt transactions.
+
+With --exactly-once, each transaction also writes a commit token: its number, in its session's row of the table
+dqshell_sessions. If the answer to the COMMIT is lost, that row tells whether the transaction was applied. If the
+cluster cannot be asked in time, the transaction is noted in a journal on this machine, as a `Doubt`.
+
+`settle` looks up the token of each transaction in that journal. `sessions` lists the rows of the table, and removes
+those that sessions have left there.
+"""
 
 from __future__ import annotations
 

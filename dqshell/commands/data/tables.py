@@ -1,4 +1,16 @@
-"""Move rows between files and tables."""
+"""Move rows between files and tables.
+
+This module has the commands `import` and `export`. Their work is done in tools/import_export/. Most functions here find
+out what the arguments mean, because the database may be left out if one is configured. If that is "shop":
+
+    import library books.csv   DATABASE FILE
+    import books.csv books     FILE TABLE, in shop
+    export library books       DATABASE TABLE, to standard output
+    export books books.csv     TABLE FILE, from shop
+    import jan.csv feb.csv     an error if both files exist; it must not create a database "jan.csv"
+
+For a likely mistake, the error shows the corrected command.
+"""
 
 from __future__ import annotations
 
@@ -450,7 +462,11 @@ def _ends_with_file(call: Call, words: Sequence[str], has_source: bool) -> bool:
 def _check_last_word(
     call: Call, session: Session, words: Sequence[str], table: str | None, options: Sequence[str]
 ) -> None:
-    """If there is nothing to export, raise InterfaceError with the other reading of a word such as sales.csv."""
+    """Raise InterfaceError if the table or database is missing, and a last word such as sales.csv may have been
+    misread.
+
+    The advice has the command with that word in its other role: as the file, or as the table.
+    """
     if not words or not {".", "/"}.intersection(words[-1]):
         return
     *others, last = words
@@ -508,7 +524,7 @@ def _check_output(path: str | None, private: bool, format: str | None) -> None:
 
 
 def _report_file(console: Console, path: str, size: int, settings: Settings) -> None:
-    """Report an exported file, and mark it with what an import cannot see in it."""
+    """Report an exported file. Note in its extended attributes what an import cannot tell from its content."""
     notice = f"{path}: {size:,} bytes"
     if not settings.headers and settings.mode in _WITH_HEADER:
         notice += ", without a header (-H adds one)"

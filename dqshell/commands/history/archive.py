@@ -1,4 +1,16 @@
-"""Keep an archive of a cluster's data, for point-in-time recovery."""
+"""Keep an archive of a cluster's data, for point-in-time recovery.
+
+A node deletes old segments of its log, and with them the means to rebuild an earlier state. The command `archive`
+copies new entries and snapshots to a folder before that happens. tools/archive/ does the copying. This module runs it
+once or regularly, and describes or verifies the archive.
+
+If the runs are too far apart, the archive gets a gap. Suppose that it ends with entry 5000, and the node's log begins
+with 7001 by the next run. Then no state in between can be restored. Each run fails from then on, until the user accepts
+the gap.
+
+The archive also keeps "the member's files": those, such as certificates, that the application needs to bring this
+member back on a new machine.
+"""
 
 from __future__ import annotations
 
@@ -189,7 +201,7 @@ def _archive(call: Call, directory: str, to: str, keep: float | None, every: int
                 console.warning(lack)
         assert store.last
         copied.is_left_behind = _warn_if_left_behind(console, place)
-        if copied.stands_still:  # what is written below would renew the time, which must raise an alert instead
+        if copied.stands_still:  # keep the old time of the last run, so that monitoring raises an alert
             stack.callback(note_run, to, store.last_run)
         if why := why_too_seldom(place.files, every, store.last.entry, previous_last):
             console.tell("warning", why, shown=not copied.lacks)
@@ -214,8 +226,11 @@ def _warn_if_left_behind(console: Console, place: DataPlace) -> bool:
 
 
 def _keep_member(console: Console, member: LiveMember, to: str, with_keys: bool) -> None:
-    """Raises Error if the member's files are flawed. If they only cannot be saved, that is an error just `with_keys`:
-    whoever may read only the data directory can still archive that."""
+    """Save the member's files in the archive. Raises Error if one of them is flawed.
+
+    If they merely cannot be saved, that is an error only `with_keys`. So a user who may read only the data directory
+    can still archive that.
+    """
     try:
         notes = member.keep_in(to, with_keys)
     except Error as error:

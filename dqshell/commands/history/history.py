@@ -1,4 +1,14 @@
-"""Show what has changed in a cluster's databases, from the data of one node."""
+"""Show what has changed in a cluster's databases, from the data of one node.
+
+The command `history` reads the node's log, in which each transaction is one entry with the pages that it has written.
+tools/history/ turns these into changed rows, with their old and new values. This module passes the user's filters on as
+a `Selection`, and prints each `HistoryEntry` as soon as it is found.
+
+The user must not take an incomplete list for a complete one. So the command then says what is missing or uncertain:
+entries that the node has removed or that are damaged, rows whose old values are unknown, and the newest entries, which
+may not be committed. It also names the hidden "noise": heartbeats, by which an application's members only record that
+they are alive.
+"""
 
 from __future__ import annotations
 
@@ -231,7 +241,7 @@ class _Progress:
 
 
 class _Caveats:
-    """Watches the steps on their way to the output, and afterwards tells what they lack or what is not certain.
+    """Notes what the entries lack as they pass to the output, and afterwards tells the user.
 
     It also masks secrets, if `hides_secrets` is true.
     """
@@ -247,7 +257,7 @@ class _Caveats:
         self.transactions = 0
 
     def watch(self, entries: Iterable[HistoryEntry]) -> Iterator[HistoryEntry]:
-        """Yield the steps, and note what must be said about them."""
+        """Yield the entries, and note what must be said about them."""
         committed = self._log.committed
         for entry in entries:
             self._is_empty = False

@@ -1,4 +1,9 @@
-"""Show which tables and rows are written most."""
+"""Show which tables and rows are written most, for `history --summary`.
+
+For each, it counts the entries of the log that have changed it, the changes of rows, and the bytes of these entries. An
+entry holds whole pages, so the bytes are an estimate: an entry of 8192 bytes that changes two rows of a table counts as
+8192 bytes for the table, and 4096 for each row.
+"""
 
 from __future__ import annotations
 

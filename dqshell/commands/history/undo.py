@@ -1,4 +1,9 @@
-"""Print the SQL that undoes transactions."""
+"""Print the SQL that undoes transactions, for `history --undo 5120..5123`.
+
+The numbers are those of entries in a node's log, each of which is one transaction. tools/history/ reads the old and new
+values of their rows, and writes a script that brings the old ones back: an INSERT for a deleted row, for example.
+Nothing is run here. The user reads the script, and then runs it on the cluster.
+"""
 
 from __future__ import annotations
 
@@ -64,6 +69,7 @@ def print_undo(
 
 
 def _warn_of_restart(console: Console, undone: UndoneChanges, directory: str) -> None:
+    """Warn if the application keeps one of these tables in memory, and so must be restarted after the undo."""
     application = application_of(undone.tables)
     if application is None or not any(map(application.caches, {row.table for row in undone.rows})):
         return

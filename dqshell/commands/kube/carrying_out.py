@@ -1,4 +1,18 @@
-"""Show the plan of a `kube` command that writes, ask for confirmation, apply the plan, and report the outcome."""
+"""Show the plan of a `kube` command that writes, ask for confirmation, apply the plan, and report the outcome.
+
+`kube delete`, `undelete` and `restore` (write.py) write directly to Kubernetes' table `kine`, while Kubernetes runs.
+Each gives `carry_out` a function that chooses the steps, as a `Draft`. Kubernetes' controllers react to what is
+written, so success is reported only after the objects were read again. To undelete a namespace that is still being
+deleted:
+
+    1. Show the plan, ask, and write it. An object that has changed since the plan is skipped.
+    2. Wait, plan again, and bring back what a controller has deleted in the meantime (`_remainder`).
+    3. Add the ownerReferences that were left out at first, to keep the garbage collector away (`_set_owners`).
+    4. Wait, read the objects again, and fail if Kubernetes has undone a step (`_report`, `_check_complete`).
+
+Kubernetes may erase a volume that loses its claim. So a plan first sets the reclaim policy of such volumes to Retain,
+and the user is told about that afterwards, even if the command fails.
+"""
 
 from __future__ import annotations
 
@@ -146,7 +160,10 @@ def _advise(call: Call, lines: Iterable[str]) -> None:
 
 
 def _advice_after(error: Error, kine: Kine, volumes: list[RetainedVolume]) -> list[str]:
-    """Without another look at the claims, no command for their volumes is known to be safe."""
+    """What to tell about the retained volumes after an error.
+
+    A command that sets their old policy again is known to be safe only if their claims can be read once more.
+    """
     if isinstance(error, Interrupted):  # after other errors, the cluster may not answer
         with suppress(Cancelled, Error):
             return policy_advice(kine, volumes)

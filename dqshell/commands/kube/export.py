@@ -1,4 +1,9 @@
-"""Export Kubernetes' objects for a new cluster, or to etcd."""
+"""Export Kubernetes' objects for a new cluster, or to etcd.
+
+`kube export` moves the objects out of dqlite, from a running cluster or from a backup. It writes either manifests for
+`kubectl apply`, or all keys unchanged into etcd, the datastore that Kubernetes usually has. tools/kube/ does the
+copying. This module reports what was left out, and prints the steps that remain for the user.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,12 @@
-"""Show what has happened to Kubernetes' objects."""
+"""Show what has happened to Kubernetes' objects.
+
+Kubernetes adds a row to its table `kine` for each write, and the row's id is the revision. `kube history` shows how
+each row differs from the previous one of the same object, such as `spec.replicas: 3 -> 0`. tools/kube/ finds these
+changes, and this module prints them: as lines for people, as a table, or as JSON or YAML.
+
+Kubernetes regularly removes old rows, which is called compaction. A node's log still has them for some time. If the
+changes are read from there, `entries` has the number of the log's entry for each revision.
+"""
 
 from __future__ import annotations
 
@@ -114,7 +122,7 @@ def _show(
 
 
 def _since(selected: Iterable[ObjectChange], begin: float) -> Iterator[ObjectChange]:
-    """The changes from a time on. One without a time is left out only if a later one is too old."""
+    """The changes from a time on. One without a time is left out only if the next dated change is too old."""
     undated: list[ObjectChange] = []
     for change in selected:
         undated.append(change)

@@ -1,4 +1,8 @@
-"""Show Kubernetes' objects."""
+"""Show Kubernetes' objects, for `kube get`.
+
+It works like `kubectl get`, but reads the table `kine` in dqlite, or a backup of it, and so needs no API server. A
+damaged or encrypted object does not end the list. It gets a warning at the end.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,12 @@
-"""Share what all commands for Kubernetes need: options, the table, and the reading of RESOURCE and NAME."""
+"""Share what all commands for Kubernetes need: options, the table, and the reading of RESOURCE and NAME.
+
+Kubernetes keeps its objects in the table `kine`. A `Kine` runs the queries on that table, and a `KineSource` adds where
+it comes from, and whether it is complete. `chosen_source` opens the one that the options select:
+
+    kube get pods                                     the running cluster
+    kube get pods --directory backup.db               a backup, a node's data directory, or an archive
+    kube get pods --directory /backup/k8s --at 02:10  the same, as it was at that time
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,14 @@
-"""Show why Kubernetes is stuck, or its database large or busy."""
+"""Show why Kubernetes is stuck, or its database large or busy.
+
+`kube top` examines Kubernetes' table `kine` with three functions of tools/kube/, and this module prints their results:
+
+    measure_usage  `usage`: the rows and bytes of each resource, namespace and key, and which programs write most
+    read_contents  `contents`: which current values are damaged, encrypted, or of an unknown kind
+    judge          `verdict`: the problems that were found, each with its cure
+
+The table gets a new row for each write, whose id is the revision. So one object can have many rows, until compaction
+removes the old ones. A gap row has no object: old releases fill missing revisions with such rows.
+"""
 
 from __future__ import annotations
 

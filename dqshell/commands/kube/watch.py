@@ -1,4 +1,10 @@
-"""Watch Kubernetes' writes for `kube top --watch`: a live screen on a terminal, otherwise lines of JSON."""
+"""Watch Kubernetes' writes for `kube top --watch`: a live screen on a terminal, otherwise lines of JSON.
+
+Each write of Kubernetes adds a row to its table `kine`, and the id of the newest row is the revision. A `Sample` is
+taken at each interval. If the revision has gone from 5000 to 5040 in 2 seconds, the rate is 20 writes a second, and
+these 40 rows tell which programs wrote which keys. The screen also shows how far compaction, the removal of old rows,
+lags behind.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +48,7 @@ def aligned(tables: Sequence[Sequence[Sequence[str]]], width: int | None) -> Ite
 
 @dataclass
 class Sample:
-    """What has happened since the previous look at the cluster."""
+    """What has happened since the previous sample was taken."""
 
     taken_at: float  # on the monotonic clock
     compaction: Compaction | None = None  # None if the cluster did not answer
@@ -53,7 +59,7 @@ class Sample:
 
 
 def _take_sample(kine: Kine, previous: Sample | None) -> Sample:
-    """Look at the cluster once. If it cannot be reached, the sample says so, and the watch goes on."""
+    """Query the cluster once. If it cannot be reached, the sample says so, and the watch goes on."""
     try:
         compaction = compaction_of(kine.query)
         sample = Sample(clock.monotonic(), compaction, page_bytes(kine))
@@ -104,7 +110,7 @@ class WritesScreen:
 
 
 def watch_writes(console: Console, kine: Kine, interval: float, is_for_a_person: bool) -> None:
-    """Look every `interval` seconds, until the user stops. A lost leader does not end it."""
+    """Take a sample every `interval` seconds, until the user stops. A lost leader does not end it."""
     environment = console.environment
     picture = WritesScreen(interval)
     sample = None

@@ -1,4 +1,12 @@
-"""Delete Kubernetes' objects, undelete them, and restore a backup, always by inserting new rows."""
+"""Delete Kubernetes' objects, undelete them, and restore a backup, always by inserting new rows.
+
+Kubernetes keeps its objects in the table `kine`, where the newest row of a key is the object's state. It notices only
+new rows, so an UPDATE or DELETE would go unseen. `kube delete` therefore adds a row that marks the key as deleted, and
+`kube undelete` adds one with the old value.
+
+Each command opens the table, and its source if it has one. It lets tools/kube/writing/ choose the steps, and gives them
+to carrying_out.py, which shows them, asks, and writes.
+"""
 
 from __future__ import annotations
 

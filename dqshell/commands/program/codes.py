@@ -1,4 +1,8 @@
-"""Explain exit codes, and the codes of servers' failures."""
+"""Explain exit codes, and the codes of servers' failures, for `dqshell errors`.
+
+One number can have several meanings: 5 is one of our exit codes, and also SQLite's code for a locked database. The
+explanation of a server's code is the docstring of the class in errors/ that dqshell raises for it.
+"""
 
 from __future__ import annotations
 

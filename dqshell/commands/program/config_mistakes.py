@@ -1,4 +1,11 @@
-"""Find the mistakes in the configuration file, also those that appear only when a setting is used."""
+"""Find the mistakes in the configuration file, also those that appear only when a setting is used.
+
+`config check` and `doctor` use this. Reading the file finds wrong keys and types. But `cert = "/etc/old.crt"` is valid,
+and fails only when a command opens that file. So each cluster is also prepared as a command would do it, without
+connecting to it.
+
+There can be two files: the user's own, and the machine's file, /etc/dqshell/config.toml, which is for all users.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""Run a sandbox, and break its nodes: from the command line, and at its own prompt."""
+"""Run a sandbox, and break its nodes: from the command line, and at its own prompt.
+
+A sandbox is a throw-away cluster of real dqlite nodes on this machine, which sandbox/local.py runs. `dqshell sandbox`
+opens a prompt on one that ends with that prompt. `dqshell sandbox up` starts one that stays until `sandbox down`. Each
+command for a node exists for both: `dqshell sandbox kill 1` on the command line, and `.kill 1` at the prompt.
+"""
 
 from __future__ import annotations
 
@@ -140,6 +145,7 @@ def _result(cluster: Sandbox, step: str, before: dict[int, str], after: dict[int
 
 
 def _home(call: Call, directory: str | None) -> str:
+    """The directory of the sandbox: that of --dir, or the default one."""
     call.console  # noqa: B018  it refuses a wrong format or log, before anything is done
     return directory or default_directory()
 

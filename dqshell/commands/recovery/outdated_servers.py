@@ -1,4 +1,9 @@
-"""Find the settings on this machine that no longer lead to a cluster after its recovery."""
+"""Find the settings on this machine that no longer lead to a cluster after its recovery.
+
+Suppose that the configuration file has `servers = ["10.0.0.1:9001", "10.0.0.2:9001"]`, and a recovery keeps only
+10.0.0.3:9001. Every later command would then fail to find the cluster. So `recover` lists such settings among its next
+steps. A setting that still names one remaining member is good enough.
+"""
 
 from __future__ import annotations
 

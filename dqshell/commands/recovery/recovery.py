@@ -1,4 +1,17 @@
-"""Recover a cluster from the data of stopped nodes."""
+"""Recover a cluster from the data of stopped nodes.
+
+If a majority of the voters is lost for good, no leader can be elected, and so the members cannot be changed in the
+usual way. `dqshell recover DIR --keep 10.0.0.1:9001` writes a new list of members into a data directory instead.
+tools/recovery/ plans and writes that. This module leads the user through it:
+
+    1. Read each directory into a `Home`: its data, and the node that it belongs to.
+    2. Plan the `Recovery`. Its `source` is the Home whose data is used, and its `target` the one that is replaced.
+    3. Ask the members whether the cluster still runs, because a recovery would then split it in two.
+    4. Show the plan and the possible losses, refuse it if it is dangerous, and ask.
+    5. Replace the directory, keep the old one as DIR.before-TIME for --undo, and print the next steps.
+
+A "drill" is the recovery of a copy, for practice, which becomes a separate cluster beside the one that still works.
+"""
 
 from __future__ import annotations
 
@@ -220,7 +233,7 @@ def _read_home(console: Console, place: DataPlace) -> Home:
 
 
 def _read_settled_home(console: Console, place: DataPlace, dry_run: bool) -> Home:
-    """Read a directory, after an interrupted undo of it was finished, or an interrupted recovery was taken back.
+    """Read a directory, but first finish an interrupted undo of it, or take back an interrupted recovery.
 
     A second recovery on top of the first one would know neither the lost members nor the losses.
     """
@@ -257,7 +270,7 @@ def _carry_out(call: Call, recovery: Recovery, force: bool) -> None:
     console, shown = call.console, recovery.target.shown
     with unchanged(() if force and running(recovery.homes) else recovery.homes):
         console.confirm(f"Recover {shown}")
-    # The question may have waited for a long time, so look again.
+    # The question may have waited for a long time, so ask the members again.
     if not call.values["yes"]:
         recovery.answers = _ask_all(call, recovery)
     if not force and (dangers := recovery.dangers):

@@ -1,4 +1,14 @@
-"""Find the certificates and the transport with which the members in a data directory can be reached."""
+"""Find the certificates and the transport with which the members in a data directory can be reached.
+
+Before `recover`, or SQL with --directory, changes a stopped node's files, dqshell asks the other members whether the
+cluster still runs. The directory has their addresses, but the user may have given no certificate. So each possible
+"way", which is a `Network` with one transport and one set of certificates, is offered in this order:
+
+    1. the settings of the cluster that -C names, or else those of the environment
+    2. the files of the application, such as LXD: those around the directory, and then those installed on this machine
+    3. cluster.crt and cluster.key in the directory itself
+    4. plain TCP
+"""
 
 from __future__ import annotations
 

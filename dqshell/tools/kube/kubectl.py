@@ -1,4 +1,12 @@
-"""Write the commands of kubectl that we suggest for the cluster at hand."""
+"""Write the kubectl commands that the advice of `dqshell kube` suggests, so that they reach the right Kubernetes.
+
+MicroK8s and Canonical Kubernetes bring their own kubectl. On their machines, a plain `kubectl` may be missing, or be
+set up for another cluster. So the result of `kubectl("get", "apiservices")` depends on how the user has chosen the
+cluster:
+
+    dqshell -C microk8s kube top        microk8s kubectl get apiservices
+    dqshell -s 10.0.0.1:9001 kube top   kubectl get apiservices
+"""
 
 from __future__ import annotations
 
@@ -8,7 +16,11 @@ from ...system.shell_command import shell_command, tool_command, writer
 
 
 def kubectl(*words: str) -> str:
-    """Use the kubectl of the distribution that -C has found here. A plain one may be missing, or go elsewhere."""
+    """The command line for kubectl with these words.
+
+    It uses an application's own kubectl only if the servers come from its profile, which is the set of settings that
+    dqshell has found on this machine, and `.connect` has not gone to other servers since.
+    """
     choices = writer().choices
     chosen = choices.settings
     if chosen is not None and chosen.origin("servers").startswith("profile ") and not choices.connected:
