@@ -1,4 +1,12 @@
-"""Manage what exactly-once sessions leave behind: commit tokens in a database, and local in-doubt transactions."""
+"""Manage what exactly-once sessions leave behind: commit tokens in a database, and local in-doubt transactions.
+
+With --exactly-once, each transaction also writes a commit token: its number, in its session's row of the table
+dqshell_sessions. If the answer to the COMMIT is lost, that row tells whether the transaction was applied. If the
+cluster cannot be asked in time, the transaction is noted in a journal on this machine, as a `Doubt`.
+
+`settle` looks up the token of each transaction in that journal. `sessions` lists the rows of the table, and removes
+those that sessions have left there.
+"""
 
 from __future__ import annotations
 
@@ -84,14 +92,13 @@ def _where_clause(expire: float | None, remove: str | None) -> str:
     """The clause that selects the sessions to remove; "" if they are only listed. Raises InterfaceError."""
     if expire is not None and remove is not None:
         raise InterfaceError("--expire and --remove exclude each other")
-    where = ""
     if expire is not None:
-        where = f"WHERE used < CAST(strftime('%s', 'now') AS INTEGER) - {round(expire * 86400)}"
-    elif remove is not None:
-        if not remove or set(remove) - set("0123456789abcdef"):  # this also makes it safe inside the SQL
-            raise ConfigurationError(f"{remove!r} is not the beginning of a session's id")
-        where = f"WHERE id GLOB '{remove}*'"
-    return where
+        return f"WHERE used < CAST(strftime('%s', 'now') AS INTEGER) - {round(expire * 86400)}"
+    if remove is None:
+        return ""
+    if not remove or set(remove) - set("0123456789abcdef"):  # this also makes it safe inside the SQL
+        raise ConfigurationError(f"{remove!r} is not the beginning of a session's id")
+    return f"WHERE id GLOB '{remove}*'"
 
 
 def _row(id: object, client: object, sequence: object, applied: object, begun: object, used: object) -> list[Cell]:

@@ -1,6 +1,12 @@
 """List the commands of the command line, so that only the module of the one that is used is imported.
 
-Everything else about a command stands beside its function, in click's decorators (see parsing.Command).
+To add a command, write its function and give it a `CommandEntry` here. This entry says that `dqshell drain` is the
+function `drain` in commands/cluster/maintenance.py, and that the prompt has it as `.drain`, or `.dr` for short:
+
+    CommandEntry("Maintain", "drain", "cluster.maintenance", "prepare a node for maintenance", short="dr", may=...)
+
+`may` is the command's footprint: what it may do to a cluster beyond reading. Everything else about a command is
+declared beside its function, in click's decorators (see parsing.Command). `split` finds the command in a command line.
 """
 
 from __future__ import annotations
@@ -29,6 +35,7 @@ class Action(Enum):
 
 
 _WRITING = {Action.LOCK, Action.WRITE}
+_CREATING = {*_WRITING, Action.CREATE}
 _HANDING_OVER = {Action.LOCK, Action.LEADERSHIP}  # the lock lets a running write end first
 _CATCHING_UP = {*_WRITING, Action.COPY}  # see cluster/readiness/catch_up.py
 _TAKING_A_VOTE = {*_HANDING_OVER, Action.ROLE, Action.WRITE}  # a test write, if the voter is stopped
@@ -38,7 +45,7 @@ _DRAINING = {*_TAKING_A_VOTE, Action.WEIGHT}
 class CommandEntry(NamedTuple):
     """A command, and its line in `dqshell --help`.
 
-    group     its title there: what people want. The everyday ones come first
+    group     the heading under which it is listed there. The everyday groups come first
     short     its shortest abbreviation as a dot-command. Without one, the prompt does not get the command
     may       its footprint. The help and the manual show it, and tests/tools/backups/test_footprint.py fails on any
               request that is not declared
@@ -143,7 +150,7 @@ _ENTRIES = (
         "restore",
         "data.copies",
         "load a backup or another SQLite file into a database",
-        may={*_WRITING, Action.CREATE, Action.COPY},
+        may=_CREATING | {Action.COPY},
         may_with={"--dry-run": {Action.LOCK, Action.CREATE, Action.COPY}},
     ),
     CommandEntry(
@@ -154,19 +161,13 @@ _ENTRIES = (
         "sql",
         "sql.run",
         "run SQL: at a prompt, from arguments, from files, or from stdin",
-        may={*_WRITING, Action.CREATE, Action.COPY},
+        may=_CREATING | {Action.COPY},
     ),
     CommandEntry("Data", "backup", "data.copies", "make a backup of a database, or verify one", may={Action.COPY}),
     CommandEntry(
         "Data", "export", "data.tables", "write a table, or the result of a query, to a file", may={Action.COPY}
     ),
-    CommandEntry(
-        "Data",
-        "import",
-        "data.tables",
-        "load a csv, tsv, JSON or xlsx file into a table",
-        may={*_WRITING, Action.CREATE},
-    ),
+    CommandEntry("Data", "import", "data.tables", "load a csv, tsv, JSON or xlsx file into a table", may=_CREATING),
     CommandEntry("Data", "archive", "history.archive", "keep a node's history, for point-in-time recovery"),
     CommandEntry("Data", "dump", "data.copies", "copy a database's files from a node", may={Action.COPY}),
     CommandEntry(

@@ -1,4 +1,9 @@
-"""Write the help: of the program, of one of its commands, and of dot-commands."""
+"""Write the help: of the program, of one of its commands, and of dot-commands.
+
+The texts come from the entries of catalog.py, the options, and the docstring of each command's function. Such a
+docstring has up to three parts: a summary, a block that begins with "Examples:", and details. `dqshell COMMAND --help`
+shows the first two, and only the man page has the details.
+"""
 
 from __future__ import annotations
 
@@ -191,9 +196,8 @@ def dot_overview(commands: Mapping[str, DotCommandSpec], width: int) -> list[str
     page = _Page(width)
     for group in dict.fromkeys(command.group for command in commands.values()):
         members = [command for command in commands.values() if command.group == group]
-        _write_section(
-            page, group, [(f".{member.name} {member.arguments}".rstrip(), member.help) for member in members]
-        )
+        rows = [(f".{member.name} {member.arguments}".rstrip(), member.help) for member in members]
+        _write_section(page, group, rows)
     return page.getvalue().splitlines()
 
 

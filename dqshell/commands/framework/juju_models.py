@@ -1,4 +1,13 @@
-"""Find the database of a model by the model's name. Juju names these databases by UUIDs."""
+"""Find the database of a model by the model's name. Juju names these databases by UUIDs.
+
+Juju is an application that manages deployments, which it calls models. Each model has a database of its own, and Juju's
+main database lists them. So that nobody has to type a UUID, a model's name is accepted in place of a database, as in
+`dqshell -C juju admin/shop "SELECT name FROM unit"`, or `.use shop` at the prompt.
+
+`of_cluster` and `in_directory` read the list of models, from a running cluster or from a node's files. `choose` then
+looks the name up. A name that belongs to no model is returned as it is. call.py does this for the arguments of
+commands.
+"""
 
 from __future__ import annotations
 
@@ -27,8 +36,8 @@ class JujuModel:
         return f"{self.owner}/{self.name}" if self.owner else self.name
 
 
-def keeper(application: Application | None, databases: Sequence[str] = ()) -> Application | None:
-    """The application that has models: this one, or else one whose own database is among these."""
+def application_with_models(application: Application | None, databases: Sequence[str] = ()) -> Application | None:
+    """This application, if it has models. For None, one with models whose main database is among `databases`."""
     if application:
         candidates = [application]
     else:
@@ -59,7 +68,7 @@ def why_none(application: Application, target: Target, console: Console) -> str:
     return f"{application.database} has no models, or lists them in a way that dqshell does not know"
 
 
-def keeper_of(name: str, cluster: str | None, directory: str | None) -> Application | None:
+def application_of_model(name: str, cluster: str | None, directory: str | None) -> Application | None:
     """The application of which `name` may be a model, by the cluster's name, or else by the path of its directory."""
     application = applications.by_name(cluster)
     if application is None and directory:
@@ -71,7 +80,7 @@ def keeper_of(name: str, cluster: str | None, directory: str | None) -> Applicat
 
 def for_session(name: str, session: Session, console: Console, is_guess: bool = False) -> str:
     """The database that `.use NAME` means: that of the model with this name, or the name itself. Raises Error."""
-    application = keeper(session.network.application, [session.database, *session.known_databases])
+    application = application_with_models(session.network.application, [session.database, *session.known_databases])
     if application is None or application.uses(name):
         return name
     return choose(name, of_cluster(application, Target.of(session), console), console, is_guess)

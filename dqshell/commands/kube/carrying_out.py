@@ -1,4 +1,18 @@
-"""Show the plan of a `kube` command that writes, ask for confirmation, apply the plan, and report the outcome."""
+"""Show the plan of a `kube` command that writes, ask for confirmation, apply the plan, and report the outcome.
+
+`kube delete`, `undelete` and `restore` (write.py) write directly to Kubernetes' table `kine`, while Kubernetes runs.
+Each gives `carry_out` a function that chooses the steps, as a `Draft`. Kubernetes' controllers react to what is
+written, so success is reported only after the objects were read again. To undelete a namespace that is still being
+deleted:
+
+    1. Show the plan, ask, and write it. An object that has changed since the plan is skipped.
+    2. Wait, plan again, and bring back what a controller has deleted in the meantime (`_remainder`).
+    3. Add the ownerReferences that were left out at first, to keep the garbage collector away (`_set_owners`).
+    4. Wait, read the objects again, and fail if Kubernetes has undone a step (`_report`, `_check_complete`).
+
+Kubernetes may erase a volume that loses its claim. So a plan first sets the reclaim policy of such volumes to Retain,
+and the user is told about that afterwards, even if the command fails.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +36,6 @@ from ...tools.kube.writing.volumes import RetainedVolume, named_volumes
 from ...wording import counted, listed
 from ..framework.call import Call
 from ..framework.result import CommandResult
-from . import options
 
 _MAX_SHOWN_PLAN_LINES = 40  # lines of a plan on a terminal; --dry-run shows all
 
@@ -95,9 +108,9 @@ def _show(call: Call, plan: plans.WritePlan, is_dry: bool) -> None:
     console = call.console
     _show_steps(call, plan, is_dry)
     for warning in plan.warnings:
-        options.warn(console, warning)
+        console.warning(warning)
     for volume in plan.erased:
-        options.warn(console, f"Kubernetes may erase the data of the volume {volume}")
+        console.warning(f"Kubernetes may erase the data of the volume {volume}")
     if any(step.action is WriteAction.RETAIN for step in plan.steps):
         call.tell("Retain keeps Kubernetes from erasing the data of a volume without a claim.", wraps=True)
     if plan.steps:
@@ -147,7 +160,10 @@ def _advise(call: Call, lines: Iterable[str]) -> None:
 
 
 def _advice_after(error: Error, kine: Kine, volumes: list[RetainedVolume]) -> list[str]:
-    """Without another look at the claims, no command for their volumes is known to be safe."""
+    """What to tell about the retained volumes after an error.
+
+    A command that sets their old policy again is known to be safe only if their claims can be read once more.
+    """
     if isinstance(error, Interrupted):  # after other errors, the cluster may not answer
         with suppress(Cancelled, Error):
             return policy_advice(kine, volumes)
@@ -181,7 +197,7 @@ def _remainder(
     _show_steps(call, plan, is_dry=False)
     for warning in plan.warnings:
         if warning not in first.warnings:
-            options.warn(console, warning)
+            console.warning(warning)
     return plan
 
 
@@ -197,21 +213,21 @@ def _set_owners(console: Console, kine: Kine, written: WriteResult) -> None:
 
 
 def _warn_of_missing_owners(console: Console, steps: Iterable[WriteStep]) -> None:
-    options.warn(console, f"{_keys(steps)} came back without ownerReferences, and may still lack them")
+    console.warning(f"{_keys(steps)} came back without ownerReferences, and may still lack them")
 
 
 def _report(call: Call, kine: Kine, written: WriteResult, retained: list[RetainedVolume]) -> list[str]:
     """Say what is still true after the controllers have had their turn. Returns what they have undone."""
     console = call.console
     with _after_the_controllers(console, written, "checking that Kubernetes has kept the changes"):
-        look = second_look.second_look(kine, written.done)
+        reaction = second_look.second_look(kine, written.done)
         advice = policy_advice(kine, retained) if retained else []
-    if look.standing:
-        call.tell(_tally(look.standing, is_done=True))
-    for remark in look.remarks:
-        options.warn(console, remark)
+    if reaction.standing:
+        call.tell(_tally(reaction.standing, is_done=True))
+    for remark in reaction.remarks:
+        console.warning(remark)
     _advise(call, advice)
-    return look.undone
+    return reaction.undone
 
 
 def _check_complete(written: WriteResult, undone: Sequence[str]) -> None:

@@ -1,4 +1,8 @@
-"""Show Kubernetes' objects."""
+"""Show Kubernetes' objects, for `kube get`.
+
+It works like `kubectl get`, but reads the table `kine` in dqlite, or a backup of it, and so needs no API server. A
+damaged or encrypted object does not end the list. It gets a warning at the end.
+"""
 
 from __future__ import annotations
 
@@ -152,7 +156,7 @@ class _ObjectDisplay:
         for text, count in self._warnings.items():
             if count > 1:
                 text += f" ({counted(count, 'object')})"
-            options.warn(self._console, text)
+            self._console.warning(text)
         if self._hidden:
             self._console.notice(f"the data of {counted(self._hidden, 'Secret')} are hidden: use --show-secrets")
         if not self._count:

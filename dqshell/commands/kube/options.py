@@ -1,4 +1,12 @@
-"""Share what all commands for Kubernetes need: options, the table, and the reading of RESOURCE and NAME."""
+"""Share what all commands for Kubernetes need: options, the table, and the reading of RESOURCE and NAME.
+
+Kubernetes keeps its objects in the table `kine`. A `Kine` runs the queries on that table, and a `KineSource` adds where
+it comes from, and whether it is complete. `chosen_source` opens the one that the options select:
+
+    kube get pods                                     the running cluster
+    kube get pods --directory backup.db               a backup, a node's data directory, or an archive
+    kube get pods --directory /backup/k8s --at 02:10  the same, as it was at that time
+"""
 
 from __future__ import annotations
 
@@ -8,7 +16,6 @@ from contextlib import contextmanager
 import click
 
 from ...errors import ConfigurationError, InterfaceError, NoLeader
-from ...output.console import Console
 from ...sql.executor import check_reads
 from ...tools.kube.catalog import ObjectCatalog
 from ...tools.kube.kine import Kine
@@ -62,7 +69,7 @@ def file_source(call: Call, path: str, past: HistoryLimits | None = None) -> Ite
         console.progress("")
         for notice in source.notices:
             if source.is_damaged:
-                warn(console, notice)
+                console.warning(notice)
             else:
                 console.notice(notice)
         for caveat in source.caveats:
@@ -96,11 +103,6 @@ def chosen_path(call: Call) -> str | None:
     if not call.application:
         raise ConfigurationError("--at needs --directory")
     return call.data_directories()[0]
-
-
-def warn(console: Console, message: str) -> None:
-    """Report what must not go unnoticed, even with --quiet."""
-    console.tell("warning", message, shown=True)
 
 
 def resources_and_names(catalog: ObjectCatalog, words: Sequence[str]) -> tuple[list[Resource], list[str]]:

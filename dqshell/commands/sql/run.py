@@ -1,4 +1,17 @@
-"""Run SQL from the command line, from files, from a pipe, or at the prompt."""
+"""Run SQL from the command line, from files, from a pipe, or at the prompt.
+
+This is the command `sql`, which runs whenever the command line names no other one. Most of this module finds out what
+its first word means:
+
+    dqshell shop "SELECT 1"            a database of the cluster
+    dqshell "SELECT 1"                 SQL for the configured database
+    dqshell 10.0.0.1:9001 shop         a server, and then a database
+    dqshell ./backup.db "SELECT 1"     an SQLite file, which offline.py opens
+    dqshell helth                      a mistyped command, unless the cluster has such a database
+
+A mistake must end with an error that says what to type, and must not create a database. Once the database is known,
+`feed` gives the input to an Interpreter, or opens the prompt.
+"""
 
 from __future__ import annotations
 
@@ -41,9 +54,8 @@ DQSHELL_SERVERS and DQSHELL_DATABASE set the defaults."""
 
 def console(call: Call, statements: Sequence[str]) -> Console:
     """Open the console for the options of `call`, and for the `statements` on the command line."""
-    if not _is_prompt(call, statements):
-        return open_console(call.environment, call.values, is_sql=True)
-    return open_console(call.environment, call.values, call.prompt.console_class(), is_sql=True)
+    kind = call.prompt.console_class() if _is_prompt(call, statements) else None
+    return open_console(call.environment, call.values, kind, is_sql=True)
 
 
 def _is_prompt(call: Call, statements: Sequence[str]) -> bool:
@@ -101,7 +113,7 @@ def _run_on_cluster(call: Call, database: str | None, statements: Sequence[str],
     is_prompt = _is_prompt(call, statements)
     has_no_sql = (is_prompt or statements) and not any(map(is_to_be_run, statements))
     if may_be_command and has_no_sql:
-        _check_that_it_is_meant(call, session, is_prompt=is_prompt)
+        _check_database_is_meant(call, session, is_prompt=is_prompt)
     try:
         code = feed(interpreter, call, statements)
     except OSError:  # nobody reads the output any more
@@ -111,7 +123,7 @@ def _run_on_cluster(call: Call, database: str | None, statements: Sequence[str],
     has_script_option = any(call.values[option] for option in ("execute", "read", "transaction"))
     if did_nothing and may_be_command and not has_script_option:  # a mistyped `health` in a probe must not succeed
         has_script = statements or interpreter.has_read_text or _reads_file(call)
-        _check_that_it_is_meant(call, session, is_idle=not has_script)
+        _check_database_is_meant(call, session, is_idle=not has_script)
     return code
 
 
@@ -279,7 +291,7 @@ def _usual_databases(call: Call) -> list[str]:
     return names
 
 
-def _check_that_it_is_meant(call: Call, session: Session, *, is_prompt: bool = False, is_idle: bool = False) -> None:
+def _check_database_is_meant(call: Call, session: Session, *, is_prompt: bool = False, is_idle: bool = False) -> None:
     """Raise ConfigurationError if the database does not exist and its name probably means something else.
 
     Any other database that does not exist gets a notice at the prompt. It is an error if the run `is_idle`, because no
@@ -291,11 +303,9 @@ def _check_that_it_is_meant(call: Call, session: Session, *, is_prompt: bool = F
     if error is None and (not (is_prompt or is_idle) or databases.has_anywhere(name)):
         return
     # A refusal is worth the whole wait for a leader. A mere notice must not delay the prompt.
-    wait, at_most = (
-        (session.limits.wait, session.limits.patience)
-        if error or is_idle
-        else (_LEADER_SEARCH_SECONDS, _LEADER_SEARCH_SECONDS)
-    )
+    wait = at_most = _LEADER_SEARCH_SECONDS
+    if error or is_idle:
+        wait, at_most = session.limits.wait, session.limits.patience
     try:
         search = Search(session.addresses, session.network, cluster=session.cluster)
         with search.run(wait, at_most=at_most) as leader:
