@@ -39,9 +39,8 @@ def by_name(name: str | None) -> Application | None:
 
 def by_transport(transport: str) -> Application | None:
     """The application whose HTTPS server a transport is for."""
-    return next(
-        (application for application in _KNOWN if application.upgrade and application.transport == transport), None
-    )
+    behind_https = (application for application in _KNOWN if application.upgrade)
+    return next((application for application in behind_https if application.transport == transport), None)
 
 
 def by_tables(tables: Collection[str], assumed: Application | None = None) -> Application | None:
@@ -49,9 +48,8 @@ def by_tables(tables: Collection[str], assumed: Application | None = None) -> Ap
     candidates = list(_KNOWN)
     if assumed is not None:
         candidates.insert(0, assumed)
-    best = max(
-        candidates, key=lambda application: application.resemblance(tables)
-    )  # the first of those that fit equally
+    # Of those that fit equally well, `max` returns the first.
+    best = max(candidates, key=lambda application: application.resemblance(tables))
     return best if best.resemblance(tables) else None
 
 

@@ -70,9 +70,7 @@ class Application:
     local_list: ClassVar[str] = ""  # what `local_members` reads
     manages: ClassVar[bool] = False  # it takes back or is broken by changes of the members that others make
     takes_in_again: ClassVar[bool] = False  # it adds the members of its own list to dqlite's
-    keeps_role: ClassVar[bool] = (
-        False  # each member keeps a copy of its role in dqlite, which only the application updates
-    )
+    keeps_role: ClassVar[bool] = False  # each member has a copy of its dqlite role, which only the application updates
     default_failure_domain: ClassVar[int] = 0  # that of a node for which nobody has set one
     has_heartbeats: ClassVar[bool] = False  # `member` fills in `ListedMember.silence`
     versions_that_may_differ: ClassVar[tuple[str, ...]] = ()  # of `ListedMember.version`: a member starts all the same

@@ -44,11 +44,7 @@ from .services import Service, lxd_service
 _LOCAL = local_db.NAME
 _NOT_CLUSTERED = ("", "1")  # the address of such a server
 _PENDING_STATE = 1  # in nodes.state
-_PHASES = {
-    0: MemberPhase.IN_SERVICE,
-    _PENDING_STATE: MemberPhase.IN_SERVICE,
-    2: MemberPhase.EVACUATED,
-}  # by nodes.state
+_PHASES = {0: MemberPhase.IN_SERVICE, _PENDING_STATE: MemberPhase.IN_SERVICE, 2: MemberPhase.EVACUATED}  # by state
 _MEMBER_IDENTITY_TYPE = 3  # in identities.type
 _OFFLINE_THRESHOLD_SECONDS = 20  # seconds, unless cluster.offline_threshold is set
 _SPECIAL_ROLE = 3  # in nodes_roles: LXD's control-plane, and Incus' database-client
@@ -365,11 +361,8 @@ class _Incus(_Family):
     admin = ("incus", "admin")
     compresses = False
     versions_that_may_differ = ("api_extensions",)  # since 6.0.2 and 6.4
-    phases: ClassVar[Mapping[int, MemberPhase]] = {
-        **_PHASES,
-        3: MemberPhase.EVACUATING,
-        4: MemberPhase.RESTORING,
-    }  # since 6.0.6 and 6.22
+    # The states 3 and 4 exist since 6.0.6 and 6.22.
+    phases: ClassVar[Mapping[int, MemberPhase]] = {**_PHASES, 3: MemberPhase.EVACUATING, 4: MemberPhase.RESTORING}
 
     def demotes(self, members: Sequence[ListedMember], addresses: Sequence[str]) -> str:
         losing = [member.address for member in members if _SPECIAL_ROLE in member.roles and member.address in addresses]

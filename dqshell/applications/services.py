@@ -86,15 +86,8 @@ def _lxd_unit(name: str) -> Service:
     """
     restart = ("systemctl", "restart", name)
     start = (*restart, "--no-block")
-    ask = (
-        "timeout",
-        str(STOP_GRACE_SECONDS),
-        "systemctl",
-        "stop",
-        f"{name}.socket",
-        name,
-        "--job-mode=ignore-requirements",
-    )
+    time_limit = ("timeout", str(STOP_GRACE_SECONDS))
+    ask = (*time_limit, "systemctl", "stop", f"{name}.socket", name, "--job-mode=ignore-requirements")
     kill = ("systemctl", "kill", "--kill-who=main", "-s", "KILL", name)  # systemd before 252 lacks --kill-whom
     stop = f"{shlex.join(ask)} || {shlex.join(kill)}"
     effect = f"Instances keep running, but the daemon is killed if it needs more than {STOP_GRACE_SECONDS} s to stop."
