@@ -395,14 +395,14 @@ class Application:
         """Why a recovery cannot give its members new addresses, and what to do instead; both "" if it can."""
         return "", ""
 
-    def correct_files(self, recovery: RecoveryFacts, mark: str) -> list[str]:
+    def correct_files(self, recovery: RecoveryFacts, suffix: str) -> list[str]:
         """Make its files beside the data directory agree with a recovery. Returns those that were changed.
 
-        Keeps the old ones, with `mark` after their names. Raises OSError.
+        Keeps the old ones, with `suffix` after their names. Raises OSError.
         """
         return []
 
-    def restore_files(self, directory: str, mark: str) -> None:
+    def restore_files(self, directory: str, suffix: str) -> None:
         """Undo `correct_files`. Raises OSError."""
 
     def steps_before_start(self, recovery: RecoveryFacts, is_corrected: bool) -> Iterator[NextStep]:

@@ -49,14 +49,14 @@ def replace_raft_nodes(path: str, rows: Sequence[tuple[int, str, int, str]]) -> 
         local.executemany("INSERT INTO raft_nodes (id, address, role, name) VALUES (?, ?, ?, ?)", rows)
 
 
-def keep_copy(path: str, mark: str) -> None:
-    """Copy the file to its name with `mark` at the end. Raises OSError."""
+def keep_copy(path: str, suffix: str) -> None:
+    """Copy the file to its name with `suffix` at the end. Raises OSError."""
     if os.path.exists(_journal_of(path)):
         with _connect(path, "rw") as local:
             local.execute("SELECT count(*) FROM sqlite_master")  # rolls back what a killed application has left
-    shutil.copy2(path, path + mark)
+    shutil.copy2(path, path + suffix)
     status = os.stat(path)
-    os.chown(path + mark, status.st_uid, status.st_gid)  # `copy2` does not copy the owner
+    os.chown(path + suffix, status.st_uid, status.st_gid)  # `copy2` does not copy the owner
 
 
 def query(path: str, sql: str) -> list[Any]:

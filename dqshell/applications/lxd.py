@@ -268,7 +268,7 @@ class _Family(Application):
             "new addresses. Unless it says to copy a file to the others, repeat it on each, with the same list.",
         )
 
-    def correct_files(self, recovery: RecoveryFacts, mark: str) -> list[str]:
+    def correct_files(self, recovery: RecoveryFacts, suffix: str) -> list[str]:
         """Write the new members into local.db, as the application's own recovery does.
 
         After a recovery, a node leads that may have been a stand-by. With its old role in local.db, the application
@@ -281,14 +281,14 @@ class _Family(Application):
             rows = [(id, address, role, name) for id, address, role, name in present if address not in _NOT_CLUSTERED]
             if rows == present:
                 return []
-        local_db.keep_copy(path, mark)
+        local_db.keep_copy(path, suffix)
         local_db.replace_raft_nodes(path, rows)
         return [path]
 
-    def restore_files(self, directory: str, mark: str) -> None:
+    def restore_files(self, directory: str, suffix: str) -> None:
         path = local_db.path_of(directory)
-        if os.path.exists(path + mark):
-            local_db.replace_raft_nodes(path, local_db.raft_nodes(path + mark))
+        if os.path.exists(path + suffix):
+            local_db.replace_raft_nodes(path, local_db.raft_nodes(path + suffix))
 
     def steps_before_start(self, recovery: RecoveryFacts, is_corrected: bool) -> Iterator[NextStep]:
         first = recovery.kept[0]

@@ -162,16 +162,16 @@ class Microcluster(Application):
             return "", ""
         return "this old release keeps addresses in its database, which is not changed", "Keep the old addresses."
 
-    def correct_files(self, recovery: RecoveryFacts, mark: str) -> list[str]:
+    def correct_files(self, recovery: RecoveryFacts, suffix: str) -> list[str]:
         """Write new addresses wherever microcluster's own recovery does."""
         if not recovery.moved:
             return []
         daemon, truststore, patch = (_state_file(recovery.directory, name) for name in (_DAEMON, _TRUSTSTORE, _PATCH))
         if not all(recovery.names.get(member.id) for member in recovery.moved):
             raise OSError(errno.ENOENT, "the name of a member is unknown", truststore)
-        shutil.copy2(daemon, daemon + mark)
-        shutil.copytree(truststore, truststore + mark)  # the daemon stumbles over other files inside it
-        with open(patch + mark, "wb") as kept:
+        shutil.copy2(daemon, daemon + suffix)
+        shutil.copytree(truststore, truststore + suffix)  # the daemon stumbles over other files inside it
+        with open(patch + suffix, "wb") as kept:
             if os.path.exists(patch):  # otherwise, an empty copy tells `restore_files` to delete it
                 kept.write(small_files.read(patch))
         for member in recovery.moved:
@@ -181,12 +181,12 @@ class Microcluster(Application):
         small_files.append(patch, f"\n{_moving_sql(recovery)}\n".encode())
         return [daemon, truststore, patch]
 
-    def restore_files(self, directory: str, mark: str) -> None:
+    def restore_files(self, directory: str, suffix: str) -> None:
         daemon, truststore, patch = (_state_file(directory, name) for name in (_DAEMON, _TRUSTSTORE, _PATCH))
-        if os.path.exists(patch + mark):  # the last copy that `correct_files` makes
-            shutil.copyfile(daemon + mark, daemon)
-            shutil.copytree(truststore + mark, truststore, dirs_exist_ok=True)
-            shutil.copyfile(patch + mark, patch)
+        if os.path.exists(patch + suffix):  # the last copy that `correct_files` makes
+            shutil.copyfile(daemon + suffix, daemon)
+            shutil.copytree(truststore + suffix, truststore, dirs_exist_ok=True)
+            shutil.copyfile(patch + suffix, patch)
             if not os.path.getsize(patch):
                 os.unlink(patch)
 

@@ -25,7 +25,7 @@ else:
 Problem = tuple[str, tuple[str, ...] | int]  # what is wrong, and where: the names that lead there, or the line
 
 # Texts, comments, brackets and line ends in TOML. Up to two more quotes may precede those that end a long text.
-_MARK = (
+_TOKEN = (
     r'''"""(?:[^"\\]|\\(?s:.)|"(?!""))*"{3,5}|"(?:[^"\\\n]|\\.)*"|'''
     r"""'''(?s:.*?)'{3,5}|'[^'\n]*'|#[^\n]*|[\[\]{}\n]"""
 )
@@ -162,16 +162,16 @@ def lines(text: str) -> dict[tuple[str, ...], int]:
 def _pieces(text: str) -> Iterator[tuple[int, str]]:
     """The headers and settings of a valid TOML document, each with its first line. One may span several lines."""
     begin, line, depth = 0, 1, 0
-    for mark in re.finditer(_MARK, text):
-        if mark[0] in ("[", "{"):
+    for token in re.finditer(_TOKEN, text):
+        if token[0] in ("[", "{"):
             depth += 1
-        elif mark[0] in ("]", "}"):
+        elif token[0] in ("]", "}"):
             depth -= 1
         # Inside brackets, a value goes on in the next line.
-        elif mark[0] == "\n" and not depth:
-            piece = text[begin : mark.end()]
+        elif token[0] == "\n" and not depth:
+            piece = text[begin : token.end()]
             yield line, piece
-            begin = mark.end()
+            begin = token.end()
             line += piece.count("\n")
     yield line, text[begin:]
 

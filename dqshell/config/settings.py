@@ -45,7 +45,7 @@ class ChosenSettings:
         self.typed: dict[str, Setting] = {}  # those that the user has given as options, or later at the prompt
         self._keys = keys
         self._values: dict[str, tuple[Setting, Callable[[], str]]] = {}  # values, and where they come from
-        self._lasting: set[str] = set()  # the keys that the file or the profile sets
+        self._configured: set[str] = set()  # the keys that the file or the profile sets
         self._trust: set[str] = set()  # the keys of _TRUST in the first source that has any
 
     def add(
@@ -74,7 +74,7 @@ class ChosenSettings:
             # The origin is worked out only on request, because finding a line in the file parses it again.
             self._values.setdefault(key, (values[key], partial(origin, set_by[key])))
             if is_lasting and values[key]:
-                self._lasting.add(key)
+                self._configured.add(key)
 
     def __getitem__(self, key: str) -> Setting | None:
         if key in self._values:
@@ -105,7 +105,7 @@ class ChosenSettings:
 
     def is_configured(self, key: str) -> bool:
         """Whether the file or the profile sets it, even if something else overrides that."""
-        return key in self._lasting
+        return key in self._configured
 
     def servers(self) -> GivenServers:
         """The cluster's servers. Raises ConfigurationError if none are given or found."""

@@ -127,14 +127,14 @@ def how_to_mend(error: OSError) -> str | None:
     path = str(error.filename)
     for variable in _XDG_DEFAULTS:
         directory = _own_directory(variable)
-        if isinstance(error, PermissionError) and (directory in _steps(path) or path in _steps(directory)):
-            return _mending(path, directory) or f"Set {variable} to a folder of your own."
+        if isinstance(error, PermissionError) and (directory in _ancestors(path) or path in _ancestors(directory)):
+            return _permission_advice(path, directory) or f"Set {variable} to a folder of your own."
     return None
 
 
-def _mending(path: str, directory: str) -> str | None:
+def _permission_advice(path: str, directory: str) -> str | None:
     user = os.geteuid()
-    owners = {step: owner for step in _steps(path) if (owner := _owner(step)) is not None}
+    owners = {step: owner for step in _ancestors(path) if (owner := _owner(step)) is not None}
     ours = [step for step in owners if owners[step] == user]
     if not ours or user == 0:  # nobody is advised to take over another's home
         return None
@@ -146,7 +146,7 @@ def _mending(path: str, directory: str) -> str | None:
             top = min(step, directory, key=len)
             command = exact_command("sudo", "chown", "-R", "--from=root", f"{user}:{os.getegid()}", f"{top}/")
             return f"Root has left files in your folder. To take them back, run:\n  {command}"
-    if directory in _steps(ours[-1]) and ours[-1] == list(owners)[-1]:
+    if directory in _ancestors(ours[-1]) and ours[-1] == list(owners)[-1]:
         return f"To allow it, run:\n  {exact_command('chmod', '-R', 'u+rwX', directory)}"
     return None
 
@@ -154,7 +154,7 @@ def _mending(path: str, directory: str) -> str | None:
 def is_of_caller(path: str) -> bool:
     """Whether we are root, and the path is in a directory of the user who has become root, as after `sudo -E`."""
     caller = _caller()
-    return bool(caller) and any(_owner(step) == caller for step in _steps(path))
+    return bool(caller) and any(_owner(step) == caller for step in _ancestors(path))
 
 
 def _caller() -> int:
@@ -172,7 +172,7 @@ def _caller() -> int:
     return 0
 
 
-def _steps(path: str) -> list[str]:
+def _ancestors(path: str) -> list[str]:
     """The directories that lead to a path, from the top, and the path itself."""
     names = os.path.abspath(path).split("/")
     return ["/".join(names[:count]) for count in range(2, len(names) + 1)]
@@ -223,7 +223,7 @@ def _of_caller(path: str | os.PathLike[str]) -> UserFile | None:
 
     for variable in _XDG_DEFAULTS:
         own, named = _own_directory(variable), _named_directory(variable)
-        if own != named and own in _steps(os.fspath(path)):
+        if own != named and own in _ancestors(os.fspath(path)):
             return UserFile(os.path.join(named, os.path.relpath(path, own)), caller)
     return None
 

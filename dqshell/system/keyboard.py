@@ -46,7 +46,7 @@ class Keyboard:
         self._descriptor = descriptor
         self._stream = stream
         self.waiting = bytearray()
-        self._later: list[int] = []  # for lines that came while others waited: their distance from the end
+        self._batches: list[int] = []  # for lines that came while others waited: their distance from the end
         self.is_in_paste = False
         self.has_cut_line = False
         self.is_closed = False
@@ -92,9 +92,9 @@ class Keyboard:
     def add(self, data: bytes | bytearray) -> None:
         """Let this wait behind the rest."""
         if data:
-            self._later = [distance + len(data) for distance in self._later if distance < len(self.waiting)]
+            self._batches = [distance + len(data) for distance in self._batches if distance < len(self.waiting)]
             if _is_between_statements(self.waiting):
-                self._later.append(len(data))
+                self._batches.append(len(data))
             self.waiting += data
 
     def read_line(self) -> bytes:
@@ -122,17 +122,17 @@ class Keyboard:
             self.add(self._waiting_line())  # only one, because the others may be for the program that runs next
             answer = self._take_first_answer(answers)
         if answer is None:
-            size, later = len(self.waiting), self._later
+            size, batches = len(self.waiting), self._batches
             self.collect(patiently=True)
-            self._later = [distance + len(self.waiting) - size for distance in later]  # this was waiting all along
+            self._batches = [distance + len(self.waiting) - size for distance in batches]  # this is no new batch
             answer = self._take_first_answer(answers)
         return answer
 
     def _take_first_answer(self, answers: Collection[str]) -> str | None:
-        later = [len(self.waiting) - distance for distance in self._later if distance < len(self.waiting)]
+        batches = [len(self.waiting) - distance for distance in self._batches if distance < len(self.waiting)]
         answer = self._take_answer_at(0, answers)
-        if answer is None and later and (answer := self._take_answer_at(later[0], answers)) is not None:
-            self._later = self._later[-len(later) :][1:]
+        if answer is None and batches and (answer := self._take_answer_at(batches[0], answers)) is not None:
+            self._batches = self._batches[-len(batches) :][1:]
         return answer
 
     def _take_answer_at(self, begin: int, answers: Collection[str]) -> str | None:
@@ -140,7 +140,7 @@ class Keyboard:
         if line is None or (begin and line[1] == CTRL_D):  # behind other lines, that means to leave
             return None
         is_end = line[1] == CTRL_D
-        answer = END_OF_INPUT if is_end else _words(line[1])
+        answer = END_OF_INPUT if is_end else _as_answer(line[1])
         if not (is_end or answer in answers):
             return None
         del self.waiting[begin : line.end()]
@@ -149,7 +149,7 @@ class Keyboard:
 
     def take_beginning(self, answers: Collection[str]) -> str:
         """An answer that was begun in advance, and lacks its Enter; or ""."""
-        begun = _words(self.waiting)
+        begun = _as_answer(self.waiting)
         if _LINE_END.search(self.waiting) or not any(answer.startswith(begun) for answer in answers):
             return ""
         self.waiting.clear()
@@ -233,7 +233,7 @@ def _is_between_statements(text: bytearray) -> bool:
     return is_whole and (lines[-1].endswith(b";") or lines[-1].startswith((b".", b"\\")))
 
 
-def _words(line: bytes | bytearray) -> str:
+def _as_answer(line: bytes | bytearray) -> str:
     return line.decode("utf-8", "replace").strip().lower()
 
 

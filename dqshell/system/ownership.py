@@ -16,23 +16,23 @@ def why_others_can_change(path: str) -> str:
     """
     try:
         os.stat(path)  # fails if links form a loop
-        return _first_opening(Path(path).absolute())
+        return _why_path_is_writable(Path(path).absolute())
     except OSError as error:
         return f"the owner of {path} is not known: {reason_of(error)}"
 
 
-def _first_opening(path: Path) -> str:
+def _why_path_is_writable(path: Path) -> str:
     for step in [*reversed(path.parents), path][1:]:
         if step.is_symlink():
-            reason = _first_opening(step.parent / step.readlink())
+            reason = _why_path_is_writable(step.parent / step.readlink())
         else:
-            reason = _opening(step, step.stat())
+            reason = _why_writable(step, step.stat())
         if reason:
             return reason
     return ""
 
 
-def _opening(path: Path, status: os.stat_result) -> str:
+def _why_writable(path: Path, status: os.stat_result) -> str:
     if status.st_uid not in (0, os.geteuid()):
         return f"{path} belongs to user {status.st_uid}"
     if stat.S_ISDIR(status.st_mode) and status.st_mode & stat.S_ISVTX:  # only a file's owner can replace it there
