@@ -1,7 +1,16 @@
 """Describe the applications that keep their data in dqlite: their files, their tables, and their own commands.
 
-`application` has the base class, and each family of applications has a module. Nothing outside this package asks for an
-application's name: it finds the application with a function below, and asks that. Nothing here talks to a node.
+Much depends on which application a cluster belongs to: where its certificates are, which table lists its members, and
+which command removes one. Code outside this package does not test an application's name. It gets an `Application` from
+a function below, and calls its methods. Each function starts from another clue:
+
+    by_name("lxd")                       LXD, as with `dqshell -C lxd`
+    by_tables({"kine"})                  MicroK8s, from the tables of a database
+    by_files(folder), then by_path(...)  LXD, if local.db lies beside a data directory below /var/lib/lxd
+
+application.py has the base class, facts.py and member_files.py have its data classes, and services.py makes the
+commands that start and stop an application. A family is a group of applications that are built alike, such as LXD and
+Incus. Each has a module: lxd.py (with local_db.py), kubernetes.py, microcluster.py, juju.py. None talks to a node.
 """
 
 from __future__ import annotations
@@ -21,11 +30,11 @@ from .microcluster import K8SD, MICROCEPH, MICROCLOUD, MICROCLUSTER, MICROOVN
 __all__ = ["ALL", "PLAIN", "PROFILES", "Application"]
 
 ALL: tuple[Application, ...] = (MICROK8S, K8S, K8SD, LXD, INCUS, JUJU, MICROCLOUD, MICROOVN, MICROCEPH)
-"""The applications that -C names."""
+"""The applications that the user can choose with -C NAME."""
 
 PROFILES: tuple[Profile, ...] = (*ALL, SANDBOX)
 
-_KNOWN = (MICROCLUSTER, *ALL)  # of a family, the first stands for members that we cannot tell apart
+_KNOWN = (MICROCLUSTER, *ALL)  # if the applications of a family cannot be told apart, the first one is taken
 
 DATABASES = frozenset(application.database for application in ALL)
 UPGRADES = {application.transport: application.upgrade for application in _KNOWN if application.upgrade}
@@ -33,7 +42,7 @@ UPGRADES = {application.transport: application.upgrade for application in _KNOWN
 
 
 def by_name(name: str | None) -> Application | None:
-    """The application that -C names so; None for any other name."""
+    """The application with this name for -C; None for any other name."""
     return next((application for application in ALL if application.name == name), None)
 
 
@@ -44,7 +53,7 @@ def by_transport(transport: str) -> Application | None:
 
 
 def by_tables(tables: Collection[str], assumed: Application | None = None) -> Application | None:
-    """The application that has these tables in a database. `assumed` wins if they fit it as well as any other."""
+    """The application that has these tables in a database. If several fit equally well, `assumed` wins."""
     candidates = list(_KNOWN)
     if assumed is not None:
         candidates.insert(0, assumed)

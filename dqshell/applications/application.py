@@ -1,4 +1,15 @@
-"""Define the base class of applications. Its methods give the defaults, which suit an unknown application."""
+"""Define `Application`, the base class for what dqshell knows about a program that runs dqlite.
+
+An application such as LXD keeps its own list of members beside dqlite's, and has its own commands to change it. So
+`health`, `restore` or `recover` ask the Application where its files are, how to read its tables, and what to advise:
+
+    LXD.remove_command("n3", "10.0.0.3:8443", is_lost=True)    "lxc cluster remove --force --yes n3"
+    PLAIN.remove_command("n3", "10.0.0.3:8443", is_lost=True)  "", because no command is known
+
+The methods here give the defaults, which suit an unknown application (PLAIN). A family of applications that are built
+alike, such as LXD and Incus, is a subclass, and each application is an instance. In the comments and docstrings of the
+class, "it" is the application. A lost member is one whose machine is gone for good.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +50,7 @@ class Application:
     directories: tuple[str, ...] = ()  # where it may keep its files
     variable: str = ""  # the environment variable that names that directory instead
     own_table: str = ""  # a table that the others of its family lack
-    keeps: str = ""  # which of its clusters this is, if it has two
+    keeps: str = ""  # if it runs two clusters: what this one stores, such as "its own members"
     home: str = ""  # its directory on this machine, once `here` has found it
     is_below_root: bool = False  # `home` is below DQSHELL_ROOT, so it belongs to a container or a mounted disk
 
@@ -47,7 +58,7 @@ class Application:
     database: ClassVar[str] = ""
     upgrade: ClassVar[UpgradeRequest | None] = None
     data: ClassVar[str] = ""  # dqlite's directory, relative to the application's
-    beside: ClassVar[str] = ""  # a file of the family, relative to dqlite's directory
+    beside: ClassVar[str] = ""  # a file by which the family is recognised, relative to dqlite's directory
     compresses: ClassVar[bool] = True  # its dqlite compresses snapshots
     files: ClassVar[MemberFiles] = MemberFiles(
         public=app_files(),
@@ -57,26 +68,26 @@ class Application:
         is_tested=True,
     )
 
-    signs: ClassVar[tuple[frozenset[str], ...]] = ()  # its database has all tables of one of these sets
-    noise: ClassVar[tuple[str, ...]] = ()  # TABLE or TABLE.COLUMN that is written all the time
+    signs: ClassVar[tuple[frozenset[str], ...]] = ()  # a database is the family's if it has all tables of one set
+    noise: ClassVar[tuple[str, ...]] = ()  # TABLE or TABLE.COLUMN that it writes all the time, such as heartbeats
     secrets: ClassVar[tuple[str, ...]] = ()  # TABLE.COLUMN that is secret, although its name does not say so
     secret_settings: ClassVar[tuple[str, ...]] = ()  # the same for the keys in its tables of settings
     secret_documents: ClassVar[tuple[str, ...]] = ()  # TABLE.COLUMN with JSON, which is secret if one of its fields is
     secret_fields: ClassVar[tuple[str, ...]] = ()  # those fields that are secret, although their names do not say so
 
-    member_tables: ClassVar[tuple[str, ...]] = ()  # whose columns `members_sql` needs to know
+    member_tables: ClassVar[tuple[str, ...]] = ()  # the tables whose columns `members_sql` needs to know
     model_tables: ClassVar[tuple[str, ...]] = ()  # the same for `models_sql`
     identities: ClassVar[IdentityColumns | None] = None  # None if a restore cannot put other members into a backup
-    local_list: ClassVar[str] = ""  # what `local_members` reads
-    manages: ClassVar[bool] = False  # it takes back or is broken by changes of the members that others make
-    takes_in_again: ClassVar[bool] = False  # it adds the members of its own list to dqlite's
+    local_list: ClassVar[str] = ""  # the name of the file or folder that `local_members` reads
+    manages: ClassVar[bool] = False  # if another program changes dqlite's members, it reverts that, or breaks
+    takes_in_again: ClassVar[bool] = False  # if a member of its own list is missing in dqlite, it adds it again
     keeps_role: ClassVar[bool] = False  # each member has a copy of its dqlite role, which only the application updates
     default_failure_domain: ClassVar[int] = 0  # that of a node for which nobody has set one
     has_heartbeats: ClassVar[bool] = False  # `member` fills in `ListedMember.silence`
-    versions_that_may_differ: ClassVar[tuple[str, ...]] = ()  # of `ListedMember.version`: a member starts all the same
-    has_roles: ClassVar[bool] = False  # of its own, which decide who may vote
+    versions_that_may_differ: ClassVar[tuple[str, ...]] = ()  # keys of `ListedMember.version` that need not be equal
+    has_roles: ClassVar[bool] = False  # it gives members roles of its own, which decide who may vote
     has_member_states: ClassVar[bool] = False  # `member` fills in `ListedMember.state`
-    keeps_lost: ClassVar[bool] = False  # it can remove only members that dqlite still lists
+    keeps_lost: ClassVar[bool] = False  # it can remove only members that dqlite lists, so lost ones stay as spares
     missing_effect: ClassVar[str] = "will list it as offline"  # about a member that dqlite lacks; follows `title`
     about_several_removals: ClassVar[str] = ""  # a sentence about what to expect if more than one member is lost
     removal_effect: ClassVar[str] = ""  # a sentence about what else the removal of a lost member deletes
@@ -99,12 +110,12 @@ class Application:
 
     @property
     def folder(self) -> str:
-        """The part of a path by which its directory is known."""
+        """The name of a folder by which `by_path` recognises the path of its data directory."""
         return self.name
 
     @property
     def static(self) -> dict[str, Setting]:
-        """The settings that always apply."""
+        """The settings that are known without reading its files."""
         if not self.transport:
             return {"database": self.database}
         return {"transport": self.transport, "database": self.database}
@@ -144,7 +155,7 @@ class Application:
             except AccessDenied as error:
                 failure = error
             except NotInstalled as error:
-                if not isinstance(failure, AccessDenied):  # that tells more: the application may be there
+                if not isinstance(failure, AccessDenied):  # a denial wins, because the application may be installed
                     failure = error
         raise failure
 
@@ -250,7 +261,7 @@ class Application:
         return self.caches(table)
 
     def knows_members_by(self, table: str) -> bool:
-        """Whether this table says who its members are, so that old rows in it could lock them out."""
+        """Whether this table says who its members are, so that restoring old rows could lock them out."""
         return table in self.member_tables
 
     def data_elsewhere(self, tables: Collection[str]) -> str:
@@ -285,7 +296,7 @@ class Application:
     def member(self, row: Sequence[Any]) -> ListedMember:
         """Read a row of the query from `members_sql`. Raises ValueError, TypeError.
 
-        Look a state up in a table of the known ones, so that any other becomes `Phase.UNKNOWN`.
+        An override must look the state up among the known ones, so that any other becomes `MemberPhase.UNKNOWN`.
         """
         raise NotImplementedError
 
@@ -357,7 +368,7 @@ class Application:
         return ""
 
     def demotes(self, members: Sequence[ListedMember], addresses: Sequence[str]) -> str:
-        """Why it would make spares of some of these members again; "" if it would not."""
+        """Why it would turn members at these `addresses` into spares again; "" if it would not."""
         return ""
 
     def cure_for_missing(self, member: ListedMember, nodes: int) -> str:
@@ -365,7 +376,7 @@ class Application:
         return f"{self.removal_effect} If it is gone for good, {self.how_to_remove_missing(member, nodes)}".lstrip()
 
     def how_to_remove_missing(self, member: ListedMember, nodes: int) -> str:
-        """Like `how_to_remove`, for such a member."""
+        """Like `how_to_remove`, for a member that only the application lists."""
         return self.how_to_remove(member.name, member.address, is_lost=True)
 
     def how_to_forget(self, member: ListedMember, is_lost: bool) -> str:

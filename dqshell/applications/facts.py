@@ -1,4 +1,17 @@
-"""Define the data classes that pass between the applications and the rest of dqshell."""
+"""Define the data classes that pass between the applications and the rest of dqshell.
+
+Each application describes its members in tables of its own. These classes hold that in one form, so that `health`,
+`restore` and `recover` need not know the tables. There are four groups:
+
+    a member        ListedMember, with MemberState, MemberPhase, Heartbeat and FailureDomain
+    certificates    IdentityColumns, TrustTable and CertificateLink: the tables that say who is a member. A restore
+                    needs them to put the present members into an old backup
+    a recovery      RecoveryFacts: which members remain, are lost, or get a new address
+    other facts     UpgradeRequest, to reach dqlite behind an HTTPS server; Patch, a one-time change of the data
+
+For example, a row of LXD's table `nodes` with the state 2 becomes a ListedMember whose `state.phase` is EVACUATED.
+"Evacuated" is LXD's word for a member whose workloads were moved away or stopped, usually for maintenance.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +31,7 @@ Tables = Mapping[str, Collection[str]]
 
 @dataclass(frozen=True)
 class UpgradeRequest:
-    """The request with which an HTTPS server in front of dqlite is asked to hand a connection over."""
+    """The HTTP request that makes an HTTPS server in front of dqlite switch the connection to dqlite's protocol."""
 
     paths: tuple[str, ...]  # where to ask; the first one that is not answered with 404 is used
     tls_1_3: bool = False  # the server accepts no older TLS
@@ -120,12 +133,12 @@ class CertificateLink:
 
 @dataclass(frozen=True)
 class TrustTable:
-    """A table of those whom the application trusts, with the columns id, type and name."""
+    """A table of the members and clients that the application trusts, with the columns id, type and name."""
 
     name: str
-    fingerprint: str  # the column
-    certificate: str | CertificateLink  # the column, or the way to another table
-    member_type: int  # in the rows of members; the others are those of clients
+    fingerprint: str  # the name of the column with the certificate's fingerprint
+    certificate: str | CertificateLink  # the name of the column with the certificate, or a link to another table
+    member_type: int  # the `type` in the rows of members; all other rows are those of clients
 
     @property
     def link(self) -> CertificateLink | None:
@@ -171,9 +184,9 @@ class IdentityColumns:
     """Where an application's database says who its members are. Their own files must agree with that."""
 
     table: str  # with the columns id, name and address, and those of `ListedMember.version`
-    trust: tuple[TrustTable, ...]  # the forms of its releases, the newest first
-    dependents: frozenset[str]  # tables whose rows go when a trusted certificate goes, and that no member needs
-    references: tuple[tuple[str, str, str], ...]  # to a member's id, without a foreign key: table, column, condition
+    trust: tuple[TrustTable, ...]  # the layouts in the application's releases, the newest first
+    dependents: frozenset[str]  # tables whose rows are deleted with a trusted certificate, and that no member needs
+    references: tuple[tuple[str, str, str], ...]  # uses of a member's id with no foreign key: table, column, condition
     migrations: str  # the table whose highest `version` is that of the schema
     unclustered: str  # the address of a server that belongs to no cluster
 
@@ -184,18 +197,18 @@ class IdentityColumns:
 
 @dataclass(frozen=True)
 class Patch:
-    """A change of the data that an application makes only once, in an upgrade. Each member notes that it is done."""
+    """A change of the data that an application makes only once, in an upgrade. Each member records it as done."""
 
     name: str
     since_schema: int  # the first version of the schema whose releases have it
     needed_to: str  # what the application cannot do without it
     tables: tuple[str, ...]  # those that the query reads
-    is_missing_sql: str  # tells whether a database lacks the change
+    is_missing_sql: str  # the query that tells whether a database lacks the change
 
 
 @dataclass(frozen=True)
 class RecoveryFacts:
-    """A recovery, as far as an application must know it."""
+    """What an application must know about a recovery, which rewrites the members after the majority was lost."""
 
     directory: str  # the data directory that is written
     kept: Sequence[StoredMember]  # the remaining members with their new addresses and roles; the first one leads

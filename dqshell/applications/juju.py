@@ -1,7 +1,12 @@
-"""Support the controller of Juju (see its source: internal/database, domain/schema).
+"""Tell dqshell how to reach the controller of Juju, how to list its members, and which commands to advise.
 
-It has the database `controller`, and one for each model, whose name is the model's UUID. Since 4.1, it is the snap
-jujud, and its certificate is in runtime.conf instead of an agent's agent.conf.
+Juju deploys software. Its controller runs on one or several machines, which form a dqlite cluster. The cluster has the
+database `controller`, and one for each model (a group of deployed applications), whose name is the model's UUID.
+
+For `dqshell -C juju`, the servers come from dqlite/cluster.yaml in Juju's directory, such as /var/lib/juju. The
+certificate and its key are inside a YAML file: an agent's agent.conf or, since 4.1, runtime.conf of the snap jujud.
+
+The methods override those of `Application`, which documents them. See Juju's source: internal/database, domain/schema.
 """
 
 from __future__ import annotations

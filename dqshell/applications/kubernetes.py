@@ -1,6 +1,11 @@
 """Support MicroK8s and Canonical Kubernetes, which keep the objects of Kubernetes in k8s-dqlite.
 
-That is a program made with go-dqlite's `app` (k8s-dqlite pkg/server). It has no list of members of its own.
+k8s-dqlite is a program made with go-dqlite's package `app` (k8s-dqlite pkg/server). It stores the objects as rows of
+the table `kine` in the database `k8s`, and has no list of members of its own. For `dqshell -C microk8s`, the servers
+and the certificate come from cluster.yaml, cluster.crt and cluster.key in its data directory.
+
+The classes override the methods of `Application`, which documents them. They also list the files that make up a member,
+and the commands that stop, add or remove one.
 """
 
 from __future__ import annotations
@@ -38,7 +43,7 @@ class Kubernetes(Application):
         return {"servers": f"file://{nodes}", "cert": cert, "key": key}
 
     def service(self, directory: str) -> Service:
-        """Only k8s-dqlite is restarted. A stop takes in the whole snap, as the distribution's own recovery does."""
+        """Only k8s-dqlite is restarted. A stop ends the whole snap, as in the distribution's own recovery."""
         return replace(
             self._whole_snap(),
             restart=Service.snap(self.control_plane[0]).restart,
@@ -112,7 +117,7 @@ class _Canonical(Kubernetes):
         return tool_command("k8s", "get-join-token")
 
     def how_to_remove(self, name: str, address: str, is_lost: bool) -> str:
-        """Its command takes the member's name, which only its other cluster, k8sd, knows."""
+        """The command has a placeholder for the member's name, which only the other cluster, k8sd, knows."""
         return self.how_to_run(tool_command("k8s", "remove-node", *force_if(is_lost), "NAME"), "another member")
 
     def steps_before_start(self, recovery: RecoveryFacts, is_corrected: bool) -> Iterator[NextStep]:

@@ -1,4 +1,8 @@
-"""Read and change local.db, the SQLite file in which LXD or Incus keeps what concerns only one machine."""
+"""Read and change local.db, the SQLite file in which LXD or Incus keeps what concerns only one machine.
+
+It lies beside dqlite's data directory: database/local.db beside database/global. Its table `raft_nodes` is this
+machine's copy of the list of members. lxd.py reads that table to find the servers, and rewrites it after a recovery.
+"""
 
 from __future__ import annotations
 

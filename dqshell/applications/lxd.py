@@ -1,12 +1,19 @@
-"""Support LXD and Incus (see their source: lxd/cluster, lxd/db).
+"""Tell dqshell how to reach LXD and Incus, how to read their members, and what to do for them after a recovery.
 
-Beside dqlite's own list of members, they keep two more: in the table `nodes` of the cluster's database, and on each
-machine in the table `raft_nodes` of the SQLite file local.db. With each heartbeat, the leader adds the members of
-`nodes` that dqlite lacks (after 8 s, seen on LXD 5.0.2 and Incus 7.0.2), distributes the votes as cluster.max_voters
-says, and sends dqlite's list to all local.db.
+The classes override the methods of `Application`, which documents them. The main difficulty is that there are three
+lists of members, which can disagree:
+
+    dqlite's own list       decides who votes
+    the table `nodes`       in the cluster's database: names, states, versions and heartbeats
+    the table `raft_nodes`  in the SQLite file local.db on each machine: a copy of dqlite's list
+
+With each heartbeat, the leader adds the members of `nodes` that dqlite lacks, distributes the votes as
+cluster.max_voters says, and sends dqlite's list to all local.db. So a member that is removed only from dqlite comes
+back (after 8 s, seen on LXD 5.0.2 and Incus 7.0.2), and dqshell advises `lxc cluster remove` instead.
 
 A member reads its own role from local.db when it starts, and later learns only of changes that the application makes.
-It acts as the leader only if that copy says voter (gateway.go, isLeader). Otherwise nobody sends heartbeats.
+It acts as the leader only if that copy says voter (gateway.go, isLeader). Otherwise nobody sends heartbeats. That is
+why a recovery corrects local.db, too. See the source of LXD: lxd/cluster, lxd/db.
 """
 
 from __future__ import annotations
@@ -42,11 +49,11 @@ from .member_files import MemberFiles
 from .services import Service, lxd_service
 
 _LOCAL = local_db.NAME
-_NOT_CLUSTERED = ("", "1")  # the address of such a server
+_NOT_CLUSTERED = ("", "1")  # the addresses that a server without a cluster may have
 _PENDING_STATE = 1  # in nodes.state
 _PHASES = {0: MemberPhase.IN_SERVICE, _PENDING_STATE: MemberPhase.IN_SERVICE, 2: MemberPhase.EVACUATED}  # by state
 _MEMBER_IDENTITY_TYPE = 3  # in identities.type
-_OFFLINE_THRESHOLD_SECONDS = 20  # seconds, unless cluster.offline_threshold is set
+_OFFLINE_THRESHOLD_SECONDS = 20  # unless cluster.offline_threshold is set
 _SPECIAL_ROLE = 3  # in nodes_roles: LXD's control-plane, and Incus' database-client
 _MIN_CONTROL_PLANE_MEMBERS = 3  # members that LXD needs with that role before it matters (IsControlPlaneActive)
 
@@ -117,7 +124,7 @@ class _Family(Application):
     has_one_time_patches = True
     cached_tables = ("config", "certificates*", "identities*", "identity_*", "auth_groups*", "secrets")
 
-    admin: ClassVar[tuple[str, ...]]  # the command for the daemon's own files
+    admin: ClassVar[tuple[str, ...]]  # the first words of the commands that administer the daemon itself
     phases: ClassVar[Mapping[int, MemberPhase]] = _PHASES
 
     @property
@@ -220,7 +227,7 @@ class _Family(Application):
         return tool_command(self.tool, "cluster", "add", "NAME")
 
     def knows_members_by(self, table: str) -> bool:
-        return table in self.member_tables and table != "config"  # that one is read only for a setting
+        return table in self.member_tables and table != "config"  # `config` is read only for the offline threshold
 
     def remove_command(self, name: str, address: str, is_lost: bool) -> str:
         options = ("--force", "--yes") if is_lost else ()
@@ -242,7 +249,7 @@ class _Family(Application):
         """`cluster remove` does not find a pending member, so that state is ended first.
 
         Deleting the row instead would leave the member's identity, with which LXD 6 never lets that name join again.
-        But if it has none, `cluster remove` fails.
+        But `cluster remove` fails for a member without an identity, so the row of such a member is deleted.
         """
         where = f"WHERE id = {member.row} AND state = {_PENDING_STATE}"
         if not member.certificate:
@@ -252,7 +259,7 @@ class _Family(Application):
         return self.how_to_run(f"{tool_command(*self.admin, 'sql', 'global', sql)} && {remove}", "another member")
 
     def cure_for_unlisted(self, address: str, leader: str) -> str:
-        # The other members answer "Not leader" to this command. They pass all others on that we suggest.
+        # The other members answer "Not leader" to this command. They forward all other commands that we suggest.
         # `incus admin` takes --quiet for its own option, so there the user is still asked.
         command = tool_command(*self.admin, "cluster", "remove-raft-node", "--quiet", address)
         return f"To remove it, {self.how_to_run(command, f'the leader {leader}')}"

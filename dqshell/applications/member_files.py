@@ -1,4 +1,13 @@
-"""Describe which files make up a member of an application, apart from dqlite's log and snapshots."""
+"""Describe which files make up a member of an application, apart from dqlite's log and snapshots.
+
+A dead machine cannot be replaced from dqlite's data alone: LXD, for example, also needs local.db, server.crt and
+server.key. Each application lists such files in a `MemberFiles`. `dqshell archive` saves them, and a recovery puts them
+on the new machine. In part, LXD's description is:
+
+    MemberFiles("database/global", public=("server.crt",), secret=("server.key",), needed=("server.crt", "server.key"))
+
+`public` and `secret` select the files. The other patterns say how much it matters if one of them is missing.
+"""
 
 from __future__ import annotations
 
@@ -18,10 +27,10 @@ class MemberFiles:
     data: str = ""  # dqlite's directory
     public: tuple[str, ...] = ()  # patterns
     secret: tuple[str, ...] = ()  # patterns of private keys, and of files that contain secrets
-    databases: tuple[str, ...] = ()  # those of the files that SQLite may be writing
-    needed: tuple[str, ...] = ()  # patterns of those without which it does not come back
+    databases: tuple[str, ...] = ()  # the files among them that are SQLite databases, and may be in use
+    needed: tuple[str, ...] = ()  # patterns of the files without which the member cannot be brought back
     needed_in_cluster: tuple[str, ...] = ()  # the same, but a server that is not clustered lacks them
-    lasting: tuple[str, ...] = ()  # patterns of those that not every member has, but that are never removed on purpose
+    lasting: tuple[str, ...] = ()  # patterns of files that not every member has, but that are never removed on purpose
     member_records: str = ""  # the pattern of the files that each have the address of one member
     elsewhere: str = ""  # what is neither in these files nor in the database, in words
     is_tested: bool = False  # a test brings the real application back from these files
@@ -31,16 +40,16 @@ class MemberFiles:
         return any(fnmatchcase(path, pattern) for pattern in self.secret)
 
     def is_edited_by_users(self, path: str) -> bool:
-        """Whether a path is in a folder that is kept whole, such as that of MicroK8s' arguments."""
+        """Whether a path is in a folder that is saved with all its content, such as args/ of MicroK8s."""
         patterns = self.public + self.secret
         return any(pattern.endswith(EVERYTHING_BELOW) and fnmatchcase(path, pattern) for pattern in patterns)
 
     def is_in_free_folder(self, path: str) -> bool:
-        """Whether a path is in a subfolder of a folder that is kept whole. Users may put anything there."""
+        """Whether a path is in a subfolder of such a folder. Users may put anything there."""
         return self.is_edited_by_users(os.path.dirname(path))
 
     def required(self, is_clustered: bool) -> tuple[str, ...]:
-        """The patterns of the files without which this kind of server does not come back."""
+        """The patterns of the files without which this kind of server cannot be brought back."""
         return self.needed + self.needed_in_cluster if is_clustered else self.needed
 
     def is_vital(self, path: str, is_clustered: bool) -> bool:
@@ -48,11 +57,11 @@ class MemberFiles:
         return any(fnmatchcase(path, pattern) for pattern in self.required(is_clustered) + self.lasting)
 
     def absent(self, present: Sequence[str], is_clustered: bool = True) -> list[str]:
-        """The needed files that are not among these."""
+        """The patterns of the needed files that match none of the `present` paths."""
         return [pattern for pattern in self.required(is_clustered) if not matching(present, pattern)]
 
     def root_of(self, directory: str) -> str:
-        """The root that a data directory is in; "" if it is in none, as a copy may be."""
+        """The member's root, given its data directory; "" if that path does not end in `data`, as with a copy."""
         end = f"/{self.data}".rstrip("/")
         # Links are resolved only if need be: the number behind a snap's "current" differs on the next machine.
         for path in os.path.abspath(directory), os.path.realpath(directory):

@@ -1,9 +1,16 @@
-"""Support the applications that are made with microcluster: MicroCloud, MicroOVN, MicroCeph and k8sd.
+"""Support the applications that are made with the library microcluster: MicroCloud, MicroOVN, MicroCeph and k8sd.
 
-Each runs go-dqlite's `app` in the folder `database` of its state directory, and keeps two lists of members beside
-dqlite's: in the table core_cluster_members, and on each machine as files in `truststore`. The truststore follows the
-table with each heartbeat, but nothing reconciles the table with dqlite's list. Releases since 2026 refuse all joins
-while they differ. daemon.yaml has the address at which the member listens (internal/sys, internal/recover).
+The classes override the methods of `Application`, which documents them: how to reach the cluster, how to read its
+members, and what to do after a recovery. Each application has a state directory, such as
+/var/snap/microceph/common/state, with these files (see microcluster's source: internal/sys, internal/recover):
+
+    database/          the data directory, of go-dqlite's package `app`
+    daemon.yaml        the address at which this member listens
+    truststore/*.yaml  a file for each member, with its name, address and certificate
+
+So there are three lists of members: dqlite's, the table core_cluster_members, and the truststore of each machine. The
+truststore follows the table with each heartbeat, but nothing reconciles the table with dqlite's list. Releases since
+2026 refuse all joins while those two differ. A recovery that changes an address must write it into all these places.
 """
 
 from __future__ import annotations

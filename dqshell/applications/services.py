@@ -1,6 +1,8 @@
 """Make the commands that start, stop and restart an application's node, as a snap or as a unit of systemd.
 
-Each command affects as little else as possible, and ends soon even if the cluster has no quorum.
+dqshell's advice gets these commands through `Application.service`. Each affects as little else as possible, and ends
+soon even if the cluster has no quorum. For example, a plain `snap restart lxd` would shut down all instances on the
+machine, so the restart is `snap restart --reload lxd`.
 """
 
 from __future__ import annotations
@@ -18,8 +20,8 @@ _READY_SECONDS = 600  # for LXD to be ready again; Debian's unit allows as much
 class Service:
     """The commands that start, stop and restart an application on one machine; "" if unknown.
 
-    Each can be a part of a line with `&&`. Print the effect of a stop or a restart with it: that is a sentence about
-    what else is interrupted, or "" if nothing is.
+    Each command can be a part of a line with `&&`. Show `stop_effect` or `restart_effect` with its command: that is a
+    sentence about what else is interrupted, or "" if nothing is.
     """
 
     start: str = ""
@@ -37,7 +39,7 @@ class Service:
         return cls(*(shell_command("snap", verb, name) for verb in ("start", "stop", "restart")))
 
     def with_quorum(self) -> Service:
-        """The commands for a node that will find a quorum. They hurry nothing, and return when it is ready."""
+        """The commands for a node that will find a quorum. Its start and restart wait until it is ready."""
         service = replace(self, start=self.waiting_start or self.start)
         if self.waiting_restart:
             return replace(service, restart=self.waiting_restart, restart_effect="")
