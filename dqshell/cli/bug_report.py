@@ -1,4 +1,14 @@
-"""Store the traceback of a bug in a file that can go into a public ticket."""
+"""Store the traceback of a bug in a file that can go into a public ticket.
+
+The text of an exception may quote the user's data. So the report has the code's lines and the exception's type, but no
+variables, and has the text only if Python itself has made it from names in our code:
+
+    KeyError: 'alice@example.com'                              is stored as "KeyError"
+    AttributeError: 'NoneType' object has no attribute 'rows'  is stored in full
+
+With --trace-values, all texts are kept. reporter.py passes the exceptions in, and the files go into the folder `bugs`
+of the user's state directory.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +55,7 @@ class BugReports:
         self._command = command
         self._tell = tell
         self._with_values = with_values
-        self._files: dict[str, str] = {}  # by traceback, because a bug may strike again and again
+        self._files: dict[str, str] = {}  # the path of each report by its traceback, so that a bug is stored only once
 
     def is_known(self, error: BaseException) -> bool:
         return self._traceback(error) in self._files

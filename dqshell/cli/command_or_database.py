@@ -1,6 +1,13 @@
-"""Tell a database from a command of the same name that earlier releases did not have.
+"""Decide whether the first word of the command line is a command, or a database with the same name.
 
-Scripts such as `generate | dqshell archive` must go on working. None of these commands takes SQL, so SQL decides.
+`dqshell NAME` opens the database NAME, unless NAME is a command. So each new command could break the scripts of users
+whose database has that name. None of the newer commands takes SQL, so the word is a database if SQL comes with it:
+
+    dqshell archive "SELECT 1"       the database `archive`
+    cat dump.sql | dqshell archive   the database, because the input begins like SQL
+    dqshell archive /var/backups     the command
+
+program.py asks this only for the commands that the first release did not have.
 """
 
 from __future__ import annotations
@@ -17,9 +24,9 @@ from ..config import settings
 from ..driver.routing.cluster_cache import Databases
 from ..system.interrupts import wait
 
-# Commands of the release that brought --directory.
+# These commands are as old as --directory, so no older script can combine one of these names with that option.
 _RELEASED_WITH_DIRECTORY_OPTION = ("archive", "compare", "history", "report")
-_INPUT_WAIT_SECONDS = 0.5  # seconds to wait for input: ssh gives each command a pipe, in which nothing may ever arrive
+_INPUT_WAIT_SECONDS = 0.5  # ssh gives each command a pipe, in which nothing may ever arrive
 _PEEK_BYTES = 4096
 
 
@@ -52,7 +59,7 @@ def _is_sql(text: str) -> bool:
 
 
 def _peek_at_input(stdin: BinaryIO, timeout: float | None) -> bytes:
-    """The beginning of a file or a pipe. It stays there, because it may be for the shell that has started us."""
+    """Read the beginning of a file or a pipe without consuming it: it may be for the shell that has started us."""
     try:
         descriptor = stdin.fileno()
         mode = os.fstat(descriptor).st_mode

@@ -1,4 +1,8 @@
-"""Turn on the debug log (-vv) and the protocol trace (--trace). Other runs never import this module."""
+"""Turn on the debug log (-vv) and the protocol trace (--trace). Other runs never import this module.
+
+The log shows the steps of dqshell, from Python's `logging`. The trace is a file of the messages that are exchanged with
+the nodes. reporter.py enters these two context managers for the duration of a command.
+"""
 
 from __future__ import annotations
 
@@ -53,9 +57,10 @@ def showing_log(command: str, show: Callable[[str, str, bool], None]) -> Iterato
 
 @contextmanager
 def tracing(path: str, with_values: bool, is_option: bool, warn: Callable[[str], None]) -> Iterator[None]:
-    """Trace all new connections. Raises ConfigurationError if an option names a file that cannot be opened.
+    """Trace all new connections. Raises ConfigurationError if --trace names a file that cannot be opened.
 
-    A variable may have been set for other runs, and a disk may be full. Neither is a reason to refuse the command.
+    `is_option` is False if the path comes from the environment variable, which may have been set for other runs. If
+    that file cannot be opened, or if the disk is full, `warn` is called, and the command runs without a trace.
     """
     file = TraceFile(path, with_values, warn)
     try:

@@ -1,6 +1,9 @@
-"""Report diagnostics: unexpected exceptions in any thread, the debug log, and the protocol trace.
+"""Report diagnostics: unexpected exceptions in any thread, the debug log (-vv), and the protocol trace (--trace).
 
-Every run needs this, so the work is left to bug_report.py and diagnosis.py, which are imported on demand.
+main.py runs each command inside `with Reporter(...)`. For that time, an exception that nobody expected is stored as a
+bug report. If it happens in a background thread, the user gets a warning in place of Python's traceback.
+
+Every run imports this module, so the work is left to bug_report.py and diagnosis.py, which are imported on demand.
 """
 
 from __future__ import annotations
@@ -88,7 +91,7 @@ class Reporter:
         try:
             yield call.console if call is not None and call.has_console else self._plain_console
         except Cancelled:
-            note()  # the next wait notices it
+            note()  # record the interrupt again, so that the next wait raises it
         except OSError:
             pass  # the next result or error fails in the same way
 

@@ -1,14 +1,19 @@
-"""Handle Ctrl-Z: finish open reads first, because a suspended reader can crash its node (releases.DIES_OF_READERS).
+"""Handle Ctrl-Z: finish open reads before the program is suspended.
+
+From dqlite 1.18.2 on, the leader crashes if a read stays open while other clients write about 33 MB (see
+DIES_OF_READERS in driver/quirks/releases.py). A user who presses Ctrl-Z in the middle of a long result would cause just
+that. So main.py installs this handler:
 
     what is open                        before the program stops
     nothing, or an older server         nothing
-    a result                            its rest goes into the temporary file, and is shown after `fg`
-    a transaction that has only read    it gives up its snapshot, as when it is idle
+    a result                            its rest is read into a temporary file, and is shown after `fg`
+    a transaction that has only read    it is rolled back, and begins again later if nobody has written meanwhile
     a transaction that has written      a notice says that it blocks other writers
     a result that is being discarded    the program does not stop, and says so
 
-The handler may run in the middle of anything. So it leaves a session alone while that is in use, and writes its
-messages without the console's buffers.
+Each session has a `Keeper`, which is the lock on its connection, and can end its reads. The handler may run in the
+middle of anything. So if it has interrupted a use of a connection, it continues when that use has ended. It also writes
+its messages without the console's buffers.
 """
 
 from __future__ import annotations
@@ -36,7 +41,7 @@ class SuspendHandler:
         self._is_explained = False
 
     def install(self) -> None:
-        if signal.getsignal(signal.SIGTSTP) == signal.SIG_DFL:  # one that is ignored stays so
+        if signal.getsignal(signal.SIGTSTP) == signal.SIG_DFL:  # a signal that is ignored stays ignored
             signal.signal(signal.SIGTSTP, self._on_stop)
             signal.signal(signal.SIGCONT, self._on_continue)
 
@@ -46,7 +51,11 @@ class SuspendHandler:
             self._suspend()
 
     def _on_continue(self, *_: object) -> None:
-        """If a script has started us, that has stopped at once. After an early `fg`, nobody would resume us."""
+        """Cancel a Ctrl-Z that is still waiting.
+
+        A script that has started us stops at once. If the user types `fg` before we have stopped, too, nobody would
+        resume us afterwards.
+        """
         self._asked = 0.0
 
     def _suspend(self) -> None:
@@ -71,7 +80,7 @@ class SuspendHandler:
             self._asked = 0.0
 
     def _end_reads(self, keepers: list[Keeper]) -> str:
-        """Returns why that is not possible, or ""."""
+        """Store the open results, and end the transactions that only read. Returns why that failed, or ""."""
         if is_discarding():
             return "the rest of a result is still being discarded"
         try:
@@ -85,7 +94,7 @@ class SuspendHandler:
                         "only read, so it begins again by itself if nobody writes in the meantime"
                     )
         except Cancelled:
-            interrupts.note()  # for the statement
+            interrupts.note()  # record the interrupt again, so that it also ends the statement
             return "the wait for the result was interrupted"
         except OSError as error:
             return f"the result does not fit into a temporary file ({reason_of(error)})"
