@@ -1,6 +1,9 @@
-"""Named clusters, paths, environment variables, and their precedence: option > environment > file > profile.
+"""Work out the settings of a run, such as its servers, certificates and time limits.
 
-`schema` is the table of everything that can be configured, `settings` decides what is in force for one run. Its
-sources: `file` reads a config.toml, `merged` combines the user's with the machine's, `profiles` says how a name finds a
-cluster on this machine, and `servers` reads what -s can be.
+A setting can come from four sources, of which the first one wins: an option, an environment variable, config.toml, or a
+profile. A profile reads the settings from the files of an application on this machine, as with `-C microk8s`.
+
+schema.py lists everything that can be configured, and settings.py decides what applies to one run. For its sources,
+file.py reads a config.toml, merged.py combines the user's file with the machine's, profiles.py defines profiles,
+servers.py reads the value of -s, and sandbox.py reads the description of a throw-away cluster on this machine.
 """

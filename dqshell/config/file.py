@@ -1,4 +1,13 @@
-"""Read config.toml. Every problem is reported with its line."""
+"""Read one config.toml, check it against schema.py, and report every problem with its line.
+
+    [clusters.prod]
+    servers = ["10.0.0.1:9001", "10.0.0.2:9001"]
+    timout = 10
+
+This gives the cluster `prod` its servers, and the problem "line 3: unknown key 'timout': did you mean timeout?".
+Problems are collected, not raised, so that `dqshell config check` can show all of them. The other sections are [shell]
+and [queries]. Python's TOML parser tells no positions, so `lines` finds the line of each key.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +33,7 @@ else:
 
 Problem = tuple[str, tuple[str, ...] | int]  # what is wrong, and where: the names that lead there, or the line
 
-# Texts, comments, brackets and line ends in TOML. Up to two more quotes may precede those that end a long text.
+# Strings, comments, brackets and line ends in TOML. Up to two more quotes may precede those that end a long string.
 _TOKEN = (
     r'''"""(?:[^"\\]|\\(?s:.)|"(?!""))*"{3,5}|"(?:[^"\\\n]|\\.)*"|'''
     r"""'''(?s:.*?)'{3,5}|'[^'\n]*'|#[^\n]*|[\[\]{}\n]"""
@@ -67,7 +76,7 @@ class ConfigFile:
         return [f"{self.path}, line {line}: {text}" for line, text in sorted(numbered)]
 
     def drop_commands(self) -> bool:
-        """Forget `startup`, `pager`, and the queries with dot-commands. Returns whether there were any."""
+        """Drop `startup`, `pager` and queries with dot-commands, which can run programs. True if there were any."""
         tables = [self.shell, *self.clusters.values()]
         dropped = [table.pop(key) for table in tables for key in ("startup", "pager") if table.get(key)]
         plain = {name: text for name, text in self.queries.items() if not re.search(_COMMAND_LINE, text)}

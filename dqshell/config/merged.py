@@ -1,7 +1,14 @@
-"""Merge the user's config.toml with the system-wide one, which has the lower precedence.
+"""Merge the user's config.toml with the machine's, /etc/dqshell/config.toml, which has the lower precedence.
 
-The user's value wins, key by key. But a cluster whose servers the user names takes nothing from the machine's file:
-there, the same name may stand for another cluster, with other certificates. Nor does a fault of that file stop it.
+The user's value wins, key by key. But if the user's file names the servers of a cluster, that cluster takes nothing
+from the machine's file, where the same name may stand for another cluster, with other certificates. Nor does a mistake
+in the machine's file keep that cluster from being used. If the machine's [clusters.prod] has `servers` and `cert`:
+
+    the user's [clusters.prod] has    what applies
+    timeout                           the user's timeout, and the machine's servers and cert
+    servers                           the user's servers, and no cert
+
+settings.py loads the files, and asks the Configuration which of them apply.
 """
 
 from __future__ import annotations
@@ -14,7 +21,7 @@ from .file import ConfigFile
 
 
 class Configuration:
-    """The files that were read. `unreadable` is the reason if the machine's file could not be.
+    """The user's `own` file and the machine's `system` file. `unreadable` is the error if the latter cannot be read.
 
     `replaced` is the machine's file if DQSHELL_CONFIG names another in its place. None of its settings apply.
     """
@@ -44,12 +51,12 @@ class Configuration:
         return files[:1] if self.is_own(cluster) else files
 
     def check(self, cluster: str) -> None:
-        """Raise ConfigurationError if the machine's file has a mistake, and may have a say about this cluster."""
+        """Raise ConfigurationError if the machine's file has a mistake, unless the cluster takes nothing from it."""
         if self.system is not None and not self.is_own(cluster):
             self.system.check()
 
     def lifted_read_only(self, cluster: str) -> str:
-        """A notice if the user's file lifts the machine's `read_only` for this cluster without naming it; else ""."""
+        """A notice if the machine's `read_only` is lost because the user's file replaces that section; else ""."""
         own, machine = self.own, self._of_machine
         if own is None or machine is None or machine in self.files_of(cluster):
             return ""

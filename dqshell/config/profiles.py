@@ -1,6 +1,10 @@
 """Define profiles: names that stand for the settings of a cluster on this machine.
 
-`dqshell.applications` has all profiles but the sandbox's. Nothing is ever written where they look.
+On a machine with MicroK8s, `dqshell -C microk8s` needs no configuration: the profile `microk8s` finds the servers and
+the certificate among the application's own files. A profile never writes anything there.
+
+This module has the interface, the profile of the sandbox (the throw-away cluster of `dqshell sandbox up`), and the
+functions with which profiles check for files. All other profiles are in `dqshell.applications`.
 """
 
 from __future__ import annotations
@@ -42,7 +46,7 @@ class Profile(Protocol):
 
     @property
     def static(self) -> dict[str, Setting]:
-        """The settings that always apply."""
+        """The settings that are known without reading the application's files."""
 
     def find(self, variables: Mapping[str, str]) -> dict[str, Setting]:
         """The settings of the cluster on this machine. Raises NotInstalled, AccessDenied."""
@@ -86,7 +90,7 @@ SANDBOX: Profile = _Sandbox()
 
 
 def root(variables: Mapping[str, str]) -> str:
-    """The directory before all paths of applications; "" for the real file system."""
+    """The prefix for all paths of applications, such as a mounted disk; "" for the real file system."""
     return variables.get("DQSHELL_ROOT", "").rstrip("/")
 
 

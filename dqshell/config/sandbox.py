@@ -1,6 +1,8 @@
-"""Read and write sandbox.json, the description of a sandbox. It changes only if a node loses its disk or moves.
+"""Read and write sandbox.json, the description of a sandbox: a throw-away cluster whose nodes all run on this machine.
 
-This module imports little, because every command without a cluster name checks for the user's sandbox.
+`dqshell sandbox up` writes the file, and `-C sandbox` finds the servers in it. It changes only if a node gets a new id
+or address, after it has lost its disk or has moved. The package `sandbox` runs the nodes. This module is apart from it
+and imports little, because every command without a cluster name checks for the user's sandbox.
 """
 
 from __future__ import annotations
@@ -33,7 +35,11 @@ class SandboxNode:
 
 
 class SandboxRecord:
-    """The settings of a sandbox in its `directory`."""
+    """The settings of a sandbox in its `directory`.
+
+    `latency_ms` is the network latency that its nodes expect. `launcher` has the words that are put before the command
+    of each node, as to run it on another libdqlite.
+    """
 
     def __init__(
         self, directory: str, nodes: Sequence[SandboxNode], latency_ms: int, launcher: Sequence[str], tls: bool

@@ -1,7 +1,12 @@
-"""Define everything that can be configured, in one table for the file, `dqshell config` and the manual page.
+"""Define everything that can be configured, in one place for config.toml, `dqshell config` and the manual page.
 
-To add a setting, add a `SettingKey`. Keys in `CLUSTER` can also be given as an option (`option`), in an environment
-variable (`variable`), or as a parameter of a DSN.
+CLUSTER has the keys of a section [clusters.NAME], and SHELL has those of [shell]. To add a setting, add a `SettingKey`
+there; its `SettingType` checks and converts the values. A key in CLUSTER can be given in up to four ways:
+
+    in config.toml                        read_only = true
+    as an option (`option`)               --readonly
+    in the environment (`variable`)       DQSHELL_READONLY=1
+    in a DSN, the URL of a database       dqlite://10.0.0.1:9001/shop?read_only=true
 """
 
 from __future__ import annotations
@@ -28,7 +33,7 @@ class SettingType:
     choices  the possible texts, if they are few
     limits   the smallest and the greatest number
     pattern  a regular expression that a text must match
-    is_path  a file, whose path is relative to config.toml there
+    is_path  whether it names a file; in config.toml, a relative path begins at that file's folder
     """
 
     words: str
@@ -62,7 +67,7 @@ class SettingType:
         return isinstance(value, bool) or least <= value <= most
 
     def _routes(self, value: object) -> str:
-        """Pairs as one text, from a text, a list of texts, or a table."""
+        """Join pairs MEMBER=ADDRESS with commas. They may be given as a text, a list of texts, or a table."""
         if isinstance(value, Mapping) and all(isinstance(one, str) for one in (*value, *value.values())):
             value = [f"{member}={address}" for member, address in value.items()]
         if isinstance(value, (list, tuple)) and all(isinstance(one, str) for one in value):

@@ -1,4 +1,11 @@
-"""Read the value of -s: addresses, a DSN, or a cluster.yaml written by go-dqlite, which is never changed."""
+"""Read the value of -s, which names the servers at which the search for the leader begins. It has three forms:
+
+    10.0.0.1:9001,10.0.0.2:9001                       addresses: see `read`
+    file:///var/lib/app/cluster.yaml                  go-dqlite's list of members, which is only read: see `read`
+    dqlite://10.0.0.1:9001/shop?cert=a.crt&key=a.key  a DSN, which also carries other settings: see `read_dsn`
+
+The setting `servers` in config.toml and DQSHELL_SERVERS have the same forms. settings.py calls these functions.
+"""
 
 from __future__ import annotations
 
@@ -30,13 +37,13 @@ class GivenServers:
 
 
 def with_file_scheme(text: str, base: str = "") -> str:
-    """The text as `read` takes it: a plain path, which begins at the directory `base`, gets its `file://`."""
-    # No file may take the place of a server. But a folder may have a colon: dqlite-demo names its own HOST:PORT.
+    """Put `file://` before a text that is a path, for `read`. A relative path begins at the directory `base`."""
+    # HOST:PORT is a server, even if such a file exists. But a folder may be named so, as that of dqlite-demo is.
     has_port = ":" in text.rpartition("/")[2] and not text.endswith(".yaml")
     if has_port or "://" in text or any(part.strip().startswith("unix:") for part in text.split(",")):
         return text
     path = os.path.join(base, os.path.expanduser(text))
-    # The suffix also tells a file in a directory that only root may enter.
+    # The suffix also identifies a file that we cannot see, because only root may enter its directory.
     return f"file://{path}" if path.endswith(".yaml") or os.path.isfile(path) else text
 
 

@@ -1,8 +1,17 @@
-"""Decide which settings apply, and where each comes from: option > environment > files > profile.
+"""Decide which settings apply to a run, and remember where each comes from, for `dqshell config` and for messages.
 
-A cluster named with -C brings all its settings. Variables like DQSHELL_SERVERS and DQSHELL_CERT belong to another
-cluster, so they are ignored. Likewise, -s ignores the cluster in DQSHELL_CLUSTER. DQSHELL_READONLY applies to all
-clusters, and can only make them read-only.
+For each key, the first source that has a value wins: option > environment > config.toml > profile. A profile reads the
+settings from the files of an application on this machine, as with `-C microk8s`.
+
+The settings of two clusters must not mix. So with -C NAME, variables like DQSHELL_SERVERS and DQSHELL_CERT are ignored,
+because they belong to another cluster. Likewise, -s ignores the cluster in DQSHELL_CLUSTER. DQSHELL_READONLY applies to
+all clusters, and can only make them read-only. If [clusters.prod] sets `servers` and `timeout`, then
+
+    DQSHELL_SERVERS=10.0.9.9:9001 dqshell -C prod --timeout 2 nodes
+
+takes the timeout from the option, and the servers from the file.
+
+`load` reads the files, `cluster` returns the settings of the chosen cluster, and `Preferences` has those of the prompt.
 """
 
 from __future__ import annotations
@@ -41,7 +50,7 @@ class ChosenSettings:
 
     def __init__(self, keys: Mapping[str, SettingKey], name: str | None = None) -> None:
         self.name = name  # of the cluster, if it was chosen by name
-        self.notices: list[str] = []  # about settings that were left out
+        self.notices: list[str] = []  # for the user, about settings that do not apply
         self.typed: dict[str, Setting] = {}  # those that the user has given as options, or later at the prompt
         self._keys = keys
         self._values: dict[str, tuple[Setting, Callable[[], str]]] = {}  # values, and where they come from
@@ -163,7 +172,7 @@ def databases() -> str:
 
 
 def lost_locks() -> str:
-    """The directory that notes connections that were lost while they held a lock."""
+    """The directory with records of connections that were lost while they held a lock."""
     return os.path.join(directories.cache(), "lost")
 
 
@@ -347,7 +356,7 @@ def _file_before_sudo(cluster: str, variables: Mapping[str, str]) -> str | None:
 
 
 def drop_foreign_commands(file: ConfigFile, variables: Mapping[str, str]) -> list[str]:
-    """Forget the settings and queries that can run any program, if another user can change the file.
+    """Drop the settings and queries that can run any program, if another user can change the file.
 
     Returns a notice if there were any.
     """
