@@ -1,4 +1,15 @@
-"""Define the base class of all errors: the facts that an error carries, and how each layer adds to them."""
+"""Define the base class of all errors: the facts that an error carries, and how each layer adds to them.
+
+No layer knows everything about a failure. The connection knows what broke, the session knows what became of the
+transaction, and the script knows the line. So an error is a set of facts, and each layer raises a copy with more:
+
+    error = Error("the connection was reset")
+    error = error.amended(Effect.TRANSACTION_LOST)
+    error = error.amended(context="line 12")
+
+The message is made from the facts: "line 12: the connection was reset; the transaction is lost, and nothing of it was
+applied". Code decides by the facts, and never by that text. facts.py defines them, and classes.py has the subclasses.
+"""
 
 from __future__ import annotations
 
@@ -190,7 +201,7 @@ class Error(Exception):
     def _draw_conclusions(self) -> None:
         if Effect.PART_IN_DOUBT in self.effects:
             self.outcome, self.exit_code = Outcome.UNKNOWN, ExitCode.UNKNOWN
-        # What is known about one part of the work never settles a doubt about another part.
+        # If the outcome of one part of the work is unknown, the whole stays unknown, although another part was applied.
         if Effect.APPLIED in self.effects and self.outcome is not Outcome.UNKNOWN:
             self.outcome = Outcome.APPLIED
         if self.partial is not None and (self.partial.done or self.partial.unknown):

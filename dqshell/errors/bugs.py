@@ -1,6 +1,7 @@
-"""Turn an exception that nobody expected into an error.
+"""Turn an exception that nobody expected, such as a KeyError, into an `Error` that can be reported like any other.
 
-It is never the server's fault: an answer that is not in the protocol raises RemoteProtocolError.
+The user must still learn what became of the statement, so the caller of `unforeseen` adds that to the error. Such an
+exception is never the server's fault: an answer that is not in the protocol raises RemoteProtocolError.
 """
 
 from __future__ import annotations

@@ -1,4 +1,15 @@
-"""The classes of errors. The package's docstring shows their tree."""
+"""Define the classes of errors, and the advice that belongs to each. The package's docstring shows their tree.
+
+The class tells a script or a program what became of the statement. It inherits the defaults of `Error` (base.py), and
+overrides the `outcome`, the `exit_code`, the `advice`, or whether the connection `survives`. The main branches are:
+
+    InterfaceError   the request was not even sent                             exit code 2; 7 if it was Refused
+    Unavailable      no node or no leader could be reached                     exit code 3
+    NotApplied       the leader or the connection was lost; a retry is safe    exit code 4
+    OutcomeUnknown   the statement was sent, and may or may not be applied     exit code 5
+
+Names such as ProgrammingError are those of PEP 249. Users see the docstrings of these classes in `dqshell errors`.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,11 @@
-"""Define the facts that an error carries about the outcome of the work, and their wording in messages."""
+"""Define the facts that an error carries about the outcome of the work, and their wording in messages.
+
+An `Error` (base.py) has an Outcome and an ExitCode. It may also have Effects, which say what became of the result or
+the transaction, and a Partial, which says how far work of several steps had come. `describe` joins them to a message.
+For an import that has failed halfway, that may be:
+
+    the connection was reset; done before: 1,200 rows imported into t; unknown: the next 500 rows
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,14 @@
-"""Tell what the failure code of a server means.
+"""Choose the error class for the code in a server's FAILURE response, and so decide whether a retry is safe.
 
-Codes and their meaning are those of dqlite's src/gateway.c, src/leader.c and src/translate.c, and of SQLite.
+The codes are SQLite's, with some of dqlite's own. An extended code has the primary code in its low byte:
+
+    2067   SQLITE_CONSTRAINT_UNIQUE (low byte 19)   IntegrityError   not applied
+    10250  SQLITE_IOERR_NOT_LEADER                  NotLeader        not applied
+    10506  SQLITE_IOERR_LEADERSHIP_LOST             LeadershipLost   the outcome is unknown
+    any code that is not known here                 ServerFailed     the outcome is unknown
+
+Some codes have two meanings, which only the server's text tells apart. The driver calls `from_failure`, and
+`dqshell errors` shows `meanings_of` a code. See dqlite's src/gateway.c, src/leader.c and src/translate.c.
 """
 
 from __future__ import annotations
