@@ -1,4 +1,10 @@
-"""Show the line of a syntax error, with a caret below its place."""
+"""Show the line of a syntax error, with a caret below its place. report.py adds these two lines to the message:
+
+    SELECT name FROM books WHER id = 1
+                                ^
+
+A line that is too long for the terminal is cut on both sides of the caret.
+"""
 
 from __future__ import annotations
 

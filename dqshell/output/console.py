@@ -1,4 +1,16 @@
-"""Write results to stdout and everything else to stderr, and ask the user questions."""
+"""Write results to stdout and everything else to stderr, and ask the user questions.
+
+Every command talks to the user through one `Console`, so that -q, -v, --yes, the log and JSON messages work alike in
+all of them. Only results go to stdout, which a script may parse. For a message, the method decides when it is shown:
+
+    error, warning, caveat      always. A caveat is a notice that data may be lost, left out or altered
+    notice, narrate, reminder   unless -q is given
+    detail                      only with -v
+    waiting, progress           only on a terminal, in one line that the next message replaces
+
+The Console is also the driver's `Listener`: the driver calls methods such as `waiting`, `stuck` and `creates`, and
+Listener documents them. The prompt uses a subclass (repl/console.py), which fills in the methods that are empty here.
+"""
 
 from __future__ import annotations
 
@@ -77,13 +89,13 @@ class Console(Listener):
         self._assume_yes = assume_yes  # answer all questions with yes
         self._verbosity = verbosity or Verbosity()
         self.usual_database = ""  # the database of the settings, if the user has named another one
-        self.cluster = ""  # the name with which it was chosen
+        self.cluster = ""  # the name of the cluster, if it was chosen by name
         self.prompt_color = "none"
         self.is_watching = False  # results follow each other by themselves, so no pager may wait for a key
-        self.must_be_fresh = False  # whether reads must be current: see check_reads
+        self.must_be_fresh = False  # whether stale reads must be detected: see check_reads
         self.lacks: Container[str] = ()  # options that the command does not have, so that no hint names them
         self.listed: Mapping[int, str] = {}  # addresses by id from a cluster.yaml, until they were compared
-        self._status = ""  # what the line shows that the next message replaces: "waiting", "progress" or nothing
+        self._status = ""  # the kind of text in the status line: "waiting", "progress", or "" for none
         self._last_detail = ""
         self._time_in_questions = 0.0  # seconds spent waiting for answers to questions
         self._flushed_at = 0.0  # time of the last flush
@@ -102,7 +114,7 @@ class Console(Listener):
         return self._preferences
 
     def attend(self, session: Session) -> None:
-        """From now on, the results are those of this session."""
+        """Tell the environment which session the results come from, so that signals and output take it into account."""
         self.environment.in_flight = session.in_flight
         self.environment.is_pressed = session.holds_snapshot
         self._known_databases = lambda: session.known_databases
@@ -200,7 +212,7 @@ class Console(Listener):
         return self._renderer
 
     def _write_stored(self, text: str) -> None:
-        """Write rows that were stored until the last one came. No wait for a node notices an interrupt then."""
+        """Write rows that were held back. Checks for Ctrl-C, because no wait for a node is left to do that."""
         raise_if_interrupted()
         self.write(text)
 
@@ -228,7 +240,7 @@ class Console(Listener):
                 self.line("\n".join(fitted(cells, self.environment.width)))
                 return
         settings = copy(self.settings)
-        settings.nullvalue = ""  # there is no NULL, from which the text NULL would have to be told
+        settings.nullvalue = ""  # our own tables have no NULL that must be told from the text "NULL"
         with self.formatted(settings):
             renderer = self.renderer(fits=False)
         renderer.columns(list(columns))
@@ -236,7 +248,7 @@ class Console(Listener):
         renderer.finish()
 
     def shown(self) -> None:
-        """Some rows were written. Do not buffer them for long while more arrive."""
+        """Call this after some rows were written. It flushes now and then, so that they appear while more arrive."""
         if clock.monotonic() - self._flushed_at > _MAX_BUFFERING_SECONDS:
             self.pass_on()
 
@@ -254,7 +266,7 @@ class Console(Listener):
         self._flushed_at = clock.monotonic()
 
     def flush(self) -> None:
-        """Flush everything, because something else follows."""
+        """Flush, and wait until the reader has taken everything, so that a message cannot overtake the results."""
         self.pass_on()
         self.environment.deliver()
 
@@ -299,14 +311,14 @@ class Console(Listener):
         self.tell("notice", message, shown=True)
 
     def narrate(self, text: str, is_needed: bool = False) -> None:
-        """Say what the command is about to do, or has just done. -q hides that, unless the user `is_needed` for it."""
+        """Say what the command is about to do, or has just done. -q hides the text, unless it `is_needed`."""
         shown = is_needed or not self._verbosity.quiet
         self.tell("notice", text, shown=shown and self._verbosity.as_json)
         if shown and not self._verbosity.as_json:
             self.say(text)
 
     def conclude(self, text: str) -> None:
-        """Give the answer of a command that prints nothing on stdout. A terminal does not call it a notice."""
+        """Give the answer of a command that prints nothing on stdout. A terminal gets it without "notice:"."""
         tell = self.narrate if self.environment.stderr_is_terminal else self.notice
         tell(text)
 
@@ -319,7 +331,7 @@ class Console(Listener):
         self.tell("warning", message, shown=True)
 
     def reminder(self, message: str, advice: str = "") -> None:
-        """Warn of a lasting condition that the user may have chosen. -q hides it, or each run from cron would mail."""
+        """Warn of a lasting condition that the user may have chosen. -q hides it, so that cron sends no mail."""
         self.tell("warning", message, shown=not self._verbosity.quiet)
         if advice:
             self.tell("hint", advice, shown=not self._verbosity.quiet)
@@ -415,7 +427,7 @@ class Console(Listener):
                 self.environment.has_failed = True
                 self.error(Error(f"cannot write {path}: {reason_of(error)}"))
 
-    # One line on the terminal that the next message replaces.
+    # The status line: one line on the terminal, which the next message replaces.
 
     @property
     def shows_progress(self) -> bool:
@@ -472,7 +484,7 @@ class Console(Listener):
 
     @contextmanager
     def agreeing(self, is_agreed: bool) -> Iterator[None]:
-        """Around a dot-command, which may have its own --yes."""
+        """Answer yes within the block if `is_agreed`. This is for a dot-command that has its own --yes."""
         before = self._assume_yes
         self._assume_yes = before or is_agreed
         try:
@@ -514,7 +526,7 @@ class Console(Listener):
     def ask(self, question: str, answers: Collection[str]) -> str | None:
         """Ask on the terminal. Returns one of the `answers`; "" for any other, and None for Ctrl-D. Raises Cancelled.
 
-        Input that is already waiting answers only if it is a whole answer. Otherwise it goes on waiting.
+        Input that was typed ahead counts only if it is one of the `answers`. Any other is kept for the prompt.
         """
         keyboard = self.environment.keyboard
         self.say("", end="")  # a pager has the terminal until the user leaves it
@@ -536,13 +548,13 @@ class Console(Listener):
         answer = (begun + line).strip().rstrip(";").lower()
         if answer in answers:
             return answer
-        if line.strip() and not line.strip().isalpha():  # it was meant for the prompt, which tells that it was not run
+        if line.strip() and not line.strip().isalpha():  # give it to the prompt, which reports it as not run
             keyboard.add(f"{line}\n".encode("utf-8", "surrogateescape"))
         return ""
 
     @contextmanager
     def checking(self) -> Iterator[None]:
-        """Around the queries that decide whether to ask before a statement."""
+        """Mark the queries within the block as checks, which decide whether to ask before a statement is sent."""
         self.is_checking = True
         try:
             yield
@@ -614,7 +626,7 @@ def _element_in_words(element: str | Fields) -> str:
 
 
 def _add_to_log(path: str, text: str) -> None:
-    """Add to a log, which only its owner can read. A group that may read it was chosen on purpose."""
+    """Append to a log, and make it private if everybody can read it. Access for only a group is left as it is."""
     flags = os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NONBLOCK  # a pipe without a reader is an error
     descriptor = os.open(path, flags, 0o600)
     status = os.fstat(descriptor)

@@ -1,4 +1,13 @@
-"""Lay out a list of our own as aligned lines that fit a terminal."""
+"""Lay out one of dqshell's own tables, such as that of `doctor`, as aligned lines that fit a terminal.
+
+A table with a frame is unreadable once the terminal wraps its lines. Here, only the last column wraps, within itself:
+
+    node  problem
+    n1    the certificate expires
+          in 3 days
+
+The results of SQL do not come here: the package `render` lays them out.
+"""
 
 from __future__ import annotations
 

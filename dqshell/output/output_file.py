@@ -1,4 +1,14 @@
-"""Write results to a file, packed as its name says, or to a command."""
+"""Send results to a file or to a command in place of stdout, as `.output` and `.once` do.
+
+The name decides how the text is stored:
+
+    rows.csv      as it is
+    rows.csv.gz   compressed; likewise with .bz2, .xz and .zip
+    rows.xlsx     as the only sheet of a workbook, which is a zip archive with the fixed parts at the end of this file
+    |wc -l        not at all: it is the input of this shell command
+
+The console writes to an `OutputFile` while one is set. `export` also uses `kind_of` and `packer` for its files.
+"""
 
 from __future__ import annotations
 
@@ -35,8 +45,8 @@ def start_command(
 class OutputFile:
     """A destination for results: a file, or a command if the path begins with "|".
 
-    If it `adds`, the content of the file is kept. Raises InterfaceError if it cannot be opened, or if results cannot be
-    such a file.
+    If it `adds`, the content of the file is kept. Raises InterfaceError if the file cannot be opened, or if plain text
+    would be written to an .xlsx file.
     """
 
     def __init__(
@@ -133,7 +143,7 @@ class OutputFile:
 
 
 def kind_of(path: str) -> tuple[str, str]:
-    """The ending that says the format of a file, and the one that says how it is packed: xlsx, gz, ...; "" for none."""
+    """The format and the packing of a file, by its name: ("csv", "gz") for rows.csv.gz. Each is "" if unknown."""
     name, _, ending = os.path.basename(path).lower().rpartition(".")
     packed = ""
     if name and ending in compression.ENDINGS:
@@ -147,7 +157,7 @@ def kind_of(path: str) -> tuple[str, str]:
 
 
 def packer(path: str, file: IO[bytes]) -> IO[bytes]:
-    """As `compression.compressing`, and also for a workbook."""
+    """Wrap `file` so that what is written gets compressed, or becomes the sheet of a workbook, as `path` says."""
     if kind_of(path)[1] == "xlsx":
         return compression.new_zip_member(file, _SHEET, _PARTS)
     return compression.compressing(path, file)

@@ -1,4 +1,9 @@
-"""Show the progress of long work on one line of the terminal, updated a few times a second."""
+"""Show the progress of long work on one line of the terminal, updated a few times a second.
+
+Scripts and imports show it once they have run for a second:
+
+    dump.sql: 25% of 80.0 MB, 12,000 statements, 1,200/s, 30 s left
+"""
 
 from __future__ import annotations
 
@@ -19,7 +24,7 @@ class ProgressLine:
         self._name = name  # of the input or output
         self._unit = unit  # what is counted, such as "statements"
         self._total = total  # the size in bytes; 0 if it is unknown
-        self.passed = 0  # bytes to add to the size that `update` is given
+        self.passed = 0  # bytes that the caller has counted here; `update` adds them to its `size`
         self._throttle = Throttle(first=_PROGRESS_AFTER_SECONDS)
 
     def update(self, size: int, count: int) -> None:

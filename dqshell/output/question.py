@@ -1,4 +1,14 @@
-"""Ask for confirmation before a change, and check afterwards that it is still the same cluster."""
+"""Ask for confirmation before a change, and check afterwards that it is still the same cluster.
+
+A question may wait for hours. If the user is asked "Remove 10.0.0.3:9001?", and another voter fails before the answer,
+the yes was given for a cluster that no longer exists. So the nodes are probed again after the answer, and the change is
+refused if the difference matters:
+
+    confirm_plan          for a change of members or roles; its `Approval` knows which differences matter to the plan
+    confirm_for_database  for a change of data, such as a restore; it only matters whether the cluster was rebuilt
+
+A `View` is the state of all nodes at one time, and a `Target` says how to reach them.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +36,7 @@ def confirm_plan(
 ) -> View:
     """Ask the question, if there is one, about a plan that was made from `view`. Returns the cluster afterwards.
 
-    `summary`: the plan in a few lines. Raises Refused, also if the approval has lapsed meanwhile; NoLeader.
+    `summary`: the plan in a few lines. Raises Refused, also if the plan no longer fits the cluster; NoLeader.
     """
     waits = question is not None and console.will_ask
     with noticing_a_rebuild(view, target.network) if waits else nullcontext():

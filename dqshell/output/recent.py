@@ -1,7 +1,13 @@
 """Remember the outcome of the last statements: applied, not applied, unknown, or still pending.
 
-Inside a transaction, a statement that has succeeded has no outcome yet. It gets that of the transaction when this ends,
-or is not applied if the transaction returns to an earlier savepoint.
+The prompt lists them on request, and repeats or edits the latest one. Inside a transaction, a statement that has
+succeeded has no outcome yet. It gets that of the transaction when this ends, or is not applied if the transaction
+returns to an earlier savepoint:
+
+    BEGIN; INSERT INTO t VALUES (1);         pending
+    SAVEPOINT a; INSERT INTO t VALUES (2);   pending
+    ROLLBACK TO a;                           the second INSERT is not applied
+    COMMIT;                                  the first INSERT gets the outcome of this COMMIT
 """
 
 from __future__ import annotations
@@ -17,7 +23,7 @@ from ..sqltext.statement import COMMIT, RELEASE, ROLLBACK_TO, SAVEPOINT, Stateme
 from ..system import clock
 
 MAX_KEPT_STATEMENTS = 50
-_SLOW_RESULT_SECONDS = 0.1  # seconds after its first rows from which a result counts as slow
+_SLOW_RESULT_SECONDS = 0.1  # a result is slow if its end comes this much later than its first rows
 
 
 class RecentStatement:
@@ -84,7 +90,7 @@ class RecentStatements:
         self._done.append(done)
 
     def add_unsent(self, sql: str, outcome: Outcome = Outcome.NOT_APPLIED) -> None:
-        """Add a statement that no node has got. It may not even be one that can be parsed."""
+        """Add a statement that was never sent to a node. Its text need not be valid SQL."""
         done = RecentStatement(Statement(""))
         done.sql, done.outcome, done.was_run = sql, outcome, False
         self._done.append(done)
@@ -95,12 +101,12 @@ class RecentStatements:
         return self._done[-1] if self._done else None
 
     def replace(self, unsent: RecentStatement | None) -> None:
-        """Remove a statement that was only added for a command to run it, if that has added it again."""
+        """Remove a statement from `add_unsent`, if a command has run it since, and has thereby added it again."""
         if unsent and unsent is not self.latest and unsent in self._done:
             self._done.remove(unsent)
 
     def forget(self, sql: str) -> None:
-        """Remove the latest statement if it is this one, because it was not given by the user, or is added anew."""
+        """Remove the latest statement if it is this one, because dqshell has made it up, or will add it again."""
         if self._done and self._done[-1].sql == sql:
             self._done.pop()
 

@@ -1,4 +1,14 @@
-"""Write errors for users as lines of text, or for programs as one line of JSON."""
+"""Write errors for users as lines of text, or for programs as one line of JSON.
+
+An `Error` holds facts, and this module decides which of them the reader needs. A message says what happened and what
+became of the statement, then shows the statement if that is not obvious, and ends with the next step:
+
+    error: load.sql: line 12: UNIQUE constraint failed: t.id (code 1555); not applied
+      INSERT INTO t VALUES (1)
+    hint: To resume there, run the same input with `--resume-from 7`.
+
+The console prints these lines. It also passes every message through `without_keys`, so that none shows a private key.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +21,7 @@ from ..errors.facts import describe
 from .wrapping import wrapped
 
 _BLOB = r"(?i)\bx'[0-9a-f]{17,}'"
-_KEY_MARKS = ("PRIVATE", "MI", "MHcC", "MC4C")  # the last ones begin a base64 key
+_KEY_MARKS = ("PRIVATE", "MI", "MHcC", "MC4C")  # a quick test for _PRIVATE_KEY; the last three begin a key in base64
 _PRIVATE_KEY = (
     r"-----BEGIN[^-]*PRIVATE[^-]*-----[\w+/=%\s\\]*(?:-----END[^-]*-----)?|"
     r"\bM(?:I[A-Z]|HcC|C4C)(?:[\w+/=%]|\\n|\n){50,}"
@@ -36,8 +46,8 @@ class InputPlace(NamedTuple):
 def explain(error: Error, place: InputPlace | None = None, width: int = 0, wraps: bool = False) -> list[str]:
     """The lines of a message: what happened and what became of the statement; which statement; what to do next.
 
-    With the `width` of a screen, a syntax error also gets its line and a caret. If it `wraps`, what the nodes have said
-    is fitted to that width: no indented line is wrapped later.
+    With the `width` of a screen, a syntax error also gets its line and a caret. If it `wraps`, the lines about each
+    node are fitted to that width here, because the console wraps no indented line.
     """
     lines = [_headline(error, place)]
     for line in getattr(error, "report", ()):

@@ -1,4 +1,11 @@
-"""Show the steps that are left to the user after a command has done its part."""
+"""Show the steps that are left to the user after a command such as `recover` has done its part.
+
+    Recovered; now do this:
+    1. Start the node:
+         snap start lxd
+
+That is the form for a terminal. In a pipe or a file, each step has one line: "1. Start the node: snap start lxd".
+"""
 
 from __future__ import annotations
 

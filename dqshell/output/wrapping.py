@@ -1,7 +1,8 @@
-"""Fit messages into the width of a terminal.
+"""Break the lines of a message at the width of a terminal, but never inside a command that the user may copy.
 
-The author of a message says what is a command: it stands on an indented line of its own, or in backticks. Neither is
-ever wrapped, because half a command may go to another cluster when it is pasted.
+Half a command may go to another cluster when it is pasted: `dqshell drain n1 -C prod` could lose its `-C prod`. So the
+author of a message marks each command, by putting it in backticks or on an indented line of its own, and neither is
+ever wrapped. The console passes all messages for a terminal through `between_words`.
 """
 
 from __future__ import annotations
