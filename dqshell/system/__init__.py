@@ -1,1 +1,9 @@
-"""System code that is independent of dqlite: signals and waiting, threads, streams, files, and a topological sort."""
+"""Provide what dqshell needs from the operating system. Nothing here speaks dqlite's protocol.
+
+waiting   interrupts.py (begin there: it explains Ctrl-C), clock.py, deadline.py, threads.py, progress.py
+streams   environment.py, keyboard.py, backlog.py, locale_text.py, log.py
+files     atomic_file.py, small_files.py, state_file.py, scratch_folder.py, compression.py, mounts.py
+users     directories.py, user_files.py, ownership.py: where files belong, also under sudo
+advice    shell_command.py and next_step.py: the commands and steps that messages suggest
+sorting   ordering.py
+"""

@@ -1,4 +1,14 @@
-"""Write files that get their name only when they are complete, and temporary ones that never have one."""
+"""Write files that get their name only when they are complete, and temporary ones that never have one.
+
+A backup that a crash or a full disk has cut short must not look like a backup. So it is written under another name:
+
+    with AtomicFile("shop.db") as atomic:  # creates and locks shop.db.partial
+        atomic.file.write(data)
+        atomic.publish()                   # syncs it, and renames it to shop.db
+
+The module also has the small tools of all code that writes files: locks, temporary ("scratch") files, and `cannot` and
+`explained`, which turn an OSError into an error that names the file.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +29,7 @@ _LIMITS = {
 
 
 class MachineError(Error):
-    """This machine cannot do its own part of the work, which says nothing about the data.
+    """This machine has failed, as when its disk for temporary files is full. That says nothing about the data.
 
     It is no OSError, so that no reader takes it for a fault of the file that it is reading.
     """

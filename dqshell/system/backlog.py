@@ -1,5 +1,9 @@
-"""Keep bytes for a slow reader in a private temporary file, so that their sender need not wait, and memory stays
-flat."""
+"""Queue bytes for a slow reader in a private temporary file, so that their sender need not wait, and memory stays flat.
+
+A query that stays open can crash some releases of dqlite. So if the user pipes a large result from such a node into
+`less`, dqshell reads on, and keeps here what `less` has not taken yet. The output streams (environment.py) and
+the driver's read-ahead (driver/node/spool.py) use this.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Compress a file as its name says, and unpack one by its content. Each library is imported only when it is used."""
+"""Compress a file as its name says, and unpack one by its content. Each library is imported only when it is used.
+
+A file that is written through `compressing` gets gzip if its name is rows.csv.gz. `unpacking` goes by the first bytes,
+so a compressed backup can be read whatever its name is.
+"""
 
 from __future__ import annotations
 

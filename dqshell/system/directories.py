@@ -1,8 +1,13 @@
 """Locate the files that dqshell keeps for the user, according to the XDG Base Directory Specification.
 
-After `sudo -E`, we are root, but HOME and XDG_* are still those of the caller. Root's files there would lock that user
-out. So our directories are then in root's home, as after a plain `sudo`. Root also reads the caller's files: readers
-pass a path to `copies`, `newest` or `names`, and delete it with `remove`.
+Usually, that is simple: `state()` is ~/.local/state/dqshell. The rest of this module is about sudo. The "caller" is the
+user who ran sudo, say alice. After `sudo -E`, we are root, but HOME and XDG_* are still hers, and root's files there
+would lock her out. So our directories are then in root's home, as after a plain `sudo`, and a file may have two copies:
+
+    ~root/.local/state/dqshell/NAME    root writes this one
+    ~alice/.local/state/dqshell/NAME   root also reads this one
+
+Readers pass the first path to `copies`, `newest` or `names`, and delete both files with `remove`.
 
 The record of unfinished work, such as a drain, must be found by whoever goes on with it: the caller, or root after
 either form of sudo. So `share` gives that file to the caller, and leaves a link to it in root's directory. The link
@@ -31,12 +36,11 @@ def state() -> str:
 
 
 def cache() -> str:
-    """The directory for facts that can be found out again: that of `state`, or one in memory if that cannot be
-    written."""
+    """The directory for facts that can be found out again: `state`, or one in memory if that is not writable."""
     for path in state(), f"/dev/shm/dqshell-{os.geteuid()}":
         try:
             os.makedirs(path, 0o700, exist_ok=True)
-            # Nobody else may prepare the directory in memory for us.
+            # Everybody can write /dev/shm, so another user may have made a directory of this name.
             is_ours = path == state() or os.lstat(path).st_uid == os.geteuid()
             if is_ours and os.access(path, os.W_OK):
                 return path
@@ -133,6 +137,7 @@ def how_to_mend(error: OSError) -> str | None:
 
 
 def _permission_advice(path: str, directory: str) -> str | None:
+    """The chown or chmod that gives the user access to `path` in our `directory` again; None if none is safe."""
     user = os.geteuid()
     owners = {step: owner for step in _ancestors(path) if (owner := _owner(step)) is not None}
     ours = [step for step in owners if owners[step] == user]

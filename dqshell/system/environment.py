@@ -1,4 +1,15 @@
-"""Hold the parts of the environment that a test may replace: the streams, whether they are terminals, their width."""
+"""Hold the standard streams and the environment variables of one run in one object, which a test can replace.
+
+Commands read and write through an `Environment`, so a test runs the whole program as a function call. The real streams
+differ from Python's in two ways:
+
+- Ctrl-C ends a wait for a pipe or a terminal, because all waits go through interrupts.py.
+- Output need not wait for a slow reader. With `dqshell db < reads.sql | less`, such a wait could keep a read
+  transaction open, which crashes some releases of dqlite. While that danger exists, the stream is called "pressed"
+  (`is_pressed`), and puts what the reader does not take into a temporary file, the backlog.
+
+`bool` is the default for `is_pressed`, because `bool()` is False.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +37,7 @@ class OutputFailed(OSError):
 
 
 class Environment:
-    """The standard streams and environment variables of one run, and how that run stands.
+    """The standard streams and environment variables of one run, and the state that decides how the run ends.
 
     `stdin` yields bytes, because scripts may contain anything. `stdout` and `stderr` accept text, and write UTF-8.
     Invalid UTF-8 is kept in text as lone surrogates, and written unchanged.
@@ -61,7 +72,7 @@ class Environment:
         self.keyboard = Keyboard(0 if stdin is None and self.stdin_is_terminal else None, self.stdin)
 
     def deliver(self) -> None:
-        """Flush stdout, and wait for its reader even if that holds the server. Raises OSError, Cancelled."""
+        """Flush stdout, and wait for its reader even if the stream is pressed. Raises OSError, Cancelled."""
         is_pressed, self.is_pressed = self.is_pressed, bool
         try:
             self.stdout.flush()
@@ -93,8 +104,10 @@ class Environment:
 
 
 class InputFile(FileIO):
-    """A file to read. Interrupts end a wait for a pipe or a terminal. A pipe is opened without waiting for its
-    writer."""
+    """A file to read. Interrupts end a wait for a pipe or a terminal.
+
+    A pipe is opened without waiting for its writer.
+    """
 
     def __init__(self, target: int | str, closefd: bool = True) -> None:
         super().__init__(target, closefd=closefd, opener=lambda path, flags: os.open(path, flags | os.O_NONBLOCK))
@@ -199,8 +212,10 @@ def _open_to_write(path: str, flags: int) -> int:
 
 
 class _Input(InputFile):
-    """Standard input. Flushes our output before it waits, because another program may wait for that before it writes
-    more."""
+    """Standard input, which flushes our output before it waits.
+
+    The program that feeds us may wait for that output before it writes more.
+    """
 
     environment: Environment
 
@@ -208,7 +223,7 @@ class _Input(InputFile):
         super().__init__(target, closefd=target is os.devnull)
 
     def readinto(self, buffer: Any, /) -> int | None:
-        if waiting := self.environment.keyboard.take(len(buffer)):  # a question has put these lines of a script aside
+        if waiting := self.environment.keyboard.take(len(buffer)):  # input that was collected before a question
             buffer[: len(waiting)] = waiting
             return len(waiting)
         self.environment.stdout.flush()

@@ -1,9 +1,10 @@
 """Handle Ctrl-C, SIGTERM and SIGHUP in one place: the handler records the signal, and the next wait raises an error.
 
-The signal handler never raises, so it never cuts off other work. It makes a note and wakes a file descriptor. The
-program does all its waiting in one function, `wait`: for a node, for input, for another thread, for a child process, or
-for time to pass. Only there does the note become an error, `Cancelled`. Long work that does not wait calls
-`raise_if_interrupted` once for each page or batch.
+Python's KeyboardInterrupt can strike between any two lines, so nobody could tell whether a COMMIT had been sent. Our
+signal handler never raises. It only notes the interrupt, and wakes a file descriptor. The program does all its waiting
+in one function, `wait`: for a node, for input, for another thread, for a child process, or for time to pass. Only there
+does the note become an exception, `Cancelled`. Long work that does not wait calls `raise_if_interrupted` once for each
+page or batch. A session turns Cancelled into the error Interrupted, or into Abandoned if the outcome is unknown.
 
 The effect of an interrupt depends on what the program is doing:
 
@@ -15,8 +16,8 @@ The effect of an interrupt depends on what the program is doing:
     its rest is being discarded        the first interrupt waits for the end; the second names the node to restart
     a change of the cluster            an error that tells which steps were done
     an error is being reported         nothing: the error and its exit code stay. With --keep-going, the run ends
-    a pager or another program runs    nothing: it got the signal, too. A paste stops there
-    a command watches                  it ends. If a script goes on with anything but .quit: Interrupted
+    a pager or another program runs    nothing: it got the signal, too. The rest of a paste is not run
+    a command repeats until Ctrl-C     it ends. If a script goes on with anything but .quit: Interrupted
     everything is done                 nothing: the exit code stays 0
     the user types at the prompt       prompt_toolkit discards the line
     the program starts                 it ends with exit code 130
@@ -119,7 +120,8 @@ def wait(file: int | None, events: int, seconds: float | None = None, moment: fl
     """Wait until a file descriptor is ready for `events` (of select.poll), or until time runs out. Returns whether it
     is ready.
 
-    Raises Cancelled when an interrupt arrives, or `moment` seconds later.
+    Raises Cancelled when an interrupt arrives. `moment` delays that by so many seconds, in which the descriptor may
+    still become ready, as with the answer to a COMMIT.
     """
     handles_signals = get_ident() == _signals.thread  # other threads leave interrupts alone
     poll = _poll_for(file, events, handles_signals)

@@ -1,8 +1,16 @@
-"""Read what a person, or a program in their place, sends to the terminal.
+"""Keep input that was typed or pasted ahead away from questions, pagers and editors.
 
-Input that arrives while dqshell is busy waits in the terminal, where the next reader would take it: a question, a pager
-or an editor. So before any of them gets its turn, that input is collected here. It is then run as it was meant, or
-dropped as a whole.
+Input that arrives while dqshell is busy waits in the terminal, where the next reader would take it. Say the user pastes
+
+    DROP TABLE old;
+    SELECT count(*) FROM new;
+
+and the first statement asks "Go on? [y/N]". The second line must not be taken for the answer. So before a question, a
+pager or an editor gets its turn, all waiting input is collected in `Keyboard.waiting`. The prompt later runs it as it
+was meant, or drops it as a whole.
+
+An answer can still be given in advance: a line such as "y" counts if it is the next line, or if it begins the next
+batch. A batch is input that arrived by itself, while whole statements were still waiting.
 """
 
 from __future__ import annotations
@@ -23,8 +31,8 @@ MAX_LINE_BYTES = 4095  # a terminal that edits lines itself drops the rest of a 
 # A long paste arrives in pieces. These are the pauses after which it counts as complete.
 _USUAL_PAUSE_SECONDS = 0.02
 _PATIENT_PAUSE_SECONDS = 0.1
-_PIECE_BYTES = 1000  # so much at once is no typing
-_MAX_COLLECTED_BYTES = 1 << 27  # that are collected, in case that the input never ends
+_PIECE_BYTES = 1000  # so many bytes at once were pasted, not typed
+_MAX_COLLECTED_BYTES = 1 << 27  # in case the input never ends
 _READ_BYTES = 1 << 16
 
 _LINE_END = re.compile(rb"\r\n?|\n|\x04")
@@ -46,7 +54,7 @@ class Keyboard:
         self._descriptor = descriptor
         self._stream = stream
         self.waiting = bytearray()
-        self._batches: list[int] = []  # for lines that came while others waited: their distance from the end
+        self._batches: list[int] = []  # where each batch begins, as the number of bytes before the end of `waiting`
         self.is_in_paste = False
         self.has_cut_line = False
         self.is_closed = False
@@ -90,7 +98,7 @@ class Keyboard:
         self.add(arrived.replace(b"\0", CTRL_D) if was_editing else arrived)
 
     def add(self, data: bytes | bytearray) -> None:
-        """Let this wait behind the rest."""
+        """Append input to `waiting`. Behind a whole statement, it begins a new batch."""
         if data:
             self._batches = [distance + len(data) for distance in self._batches if distance < len(self.waiting)]
             if _is_between_statements(self.waiting):
@@ -113,9 +121,8 @@ class Keyboard:
     def take_answer(self, answers: Collection[str]) -> str | None:
         """The answer that was given in advance; END_OF_INPUT for Ctrl-D, and None if there is none.
 
-        It is a line with one of the `answers`, in any letter case. That line is the next one, or the first that was
-        sent after all the input that is being run. If there is none, all waiting input is collected, so that only what
-        is typed from now on can answer.
+        It is a line with one of the `answers`, in any letter case. That line is the next one, or the first of the
+        next batch. If there is none, all waiting input is collected, so that only what is typed from now on can answer.
         """
         answer = self._take_first_answer(answers)
         if answer is None and self._is_ready(self._pause):
@@ -137,7 +144,7 @@ class Keyboard:
 
     def _take_answer_at(self, begin: int, answers: Collection[str]) -> str | None:
         line = _FIRST_LINE.match(self.waiting, begin)
-        if line is None or (begin and line[1] == CTRL_D):  # behind other lines, that means to leave
+        if line is None or (begin and line[1] == CTRL_D):  # behind other lines, Ctrl-D is meant to end the prompt
             return None
         is_end = line[1] == CTRL_D
         answer = END_OF_INPUT if is_end else _as_answer(line[1])
@@ -221,7 +228,7 @@ class Keyboard:
             return b""
 
     def _check_length(self, data: bytes | bytearray) -> None:
-        """Only the first line can be cut: behind a whole one, the terminal makes the sender wait instead."""
+        """Set `has_cut_line` if the first line is too long. Later lines are not cut: the sender must wait instead."""
         if len(data.partition(b"\n")[0]) >= MAX_LINE_BYTES:
             self.has_cut_line = True
 

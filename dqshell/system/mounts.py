@@ -1,4 +1,8 @@
-"""Find the file system on which a directory lies."""
+"""Find the file system on which a directory lies: its mount point, its type, and whether it is read-only.
+
+This tells dqshell that a node cannot write because its disk has turned read-only, or that a data directory is a volume
+of a container.
+"""
 
 from __future__ import annotations
 
@@ -11,8 +15,11 @@ from . import small_files
 
 
 class Mount(NamedTuple):
-    """`is_read_only` holds for all processes. statvfs(3) also says so if only we may not write, as in a container or
-    in a unit with ProtectSystem."""
+    """A mounted file system, such as Mount("/var", "ext4", False).
+
+    `is_read_only` means that no process can write to it. statvfs(3) cannot tell that: it also says read-only if only we
+    may not write, as in a container or in a unit with ProtectSystem.
+    """
 
     point: str
     kind: str
@@ -20,7 +27,7 @@ class Mount(NamedTuple):
 
 
 def mount_of(directory: str) -> Mount | None:
-    """None if the system does not tell. See proc_pid_mountinfo(5)."""
+    """The file system of a directory; None if the system does not tell. See proc_pid_mountinfo(5)."""
     with suppress(OSError), open("/proc/self/mountinfo", encoding="utf-8", errors="replace") as lines:
         wanted = _mount_id(directory)
         for fields in map(str.split, lines):

@@ -4,11 +4,11 @@ from typing import NamedTuple
 
 
 class NextStep(NamedTuple):
-    """One step. As a text, it is one line for a program."""
+    """One step, such as NextStep("Start the node", "snap start lxd"). `str` puts it on one line."""
 
     text: str  # what to do, without the last full stop or colon; "" if the command says it all
     command: str = ""
-    after: str = ""  # whole sentences
+    after: str = ""  # whole sentences that follow the command
 
     def __str__(self) -> str:
         line = ": ".join(filter(None, (self.text, self.command)))

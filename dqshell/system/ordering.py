@@ -1,4 +1,11 @@
-"""Sort items topologically. Unlike graphlib, this keeps their order where it can, and allows cycles."""
+"""Sort items topologically. Unlike graphlib, this keeps their order where it can, and allows cycles.
+
+Undoing changes and writing objects of Kubernetes need such an order, because one row or object may depend on another.
+The graph maps each item to those that must come before it:
+
+    {"pod": ["namespace"], "role": [], "namespace": []}   gives the order namespace, pod, role
+    {"a": ["b"], "b": ["a"]}                              gives b, a, and reports that a cycle was broken at a
+"""
 
 from __future__ import annotations
 
@@ -9,7 +16,7 @@ _T = TypeVar("_T")
 
 
 def sort_topologically(graph: Mapping[_T, Iterable[_T]]) -> tuple[list[_T], list[_T]]:
-    """Sort the keys so that each follows those that it maps to. Also returns the keys at which a circle was broken.
+    """Sort the keys so that each follows those that it maps to. Also returns the keys at which a cycle was broken.
 
     The search is depth first, with a stack of its own, because a chain may be longer than Python's recursion allows.
     """

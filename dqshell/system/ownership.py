@@ -1,4 +1,9 @@
-"""Find out whether another user can change or replace a file."""
+"""Find out whether another user can change or replace a file.
+
+The machine's config.toml can name programs to run, such as a pager. Whoever can change that file could act with our
+rights, which may be root's. So config/settings.py asks here first, and ignores those settings if it gets a reason such
+as "everybody may write /etc/dqshell".
+"""
 
 from __future__ import annotations
 
@@ -22,6 +27,7 @@ def why_others_can_change(path: str) -> str:
 
 
 def _why_path_is_writable(path: Path) -> str:
+    """The first reason that `_why_writable` finds from the top folder down to the file, following links; or ""."""
     for step in [*reversed(path.parents), path][1:]:
         if step.is_symlink():
             reason = _why_path_is_writable(step.parent / step.readlink())
@@ -33,6 +39,7 @@ def _why_path_is_writable(path: Path) -> str:
 
 
 def _why_writable(path: Path, status: os.stat_result) -> str:
+    """Why another user can write this one file or folder; "" if none can."""
     if status.st_uid not in (0, os.geteuid()):
         return f"{path} belongs to user {status.st_uid}"
     if stat.S_ISDIR(status.st_mode) and status.st_mode & stat.S_ISVTX:  # only a file's owner can replace it there

@@ -1,4 +1,8 @@
-"""Define how long work reports its progress, and how long a node may take to copy a whole database."""
+"""Define how long work reports its progress, and how long a node may take to copy a whole database.
+
+Work such as a backup knows nothing of the terminal. It takes a `ReportProgress` callback, and asks a `Throttle` when to
+call it. The command passes in the console's `progress`, or `ignore`.
+"""
 
 from collections.abc import Callable
 
@@ -7,7 +11,7 @@ from . import clock
 # Called repeatedly with a description of the progress. The next output replaces it.
 ReportProgress = Callable[[str], object]
 
-FIRST_BYTE_WAIT_SECONDS = 120.0  # seconds for a node to send the first byte, because it copies the whole database first
+FIRST_BYTE_WAIT_SECONDS = 120.0  # a node copies the whole database before it sends the first byte of a dump
 
 _REPORT_INTERVAL_SECONDS = 0.2
 
@@ -25,7 +29,7 @@ class Throttle:
         self._due = first
 
     def is_due(self) -> bool:
-        """Whether to report now. If so, that counts as done."""
+        """Whether to report now. After a True, the next report is due only when the interval has passed."""
         self.elapsed = clock.monotonic() - self._begun
         if self.elapsed < self._due:
             return False

@@ -44,7 +44,10 @@ def temporary_folder(place: str, prefix: str) -> Iterator[str]:
 
 
 def _new_locked_folder(place: str, prefix: str) -> tuple[str, int]:
-    """Until it is locked, another run may take a new folder for abandoned. We then make another one."""
+    """Make a folder, and lock it. Returns its path, and the descriptor that holds the lock.
+
+    Until it is locked, another run may take the new folder for abandoned, and remove it. We then make another one.
+    """
     while True:
         top = mkdtemp(prefix=prefix, dir=place)
         with suppress(FileNotFoundError):

@@ -1,6 +1,7 @@
-"""Read small files: settings, certificates, lists of nodes, records. And add to some.
+"""Read small files, such as settings, certificates and lists of nodes, without hanging or running out of memory.
 
-The path may lead to something else: a large file, an endless device, a pipe without a writer. That is refused quickly.
+The user may give any path: a large file, /dev/zero, or a pipe without a writer. `read` refuses those quickly. The
+module can also append to a private file, and make a file that exists only in memory, for a private key.
 """
 
 from __future__ import annotations

@@ -1,5 +1,8 @@
 """Keep state from one run to the next in a JSON file, which is complete or does not exist.
 
+For example, `drain` records what `undrain` must put back, and a rolling restart records how far it has come. Under
+sudo, such a file may have a second copy in the home of the user who ran sudo: see directories.py.
+
 All of this also works on a file system without locks. There, nothing keeps two processes apart.
 """
 

@@ -1,4 +1,12 @@
-"""Start threads, and wait for them with a timeout."""
+"""Ask several nodes at the same time, each in a thread, and wait for the answers in a way that Ctrl-C can end.
+
+A node that hangs must not delay the answers of the others. A "question" is a function that asks one node:
+
+    for answer in ask_all(members_of, ["10.0.0.1:9001", "10.0.0.2:9001"], seconds=0.3):
+        ...  # the fastest node comes first; one that needs longer than 0.3 s is left out
+
+The threads put their answers into an `Inbox`. Unlike queue.Queue, it waits through interrupts.py, which notices Ctrl-C.
+"""
 
 from __future__ import annotations
 
@@ -55,7 +63,7 @@ def finish_questions() -> None:
 
 
 class _Bell:
-    """A file descriptor that stays open as long as any thread may ring it."""
+    """An eventfd that wakes one waiting thread. It stays open as long as any thread has a reference to it."""
 
     descriptor = -1  # for `__del__`, if `__init__` has failed
 
@@ -72,8 +80,8 @@ class Inbox:
 
     With `most`, it keeps only that many items, the newest.
 
-    A wait uses a file descriptor, so that interrupts end it. The inbox keeps none: errors hold hundreds of inboxes
-    until the garbage collector runs.
+    A wait uses a file descriptor, so that interrupts end it. Each wait opens its own, because errors can keep hundreds
+    of inboxes alive until the garbage collector runs, and those must not hold a descriptor each.
     """
 
     def __init__(self, most: int | None = None) -> None:

@@ -1,6 +1,9 @@
 """As root, change files in a user's folder, without letting that user's links lead anywhere else.
 
-Each folder is opened from the one before it, so that nothing can be swapped between a check and its use.
+Under sudo, directories.py writes some records into the home of the user who ran sudo. If that user had replaced
+~/.local/state/dqshell by a link to /etc, root would write there. So below the user's first folder, a link is followed
+only if it leads to another folder of that user. Each folder is opened from the one before it, so that nothing can be
+swapped between a check and its use.
 """
 
 from __future__ import annotations
