@@ -1,4 +1,8 @@
-"""Start the program. Ctrl-C ends it silently until signals are handled."""
+"""Start the program: this is the entry point of the `dqshell` command.
+
+Importing the rest takes a moment, in which Ctrl-C would print a traceback. So this module first makes Ctrl-C end the
+program silently, until cli/main.py installs the real handlers. It also answers --version without those imports.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Tell which build of dqshell this is. The build of packages runs this file, so it uses only the standard library."""
+"""Find the git commit that this copy of dqshell was made from, for --version and for bug reports.
+
+A built package has the commit in a file, and in a clone, git tells it. The build of packages runs this module, too,
+so it uses only the standard library.
+"""
 
 from __future__ import annotations
 

@@ -44,7 +44,8 @@ def listed(names: Sequence[str], most: int | None = None) -> str:
 def on_one_line(text: str, may_wrap: bool = False) -> str:
     """Join each command to its sentence, for output that has one line for each text.
 
-    Backticks show where a command ends if another sentence follows, or if the line `may_wrap`.
+    Advice has each command on an indented line of its own, below a colon. This moves the command behind that colon.
+    Backticks show where it ends if another sentence follows, or if the line `may_wrap`.
     """
     text = re.sub(r":\n  (.+)\n(?=\S)", r": `\1`. ", text)
     return re.sub(r":\n  (.+)$", r": `\1`" if may_wrap else r": \1", text)
