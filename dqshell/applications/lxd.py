@@ -1,12 +1,19 @@
-"""Support LXD and Incus (see their source: lxd/cluster, lxd/db).
+"""Tell dqshell how to reach LXD and Incus, how to read their members, and what to do for them after a recovery.
 
-Beside dqlite's own list of members, they keep two more: in the table `nodes` of the cluster's database, and on each
-machine in the table `raft_nodes` of the SQLite file local.db. With each heartbeat, the leader adds the members of
-`nodes` that dqlite lacks (after 8 s, seen on LXD 5.0.2 and Incus 7.0.2), distributes the votes as cluster.max_voters
-says, and sends dqlite's list to all local.db.
+The classes override the methods of `Application`, which documents them. The main difficulty is that there are three
+lists of members, which can disagree:
+
+    dqlite's own list       decides who votes
+    the table `nodes`       in the cluster's database: names, states, versions and heartbeats
+    the table `raft_nodes`  in the SQLite file local.db on each machine: a copy of dqlite's list
+
+With each heartbeat, the leader adds the members of `nodes` that dqlite lacks, distributes the votes as
+cluster.max_voters says, and sends dqlite's list to all local.db. So a member that is removed only from dqlite comes
+back (after 8 s, seen on LXD 5.0.2 and Incus 7.0.2), and dqshell advises `lxc cluster remove` instead.
 
 A member reads its own role from local.db when it starts, and later learns only of changes that the application makes.
-It acts as the leader only if that copy says voter (gateway.go, isLeader). Otherwise nobody sends heartbeats.
+It acts as the leader only if that copy says voter (gateway.go, isLeader). Otherwise nobody sends heartbeats. That is
+why a recovery corrects local.db, too. See the source of LXD: lxd/cluster, lxd/db.
 """
 
 from __future__ import annotations
@@ -42,15 +49,11 @@ from .member_files import MemberFiles
 from .services import Service, lxd_service
 
 _LOCAL = local_db.NAME
-_NOT_CLUSTERED = ("", "1")  # the address of such a server
+_NOT_CLUSTERED = ("", "1")  # the addresses that a server without a cluster may have
 _PENDING_STATE = 1  # in nodes.state
-_PHASES = {
-    0: MemberPhase.IN_SERVICE,
-    _PENDING_STATE: MemberPhase.IN_SERVICE,
-    2: MemberPhase.EVACUATED,
-}  # by nodes.state
+_PHASES = {0: MemberPhase.IN_SERVICE, _PENDING_STATE: MemberPhase.IN_SERVICE, 2: MemberPhase.EVACUATED}  # by state
 _MEMBER_IDENTITY_TYPE = 3  # in identities.type
-_OFFLINE_THRESHOLD_SECONDS = 20  # seconds, unless cluster.offline_threshold is set
+_OFFLINE_THRESHOLD_SECONDS = 20  # unless cluster.offline_threshold is set
 _SPECIAL_ROLE = 3  # in nodes_roles: LXD's control-plane, and Incus' database-client
 _MIN_CONTROL_PLANE_MEMBERS = 3  # members that LXD needs with that role before it matters (IsControlPlaneActive)
 
@@ -121,7 +124,7 @@ class _Family(Application):
     has_one_time_patches = True
     cached_tables = ("config", "certificates*", "identities*", "identity_*", "auth_groups*", "secrets")
 
-    admin: ClassVar[tuple[str, ...]]  # the command for the daemon's own files
+    admin: ClassVar[tuple[str, ...]]  # the first words of the commands that administer the daemon itself
     phases: ClassVar[Mapping[int, MemberPhase]] = _PHASES
 
     @property
@@ -224,7 +227,7 @@ class _Family(Application):
         return tool_command(self.tool, "cluster", "add", "NAME")
 
     def knows_members_by(self, table: str) -> bool:
-        return table in self.member_tables and table != "config"  # that one is read only for a setting
+        return table in self.member_tables and table != "config"  # `config` is read only for the offline threshold
 
     def remove_command(self, name: str, address: str, is_lost: bool) -> str:
         options = ("--force", "--yes") if is_lost else ()
@@ -246,7 +249,7 @@ class _Family(Application):
         """`cluster remove` does not find a pending member, so that state is ended first.
 
         Deleting the row instead would leave the member's identity, with which LXD 6 never lets that name join again.
-        But if it has none, `cluster remove` fails.
+        But `cluster remove` fails for a member without an identity, so the row of such a member is deleted.
         """
         where = f"WHERE id = {member.row} AND state = {_PENDING_STATE}"
         if not member.certificate:
@@ -256,7 +259,7 @@ class _Family(Application):
         return self.how_to_run(f"{tool_command(*self.admin, 'sql', 'global', sql)} && {remove}", "another member")
 
     def cure_for_unlisted(self, address: str, leader: str) -> str:
-        # The other members answer "Not leader" to this command. They pass all others on that we suggest.
+        # The other members answer "Not leader" to this command. They forward all other commands that we suggest.
         # `incus admin` takes --quiet for its own option, so there the user is still asked.
         command = tool_command(*self.admin, "cluster", "remove-raft-node", "--quiet", address)
         return f"To remove it, {self.how_to_run(command, f'the leader {leader}')}"
@@ -272,7 +275,7 @@ class _Family(Application):
             "new addresses. Unless it says to copy a file to the others, repeat it on each, with the same list.",
         )
 
-    def correct_files(self, recovery: RecoveryFacts, mark: str) -> list[str]:
+    def correct_files(self, recovery: RecoveryFacts, suffix: str) -> list[str]:
         """Write the new members into local.db, as the application's own recovery does.
 
         After a recovery, a node leads that may have been a stand-by. With its old role in local.db, the application
@@ -285,14 +288,14 @@ class _Family(Application):
             rows = [(id, address, role, name) for id, address, role, name in present if address not in _NOT_CLUSTERED]
             if rows == present:
                 return []
-        local_db.keep_copy(path, mark)
+        local_db.keep_copy(path, suffix)
         local_db.replace_raft_nodes(path, rows)
         return [path]
 
-    def restore_files(self, directory: str, mark: str) -> None:
+    def restore_files(self, directory: str, suffix: str) -> None:
         path = local_db.path_of(directory)
-        if os.path.exists(path + mark):
-            local_db.replace_raft_nodes(path, local_db.raft_nodes(path + mark))
+        if os.path.exists(path + suffix):
+            local_db.replace_raft_nodes(path, local_db.raft_nodes(path + suffix))
 
     def steps_before_start(self, recovery: RecoveryFacts, is_corrected: bool) -> Iterator[NextStep]:
         first = recovery.kept[0]
@@ -365,11 +368,8 @@ class _Incus(_Family):
     admin = ("incus", "admin")
     compresses = False
     versions_that_may_differ = ("api_extensions",)  # since 6.0.2 and 6.4
-    phases: ClassVar[Mapping[int, MemberPhase]] = {
-        **_PHASES,
-        3: MemberPhase.EVACUATING,
-        4: MemberPhase.RESTORING,
-    }  # since 6.0.6 and 6.22
+    # The states 3 and 4 exist since 6.0.6 and 6.22.
+    phases: ClassVar[Mapping[int, MemberPhase]] = {**_PHASES, 3: MemberPhase.EVACUATING, 4: MemberPhase.RESTORING}
 
     def demotes(self, members: Sequence[ListedMember], addresses: Sequence[str]) -> str:
         losing = [member.address for member in members if _SPECIAL_ROLE in member.roles and member.address in addresses]

@@ -1,8 +1,13 @@
 """Locate the files that dqshell keeps for the user, according to the XDG Base Directory Specification.
 
-After `sudo -E`, we are root, but HOME and XDG_* are still those of the caller. Root's files there would lock that user
-out. So our directories are then in root's home, as after a plain `sudo`. Root also reads the caller's files: readers
-pass a path to `copies`, `newest` or `names`, and delete it with `remove`.
+Usually, that is simple: `state()` is ~/.local/state/dqshell. The rest of this module is about sudo. The "caller" is the
+user who ran sudo, say alice. After `sudo -E`, we are root, but HOME and XDG_* are still hers, and root's files there
+would lock her out. So our directories are then in root's home, as after a plain `sudo`, and a file may have two copies:
+
+    ~root/.local/state/dqshell/NAME    root writes this one
+    ~alice/.local/state/dqshell/NAME   root also reads this one
+
+Readers pass the first path to `copies`, `newest` or `names`, and delete both files with `remove`.
 
 The record of unfinished work, such as a drain, must be found by whoever goes on with it: the caller, or root after
 either form of sudo. So `share` gives that file to the caller, and leaves a link to it in root's directory. The link
@@ -31,12 +36,11 @@ def state() -> str:
 
 
 def cache() -> str:
-    """The directory for facts that can be found out again: that of `state`, or one in memory if that cannot be
-    written."""
+    """The directory for facts that can be found out again: `state`, or one in memory if that is not writable."""
     for path in state(), f"/dev/shm/dqshell-{os.geteuid()}":
         try:
             os.makedirs(path, 0o700, exist_ok=True)
-            # Nobody else may prepare the directory in memory for us.
+            # Everybody can write /dev/shm, so another user may have made a directory of this name.
             is_ours = path == state() or os.lstat(path).st_uid == os.geteuid()
             if is_ours and os.access(path, os.W_OK):
                 return path
@@ -127,14 +131,15 @@ def how_to_mend(error: OSError) -> str | None:
     path = str(error.filename)
     for variable in _XDG_DEFAULTS:
         directory = _own_directory(variable)
-        if isinstance(error, PermissionError) and (directory in _steps(path) or path in _steps(directory)):
-            return _mending(path, directory) or f"Set {variable} to a folder of your own."
+        if isinstance(error, PermissionError) and (directory in _ancestors(path) or path in _ancestors(directory)):
+            return _permission_advice(path, directory) or f"Set {variable} to a folder of your own."
     return None
 
 
-def _mending(path: str, directory: str) -> str | None:
+def _permission_advice(path: str, directory: str) -> str | None:
+    """The chown or chmod that gives the user access to `path` in our `directory` again; None if none is safe."""
     user = os.geteuid()
-    owners = {step: owner for step in _steps(path) if (owner := _owner(step)) is not None}
+    owners = {step: owner for step in _ancestors(path) if (owner := _owner(step)) is not None}
     ours = [step for step in owners if owners[step] == user]
     if not ours or user == 0:  # nobody is advised to take over another's home
         return None
@@ -146,7 +151,7 @@ def _mending(path: str, directory: str) -> str | None:
             top = min(step, directory, key=len)
             command = exact_command("sudo", "chown", "-R", "--from=root", f"{user}:{os.getegid()}", f"{top}/")
             return f"Root has left files in your folder. To take them back, run:\n  {command}"
-    if directory in _steps(ours[-1]) and ours[-1] == list(owners)[-1]:
+    if directory in _ancestors(ours[-1]) and ours[-1] == list(owners)[-1]:
         return f"To allow it, run:\n  {exact_command('chmod', '-R', 'u+rwX', directory)}"
     return None
 
@@ -154,7 +159,7 @@ def _mending(path: str, directory: str) -> str | None:
 def is_of_caller(path: str) -> bool:
     """Whether we are root, and the path is in a directory of the user who has become root, as after `sudo -E`."""
     caller = _caller()
-    return bool(caller) and any(_owner(step) == caller for step in _steps(path))
+    return bool(caller) and any(_owner(step) == caller for step in _ancestors(path))
 
 
 def _caller() -> int:
@@ -172,7 +177,7 @@ def _caller() -> int:
     return 0
 
 
-def _steps(path: str) -> list[str]:
+def _ancestors(path: str) -> list[str]:
     """The directories that lead to a path, from the top, and the path itself."""
     names = os.path.abspath(path).split("/")
     return ["/".join(names[:count]) for count in range(2, len(names) + 1)]
@@ -223,7 +228,7 @@ def _of_caller(path: str | os.PathLike[str]) -> UserFile | None:
 
     for variable in _XDG_DEFAULTS:
         own, named = _own_directory(variable), _named_directory(variable)
-        if own != named and own in _steps(os.fspath(path)):
+        if own != named and own in _ancestors(os.fspath(path)):
             return UserFile(os.path.join(named, os.path.relpath(path, own)), caller)
     return None
 

@@ -1,8 +1,16 @@
-"""Read what a person, or a program in their place, sends to the terminal.
+"""Keep input that was typed or pasted ahead away from questions, pagers and editors.
 
-Input that arrives while dqshell is busy waits in the terminal, where the next reader would take it: a question, a pager
-or an editor. So before any of them gets its turn, that input is collected here. It is then run as it was meant, or
-dropped as a whole.
+Input that arrives while dqshell is busy waits in the terminal, where the next reader would take it. Say the user pastes
+
+    DROP TABLE old;
+    SELECT count(*) FROM new;
+
+and the first statement asks "Go on? [y/N]". The second line must not be taken for the answer. So before a question, a
+pager or an editor gets its turn, all waiting input is collected in `Keyboard.waiting`. The prompt later runs it as it
+was meant, or drops it as a whole.
+
+An answer can still be given in advance: a line such as "y" counts if it is the next line, or if it begins the next
+batch. A batch is input that arrived by itself, while whole statements were still waiting.
 """
 
 from __future__ import annotations
@@ -23,8 +31,8 @@ MAX_LINE_BYTES = 4095  # a terminal that edits lines itself drops the rest of a 
 # A long paste arrives in pieces. These are the pauses after which it counts as complete.
 _USUAL_PAUSE_SECONDS = 0.02
 _PATIENT_PAUSE_SECONDS = 0.1
-_PIECE_BYTES = 1000  # so much at once is no typing
-_MAX_COLLECTED_BYTES = 1 << 27  # that are collected, in case that the input never ends
+_PIECE_BYTES = 1000  # so many bytes at once were pasted, not typed
+_MAX_COLLECTED_BYTES = 1 << 27  # in case the input never ends
 _READ_BYTES = 1 << 16
 
 _LINE_END = re.compile(rb"\r\n?|\n|\x04")
@@ -46,7 +54,7 @@ class Keyboard:
         self._descriptor = descriptor
         self._stream = stream
         self.waiting = bytearray()
-        self._later: list[int] = []  # for lines that came while others waited: their distance from the end
+        self._batches: list[int] = []  # where each batch begins, as the number of bytes before the end of `waiting`
         self.is_in_paste = False
         self.has_cut_line = False
         self.is_closed = False
@@ -90,11 +98,11 @@ class Keyboard:
         self.add(arrived.replace(b"\0", CTRL_D) if was_editing else arrived)
 
     def add(self, data: bytes | bytearray) -> None:
-        """Let this wait behind the rest."""
+        """Append input to `waiting`. Behind a whole statement, it begins a new batch."""
         if data:
-            self._later = [distance + len(data) for distance in self._later if distance < len(self.waiting)]
+            self._batches = [distance + len(data) for distance in self._batches if distance < len(self.waiting)]
             if _is_between_statements(self.waiting):
-                self._later.append(len(data))
+                self._batches.append(len(data))
             self.waiting += data
 
     def read_line(self) -> bytes:
@@ -113,34 +121,33 @@ class Keyboard:
     def take_answer(self, answers: Collection[str]) -> str | None:
         """The answer that was given in advance; END_OF_INPUT for Ctrl-D, and None if there is none.
 
-        It is a line with one of the `answers`, in any letter case. That line is the next one, or the first that was
-        sent after all the input that is being run. If there is none, all waiting input is collected, so that only what
-        is typed from now on can answer.
+        It is a line with one of the `answers`, in any letter case. That line is the next one, or the first of the
+        next batch. If there is none, all waiting input is collected, so that only what is typed from now on can answer.
         """
         answer = self._take_first_answer(answers)
         if answer is None and self._is_ready(self._pause):
             self.add(self._waiting_line())  # only one, because the others may be for the program that runs next
             answer = self._take_first_answer(answers)
         if answer is None:
-            size, later = len(self.waiting), self._later
+            size, batches = len(self.waiting), self._batches
             self.collect(patiently=True)
-            self._later = [distance + len(self.waiting) - size for distance in later]  # this was waiting all along
+            self._batches = [distance + len(self.waiting) - size for distance in batches]  # this is no new batch
             answer = self._take_first_answer(answers)
         return answer
 
     def _take_first_answer(self, answers: Collection[str]) -> str | None:
-        later = [len(self.waiting) - distance for distance in self._later if distance < len(self.waiting)]
+        batches = [len(self.waiting) - distance for distance in self._batches if distance < len(self.waiting)]
         answer = self._take_answer_at(0, answers)
-        if answer is None and later and (answer := self._take_answer_at(later[0], answers)) is not None:
-            self._later = self._later[-len(later) :][1:]
+        if answer is None and batches and (answer := self._take_answer_at(batches[0], answers)) is not None:
+            self._batches = self._batches[-len(batches) :][1:]
         return answer
 
     def _take_answer_at(self, begin: int, answers: Collection[str]) -> str | None:
         line = _FIRST_LINE.match(self.waiting, begin)
-        if line is None or (begin and line[1] == CTRL_D):  # behind other lines, that means to leave
+        if line is None or (begin and line[1] == CTRL_D):  # behind other lines, Ctrl-D is meant to end the prompt
             return None
         is_end = line[1] == CTRL_D
-        answer = END_OF_INPUT if is_end else _words(line[1])
+        answer = END_OF_INPUT if is_end else _as_answer(line[1])
         if not (is_end or answer in answers):
             return None
         del self.waiting[begin : line.end()]
@@ -149,7 +156,7 @@ class Keyboard:
 
     def take_beginning(self, answers: Collection[str]) -> str:
         """An answer that was begun in advance, and lacks its Enter; or ""."""
-        begun = _words(self.waiting)
+        begun = _as_answer(self.waiting)
         if _LINE_END.search(self.waiting) or not any(answer.startswith(begun) for answer in answers):
             return ""
         self.waiting.clear()
@@ -221,7 +228,7 @@ class Keyboard:
             return b""
 
     def _check_length(self, data: bytes | bytearray) -> None:
-        """Only the first line can be cut: behind a whole one, the terminal makes the sender wait instead."""
+        """Set `has_cut_line` if the first line is too long. Later lines are not cut: the sender must wait instead."""
         if len(data.partition(b"\n")[0]) >= MAX_LINE_BYTES:
             self.has_cut_line = True
 
@@ -233,7 +240,7 @@ def _is_between_statements(text: bytearray) -> bool:
     return is_whole and (lines[-1].endswith(b";") or lines[-1].startswith((b".", b"\\")))
 
 
-def _words(line: bytes | bytearray) -> str:
+def _as_answer(line: bytes | bytearray) -> str:
     return line.decode("utf-8", "replace").strip().lower()
 
 
