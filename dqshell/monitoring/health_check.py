@@ -50,7 +50,7 @@ class HealthOptions:
     prove: bool = False
     max_latency: float | None = None
     directory: str | None = None
-    is_probe: bool = False
+    is_verdict_only: bool = False
     has_advice: bool = True
     application_database: str | None = None
     write_to: str | None = None
@@ -63,7 +63,7 @@ class HealthOptions:
 class HealthResult:
     """The result of a check. `write_time`: the milliseconds of the test write; None if none has succeeded."""
 
-    request: HealthOptions
+    options: HealthOptions
     examination: Examination
     proof: QuorumCheckResult | None
     write_time: float | None
@@ -82,74 +82,74 @@ class HealthResult:
         return ExitCode.REFUSED if isinstance(self.proof, WithheldCheck) else ExitCode.OK
 
 
-def check(context: CommandContext, target: Target, request: HealthOptions) -> HealthResult:
+def check(context: CommandContext, target: Target, options: HealthOptions) -> HealthResult:
     """Ask the nodes, read the application's tables, and make the tests that were requested. Raises Error."""
     console = context.console
     with reusing_connections(target) as reusing:
-        if request.until_green:
-            view, leaderless = _look_until_green(context, reusing, request)
+        if options.until_green:
+            view, leaderless = _probe_until_green(context, reusing, options)
         else:
-            view, leaderless = _look_for_a_leader(console, reusing, target.wait)
+            view, leaderless = _probe_past_an_election(console, reusing, target.wait)
         lacks_leader = bool(view.voters) and not view.leader_is_confirmed
         scope = CheckScope(
-            request.application_database,
-            request.write_to,
-            request.directory,
-            reads_stopped_node=not request.is_probe or (request.has_advice and lacks_leader),
+            options.application_database,
+            options.write_to,
+            options.directory,
+            reads_stopped_node=not options.is_verdict_only or (options.has_advice and lacks_leader),
         )
         gathered = gather(context, view, scope, reusing.network)
 
     write_time: float | None = None
     write_problem = ""
     local = None
-    if request.write_to:
+    if options.write_to:
         from ..cluster.readiness.write_probe import prove_write
         from .local_write import LocalWrite
 
         known = context.known_databases()
-        with closing(LocalWrite(context, request.write_to)) as local:
-            if request.watches_log:
-                local.watch(view, request.directory)
-            write_time, write_problem = prove_write(request.write_to, view, target, console, context.readonly, known)
+        with closing(LocalWrite(context, options.write_to)) as local:
+            if options.watches_log:
+                local.watch(view, options.directory)
+            write_time, write_problem = prove_write(options.write_to, view, target, console, context.readonly, known)
             if write_problem:
                 write_time = None
             else:
-                seconds = request.log_wait or target.network.brief(_LOCAL_WRITE_WAIT_SECONDS)
+                seconds = options.log_wait or target.network.brief(_LOCAL_WRITE_WAIT_SECONDS)
                 gathered.findings.extend(local.wait(write_time, seconds))
 
     proof = None
-    if request.prove and view.leader_is_confirmed:
+    if options.prove and view.leader_is_confirmed:
         from .prove import prove_quorum
 
         proof = prove_quorum(context, view)
-        view, leaderless = _look_for_a_leader(console, target, target.wait)  # the leadership has moved
+        view, leaderless = _probe_past_an_election(console, target, target.wait)  # the leadership has moved
 
     examination = Examination(
         context,
         view,
         gathered,
-        max_latency=request.max_latency,
+        max_latency=options.max_latency,
         leaderless=leaderless,
         write_problem=write_problem,
         proof=proof,
     )
-    return HealthResult(request, examination, proof, write_time, local)
+    return HealthResult(options, examination, proof, write_time, local)
 
 
-def _look_until_green(context: CommandContext, target: Target, request: HealthOptions) -> tuple[View, float]:
-    """Repeat `_look_for_a_leader` until the cluster is green, or the time is up."""
+def _probe_until_green(context: CommandContext, target: Target, options: HealthOptions) -> tuple[View, float]:
+    """Repeat `_probe_past_an_election` until the cluster is green, or the time is up."""
     console = context.console
     countdown = Countdown(target.wait, console)
-    scope = CheckScope(request.application_database, request.write_to, request.directory)
+    scope = CheckScope(options.application_database, options.write_to, options.directory)
     while True:
-        view, leaderless = _look_for_a_leader(console, target, countdown.left)
+        view, leaderless = _probe_past_an_election(console, target, countdown.left)
         gathered = gather(context, view, scope, target.network)
-        health = Examination(context, view, gathered, max_latency=request.max_latency).health
+        health = Examination(context, view, gathered, max_latency=options.max_latency).health
         if health.state == GREEN or not countdown.keep_waiting("the cluster is not green yet"):
             return view, leaderless
 
 
-def _look_for_a_leader(console: Console, target: Target, wait: float) -> tuple[View, float]:
+def _probe_past_an_election(console: Console, target: Target, wait: float) -> tuple[View, float]:
     """The cluster, and how many seconds there has been no leader.
 
     If a majority answers, wait for an election. Also wait if a leader is out of reach: it may just have failed.
@@ -174,7 +174,7 @@ def in_words(checked: HealthResult, on_terminal: bool, with_minor: bool) -> Iter
     if checked.proof is not None and len(checked.proof.heard) > 1:
         yield f"quorum check: {len(checked.proof.heard)} voters have led in turn; {health.leader or 'none'} leads now"
     if checked.write_time is not None:
-        text = f"a write to {checked.request.write_to} took {checked.write_time:.0f} ms"
+        text = f"a write to {checked.options.write_to} took {checked.write_time:.0f} ms"
         if (local := checked.local_write) and local.is_stored:
             text += f"; the node of this machine, {local.address}, stored it within {local.milliseconds:.0f} ms"
         yield text

@@ -90,20 +90,20 @@ def _check(findings: HealthFindings, view: View, directory: str, scope: CheckSco
         _add_clone(findings, view, node, directory)
         return
     # In an outage, local_causes.py reads the whole directory of a node that does not answer, and says more.
-    is_missed = is_named and _is_missed(node, view)
-    is_inspected = is_missed and scope.reads_stopped_node
+    is_offline = is_named and _is_offline(node, view)
+    is_inspected = is_offline and scope.reads_stopped_node
     if owner.address and (node is None or node.role is None):
         if view.leader_is_confirmed and not is_inspected:
-            kind = findings.problems if is_missed else findings.warnings
+            kind = findings.problems if is_offline else findings.warnings
             kind.append(Finding(f"{_subject(owner, directory)} is not a member: it was removed, or has not joined"))
         return
     _add_faults(findings, view, node, owner, directory, is_inspected)
-    if is_missed and node is not None and not is_inspected:
+    if is_offline and node is not None and not is_inspected:
         command = shell_command("dqshell", "inspect", directory)
         findings.unchecked.append(f"the files of this machine's node, which {node.absence}: `{command}` reads them")
 
 
-def _is_missed(node: Node | None, view: View) -> bool:
+def _is_offline(node: Node | None, view: View) -> bool:
     """Whether this machine's node does not answer. If it was not asked, it may be any that does not."""
     return not all(one.is_online for one in ([node] if node else view.nodes))
 

@@ -44,7 +44,7 @@ def show_metrics(context: CommandContext, checked: HealthResult, cluster: str | 
     common_labels = {"cluster": cluster} if cluster else {}
     view = checked.examination.view
     sizes = _database_sizes(context, view)
-    election = _last_election(context, checked.request.directory)
+    election = _last_election(context, checked.options.directory)
     gauges = (
         *_cluster_gauges(checked.health),
         *_node_gauges(view),

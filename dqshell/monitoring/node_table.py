@@ -28,7 +28,7 @@ def show_nodes(console: Console, target: Target) -> None:
 
     Raises NoLeader after that if there is no leader.
     """
-    view = _look_past_a_failover(console, target)
+    view = _probe_past_a_failover(console, target)
     is_delimited = console.settings.mode in ("csv", "list", "tabs", "tsv")
     if console.is_for_a_person:
         rows = _rows_for_a_person(view, is_delimited)
@@ -53,7 +53,7 @@ def show_nodes(console: Console, target: Target) -> None:
         console.notice(unconfirmed(view.leader))
 
 
-def _look_past_a_failover(console: Console, target: Target) -> View:
+def _probe_past_a_failover(console: Console, target: Target) -> View:
     """Look at all nodes. An election is awaited only if a voter has died while it was asked, and nobody leads."""
     view = probe_all_nodes(console, target, needs_members=False)
     cut = [node.address for node in view.voters if _has_closed_connection(node)]

@@ -25,7 +25,7 @@ def prove_quorum(context: CommandContext, view: View) -> QuorumCheckResult:
     assert view.leader is not None
     console, target = context.console, context.target
     policy = context.policy()
-    members = drain_records.marked(policy.members(view))
+    members = drain_records.with_recorded_drains(policy.members(view))
     next_leaders = in_turn(members)
     ids = {member.address: member.id for member in members}
     steps = [TransferStep(ids[address], address, ids[view.leader.address]) for address in next_leaders]

@@ -77,7 +77,7 @@ def watch(context: CommandContext, interval: float, command: str | None, cluster
             screen = stack.enter_context(Screen(console, picture.lines))
         while True:
             begun = clock.monotonic()
-            next_look = Deadline(interval)
+            next_probe = Deadline(interval)
             view = watcher.probe_quickly(max(interval, 1.0))
             if on_event is not None:
                 on_event.see(view, begun)
@@ -86,11 +86,11 @@ def watch(context: CommandContext, interval: float, command: str | None, cluster
                 state = examiner.examine(view, seen.leaderless(begun)).line(on_terminal=True)
                 picture.add(view, state, [*map(str, events), *notices], time())
                 notices.clear()
-                is_over = screen.show_until(next_look)
+                is_over = screen.show_until(next_probe)
             else:
                 _show_as_lines(console, events)
                 # Whether the reader of our output has left, which a quiet cluster would never show.
-                is_over = clock.wait(environment.stdout.fileno(), 0, next_look.left)
+                is_over = clock.wait(environment.stdout.fileno(), 0, next_probe.left)
             if is_over:
                 return
 

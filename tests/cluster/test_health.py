@@ -8,7 +8,7 @@ import pytest
 
 from dqshell.applications import by_name
 from dqshell.cluster.status.health import Health
-from dqshell.cluster.status.node import View, mistaken
+from dqshell.cluster.status.node import View, why_replaced
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
 from dqshell.driver import SPARE, STANDBY, VOTER, ServerInfo
 from dqshell.driver.node.restart_marker import RestartMark
@@ -282,7 +282,7 @@ def test_a_new_stand_by_is_not_called_another_node() -> None:
     cluster = Cluster(VOTER, VOTER, VOTER, STANDBY)
     new = cluster.nodes[3]
     new.members, new.named_leader = [], ""
-    assert mistaken(new, cluster.members[3], cluster.nodes[0], cluster.nodes) == ""
+    assert why_replaced(new, cluster.members[3], cluster.nodes[0], cluster.nodes) == ""
     health = judge(cluster)
     assert (health.problems, health.warnings) == ([Facts("n4.invalid:1", "has not received", "data yet")], [])
 

@@ -8,7 +8,7 @@ import pytest
 from dqshell.applications.facts import MemberPhase, MemberState
 from dqshell.applications.lxd import LXD
 from dqshell.cluster.status.health import DEGRADED, Health
-from dqshell.cluster.status.node import ALONE, mistaken
+from dqshell.cluster.status.node import ALONE, why_replaced
 from dqshell.driver import SPARE, STANDBY, VOTER, Connection, Session
 from dqshell.errors import NodeUnreachable
 from tests.cli.program import within
@@ -41,8 +41,8 @@ def test_the_member_that_lxd_has_demoted_is_named_with_its_way_back():
 def test_a_follower_that_is_its_own_only_voter_is_not_the_member(role, why):
     cluster = Cluster(VOTER, VOTER, role)
     cluster.nodes[2].members = voters(3).members[2:]
-    assert mistaken(cluster.nodes[2], cluster.members[2], cluster.nodes[0], cluster.nodes) == why
-    assert mistaken(cluster.nodes[2], cluster.members[2], None, cluster.nodes) == ""
+    assert why_replaced(cluster.nodes[2], cluster.members[2], cluster.nodes[0], cluster.nodes) == why
+    assert why_replaced(cluster.nodes[2], cluster.members[2], None, cluster.nodes) == ""
 
 
 def test_it_is_not_stopped_while_writes_need_its_vote():

@@ -86,7 +86,7 @@ class LeadershipRound:
         findings = self.findings
         deadline = Deadline(self._target.wait)
         tried: set[str] = set()
-        self._look()
+        self._probe_and_record()
         if self._policy.approval is not None:
             self._policy.approval.begin_transfers()
         while not self.is_given_up:
@@ -176,7 +176,7 @@ class LeadershipRound:
     def _members(self) -> list[Member]:
         return [one.changed(latency=self._latencies.get(one.address)) for one in self._policy.members(self._view)]
 
-    def _look(self) -> None:
+    def _probe_and_record(self) -> None:
         """Ask the nodes again, and record the leader and the voters that follow it."""
         findings = self.findings
         view = self._view = probe_again(self._target, self._listener, self._policy)
@@ -223,7 +223,7 @@ class LeadershipRound:
         finally:
             self._listener.waiting("")
         try:
-            self._look()
+            self._probe_and_record()
         except NoLeader as error:
             if not self.is_given_up or self.withheld is not None:
                 raise

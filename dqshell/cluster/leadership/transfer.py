@@ -238,7 +238,7 @@ class _Move:
             )
             if self._is_final(problem, plan):
                 break
-            view = self._look()
+            view = self._probe_again()
             assert view.leader is not None
             if self._anywhere and view.leader.address != plan.leader.address:
                 return view.leader.address
@@ -309,7 +309,7 @@ class _Move:
             "there.",
         )
         self._listener.warning(f"{problem.message}, so another voter takes over. {problem.advice}")
-        view = self._look()
+        view = self._probe_again()
         best = best_leader(self._policy.members(view), later=[self._plan.leader.id or 0])  # the first one wants to go
         if best is None:
             raise self._after_moving_to(stuck, problem)
@@ -325,5 +325,5 @@ class _Move:
             return error
         return partly_done(error, Partial(f"move the leadership to {leader}"))
 
-    def _look(self) -> View:
+    def _probe_again(self) -> View:
         return probe_again(self._target, self._listener, self._policy)

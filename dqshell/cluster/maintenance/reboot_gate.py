@@ -76,7 +76,7 @@ def _wait_for_heartbeats(admin: ClusterAdmin, node: Member) -> None:
 
 def _objections(admin: ClusterAdmin, node: Member) -> Iterator[str]:
     members = admin.known_members()
-    doubts = perhaps_shutting_down(members)
+    shutting_down = perhaps_shutting_down(members)
     states = {one.address: one.application_state for one in admin.view.nodes}
     application = admin.view.application
     if application is not None and application.has_member_states and not any(states.values()):
@@ -89,8 +89,8 @@ def _objections(admin: ClusterAdmin, node: Member) -> Iterator[str]:
             yield other.absence
         elif other.drained:
             yield f"{other.address} was {other.marker or 'drained on this machine, and not undrained'}"
-        elif other.address in doubts:
-            yield doubts[other.address]
+        elif other.address in shutting_down:
+            yield shutting_down[other.address]
         elif state is not None and state.is_offline:
             yield f"the application counts {other.address} as offline"
         elif state is not None and state.absence:

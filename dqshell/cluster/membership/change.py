@@ -147,7 +147,7 @@ class _StepRunner:
         """Try a test write in place of a withheld check, if the voter does not answer. Raises Refused if it fails."""
         if node.answers or self._force or not self._approval.plan.takes_vote_of(node):
             return
-        if databases := databases_to_await(self._look(), self._target.network, self._policy):
+        if databases := databases_to_await(self._probe_again(), self._target.network, self._policy):
             check_writes_without(node.address, databases[0], self._target, self._listener)
 
     def _free_from_leadership(self, step: AssignStep) -> None:
@@ -155,7 +155,7 @@ class _StepRunner:
 
         The plan contains a step for that, unless the node became the leader after the plan was made.
         """
-        view = self._look()
+        view = self._probe_again()
         next_leader = best_leader(self._policy.members(view), {step.id})
         if view.leader is not None and view.leader.id == step.id and next_leader is not None:
             first = TransferStep(next_leader.id, next_leader.address, step.id)
@@ -166,7 +166,7 @@ class _StepRunner:
 
     def _move_leadership(self, step: TransferStep) -> str:
         """Move the leadership, if the node still has it. Returns the address of the leader afterwards."""
-        view = self._look()
+        view = self._probe_again()
         assert view.leader is not None
         if view.leader.id != step.source:
             return view.leader.address
@@ -212,5 +212,5 @@ class _StepRunner:
         transfer.move(transfer.plan(view, old), self._target, self._listener, anywhere=False, policy=self._policy)
         raise error.amended(detail=f"{old} leads again")
 
-    def _look(self) -> View:
+    def _probe_again(self) -> View:
         return probe_again(self._target, self._listener, self._policy)

@@ -123,7 +123,7 @@ class ClusterAdmin:
 
     def known_members(self) -> list[Member]:
         """The members of the latest view."""
-        members = drain_records.marked(self.policy.members(self.view))
+        members = drain_records.with_recorded_drains(self.policy.members(self.view))
         return [self._with_marker(member, members) for member in members]
 
     def _with_marker(self, member: Member, members: Sequence[Member]) -> Member:

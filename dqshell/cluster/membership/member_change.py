@@ -90,26 +90,26 @@ class MemberChange:
         self._poller = ClusterPoller(target, listener, awaited)
         self._accepted = False
         self._has_retried = False
-        self._doubt: OutcomeUnknown | None = None
+        self._unknown_outcome: OutcomeUnknown | None = None
         self._cause: Error | None = None  # the error of the last request
-        self._outdated = ""  # the leader's address, if most voters list other members than it does
+        self._outdated_leader = ""  # the leader's address, if most voters list other members than it does
         self._if_it_hangs = ""  # the advice for a request that may still happen, if a cause is likely
 
     def carry_out(self) -> None:
         try:
-            view = self._look()
+            view = self._probe_with_leader()
             self._if_it_hangs = _about_the_disks(self._step, view)
             while not self._is_applied(view):
                 self._request_if_needed(view)
                 has_time = self._poller.countdown.keep_waiting(f"waiting to {self._step}")
-                view = self._look()
+                view = self._probe_with_leader()
                 if not has_time and not self._is_applied(view):
                     raise self._timed_out(view)
         except Cancelled:
             kind = Abandoned if self._may_happen else Interrupted
             raise kind(f"interrupted: {self._step}; {self._progress()}", advice="Check the nodes.") from None
         self._listener.waiting("")
-        if self._doubt:
+        if self._unknown_outcome:
             self._listener.notice(f"it took effect: {self._step}")
 
     def _request_if_needed(self, view: View) -> None:
@@ -118,8 +118,8 @@ class MemberChange:
         # appendFollowerCb). So the present leader's list decides whether to send it again.
         is_taken = self._accepted and self._step.is_done(roles_of(view.leader.members))
         # A change is applied to the leader's own list. So it would undo an earlier one that is missing there.
-        self._outdated = "" if _is_shared(view, self._step.id) else view.leader.address
-        if not is_taken and not self._outdated:
+        self._outdated_leader = "" if _majority_shares_list(view, self._step.id) else view.leader.address
+        if not is_taken and not self._outdated_leader:
             self._check_safety(view)
             self._request(view)
 
@@ -127,9 +127,9 @@ class MemberChange:
     def _may_happen(self) -> bool:
         """Whether a request may take effect later. The members cannot deny it: until another change succeeds, the next
         leader may still have the request in its log."""
-        return self._accepted or self._doubt is not None
+        return self._accepted or self._unknown_outcome is not None
 
-    def _look(self) -> View:
+    def _probe_with_leader(self) -> View:
         try:
             return self._poller.probe_with_leader()
         except NoLeader as error:
@@ -159,7 +159,7 @@ class MemberChange:
         """Send the request to the leader, and note the answer."""
         assert view.leader is not None
         address = view.leader.address
-        if self._doubt and not self._has_retried:
+        if self._unknown_outcome and not self._has_retried:
             self._has_retried = True
             self._listener.notice(f"no effect so far, retrying: {self._step}")
         try:
@@ -185,7 +185,7 @@ class MemberChange:
             raise Abandoned(message, advice="Check the nodes: it may have.") from None
         _log.info("%s has accepted the change", connection.address)
         self._accepted = True
-        self._doubt = self._cause = None
+        self._unknown_outcome = self._cause = None
 
     def _note_failure(self, error: DatabaseError, leader: Node) -> None:
         """Raise if the leader has refused the step for good. Otherwise it will be looked for, and sent again."""
@@ -193,10 +193,10 @@ class MemberChange:
         self._cause = error
         if not self._is_refusal(error, leader):
             if isinstance(error, OutcomeUnknown):
-                self._doubt = error
+                self._unknown_outcome = error
                 self._listener.notice(f"{leader.address}: {error.message}; checking whether the change took effect")
             return
-        if self._is_applied(self._look()):
+        if self._is_applied(self._probe_with_leader()):
             return  # an earlier request, or somebody else, has done it
         if self._may_happen:
             raise self._unknown(f"another attempt failed: {leader.address}: {error.message}") from None
@@ -213,8 +213,8 @@ class MemberChange:
         assert view.leader is not None
         after = f"after {self._poller.countdown.elapsed:.0f} s"
         what = f"not done {after}: {self._step}" if self._is_first else f"a step has timed out {after}"
-        kind = type(self._doubt) if self._doubt else TimedOut
-        is_only_late = isinstance(self._doubt, NoAnswer) and not self._accepted
+        kind = type(self._unknown_outcome) if self._unknown_outcome else TimedOut
+        is_only_late = isinstance(self._unknown_outcome, NoAnswer) and not self._accepted
         progress = "it may still happen" if is_only_late else self._progress()
         return kind(f"{what}; {progress}", advice=self._advice_after_timeout(view.leader.address))
 
@@ -226,7 +226,7 @@ class MemberChange:
         else:
             wait = f"{_WAIT}, or transfer the leadership if there is another voter."
             depose = "transfer the leadership to another voter"
-        if self._outdated:
+        if self._outdated_leader:
             nodes = shell_command("dqshell", "nodes")
             return f"If `{nodes}` keeps showing different lists, {depose}. Then try again."
         if self._may_happen and isinstance(self._step, AssignStep) and self._step.role == VOTER:
@@ -255,20 +255,20 @@ class MemberChange:
 
     def _unknown(self, why: str, advice: str = "Check the nodes.") -> OutcomeUnknown:
         """The error if we give up although the step may still happen."""
-        kind = type(self._doubt) if self._doubt else OutcomeUnknown
+        kind = type(self._unknown_outcome) if self._unknown_outcome else OutcomeUnknown
         return kind(f"{self._step}: {self._progress()}; {why}", advice=self._if_it_hangs or advice)
 
     def _progress(self) -> str:
         if self._accepted:
             return "the leader had accepted it"
-        if self._doubt:
-            return f"{self._doubt.message}, and it may still happen"
+        if self._unknown_outcome:
+            return f"{self._unknown_outcome.message}, and it may still happen"
         if isinstance(self._cause, MembershipChanging):
             return "another change is under way, and this one has not begun"
         if self._cause is not None:
             return f"it was not done: {self._cause.message}"
-        if self._outdated:
-            return f"it was not sent, because most voters list other members than {self._outdated}, which leads"
+        if self._outdated_leader:
+            return f"it was not sent, because most voters list other members than {self._outdated_leader}, which leads"
         return "it was not sent"
 
 
@@ -289,7 +289,7 @@ def _send(connection: Connection, step: AssignStep | AddStep, timeout: float) ->
         connection.assign(step.id, step.role, timeout)
 
 
-def _is_shared(view: View, id: int) -> bool:
+def _majority_shares_list(view: View, id: int) -> bool:
     """Whether a majority of the voters list the same members as the leader, ignoring the one with this id."""
     assert view.leader is not None
     roles = roles_of(view.leader.members) | {id: None}

@@ -153,7 +153,7 @@ def forget(node: Member) -> None:
             record.forget()
 
 
-def marked(members: Sequence[Member]) -> list[Member]:
+def with_recorded_drains(members: Sequence[Member]) -> list[Member]:
     """The members, with those drained that this machine has recorded so, unless their role has changed since.
 
     A restarted node has lost the drain marker, which other machines rely on.

@@ -27,16 +27,16 @@ def known_databases(view: View, network: Network, policy: Policy) -> list[str]:
 
 def all_known_databases(view: View, network: Network, policy: Policy) -> list[str]:
     """The same, but the one in the settings does not hide the others."""
-    return list(dict.fromkeys([*known_databases(view, network, policy), *_vouched_for(view, network, policy)]))
+    return list(dict.fromkeys([*known_databases(view, network, policy), *_surely_existing(view, network, policy)]))
 
 
 def _look_up(view: View, network: Network, policy: Policy) -> list[str]:
     if not policy.database:
-        return _vouched_for(view, network, policy) or _from_before_the_growth(view, network, policy)
+        return _surely_existing(view, network, policy) or _used_while_single_node(view, network, policy)
     return [policy.database] if _is_found(policy.database, view, network, policy) else []
 
 
-def _from_before_the_growth(view: View, network: Network, policy: Policy) -> list[str]:
+def _used_while_single_node(view: View, network: Network, policy: Policy) -> list[str]:
     """The databases that were used when the first node was alone, if they are still there."""
     assert view.leader is not None
     names = [] if policy.databases is None else policy.databases.perhaps_there(view.leader.members)
@@ -52,7 +52,7 @@ def _is_found(database: str, view: View, network: Network, policy: Policy) -> bo
         return False
 
 
-def _vouched_for(view: View, network: Network, policy: Policy) -> list[str]:
+def _surely_existing(view: View, network: Network, policy: Policy) -> list[str]:
     assert view.leader is not None
     names = [] if policy.databases is None else policy.databases.surely_there(view.leader.members)
     application = network.application
@@ -73,7 +73,7 @@ def _is_known(database: str, view: View, network: Network, policy: Policy) -> bo
     application = network.application
     if application is not None and application.home and database == application.database:
         return True  # the servers come from its own files
-    return database in (policy.existing or ()) or database in _vouched_for(view, network, policy)
+    return database in (policy.existing or ()) or database in _surely_existing(view, network, policy)
 
 
 def is_there(database: str, view: View, network: Network, policy: Policy, is_asked_for: bool = True) -> bool:

@@ -20,14 +20,14 @@ _POLL_SECONDS = 0.1
 
 def probe_again(target: Target, listener: Listener, policy: Policy) -> View:
     """The cluster, with a confirmed leader. Raises ApprovalLapsed if `policy.approval` no longer holds; NoLeader."""
-    view = _look(target, listener, policy)
+    view = _probe_with_leader(target, listener, policy)
     approval = policy.approval
     if approval is None:
         return view
     # Of two drains at the same time, the later one stops. Its marker must not stop the earlier one, too.
     deadline = Deadline(_WITHDRAWAL_SECONDS)
     while approval.meets_another_drain(view) and deadline.pause(_POLL_SECONDS):
-        view = _look(target, listener, policy)
+        view = _probe_with_leader(target, listener, policy)
     approval.check(view)
     return view
 
@@ -35,12 +35,12 @@ def probe_again(target: Target, listener: Listener, policy: Policy) -> View:
 def probe_after_answer(approval: Approval, target: Target, listener: Listener, policy: Policy) -> View:
     """The cluster, however long the question has waited. Raises ApprovalLapsed, NoLeader."""
     everyone = target.reached_through([*(member.address for member in approval.plan.before), *target.addresses])
-    view = _look(everyone, listener, policy)
+    view = _probe_with_leader(everyone, listener, policy)
     approval.check(view)
     return view
 
 
-def _look(target: Target, listener: Listener, policy: Policy) -> View:
+def _probe_with_leader(target: Target, listener: Listener, policy: Policy) -> View:
     """Raises ApprovalLapsed if only another cluster answers, and NoLeader."""
     poller = ClusterPoller(target, listener, policy.awaited)
     try:

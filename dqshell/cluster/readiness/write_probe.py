@@ -35,16 +35,16 @@ def prove_write(
         return 0.0, f"no write to {database!r} was tried: there is no leader"
     leader = view.leader.address if view.leader else target.addresses[0]
     begun = clock.monotonic()
-    kind = KINDS[0]
+    release = KINDS[0]
     problem = ""
     try:
         with target.network.connect(leader) as connection:
-            kind = identify(connection)
+            release = identify(connection)
         if view.leader and not is_there(database, view, target.network, Policy(databases=known)):
             others = which_databases(known.names(view.leader.members), database)
             advice = f"On {leader}, which leads, it is missing or empty. {others}"
-            if doubt := next(about_lone_first_node(view), None):
-                advice = str(doubt)
+            if caveat := next(about_lone_first_node(view), None):
+                advice = str(caveat)
             raise Refused(f"there is no database {database!r}", advice=advice)
         to_check = None if view.leader else known  # the session checks the name when it has found a leader
         with target.session(database, listener, readonly=readonly, create=False, databases=to_check) as session:
@@ -53,7 +53,7 @@ def prove_write(
         _log.info("the test write to %r has succeeded", database)
     except Busy:
         _log.info("the test write to %r has failed: the database is locked", database)
-        problem = _about_the_lock(database, clock.monotonic() - begun, leader, kind, view)
+        problem = _about_the_lock(database, clock.monotonic() - begun, leader, release, view)
     except NoLeader as error:
         _log.info("no test write to %r was tried: there is no leader", database)
         problem = f"no write to {database!r} was tried: {error.message}"
@@ -98,24 +98,24 @@ def _write_nothing(session: Session, target: Target) -> None:
         session.run(f"PRAGMA user_version = {version!r}")
 
 
-def _about_the_lock(database: str, seconds: float, leader: str, kind: Releases, view: View) -> str:
+def _about_the_lock(database: str, seconds: float, leader: str, release: Releases, view: View) -> str:
     problem = f"a transaction has blocked all writes to {database!r} for {seconds:.0f} s"
     if len(view.voters) == 1:
         return f"{problem}. End it. If its client is gone, restart {leader}"
     followers = [node.address for node in view.voters if node.is_online and node.address != leader]
     if len(followers) >= view.quorum or not followers:
-        return problem + _how_to_end_it(leader, kind, may_restart=True)
+        return problem + _how_to_end_it(leader, release, may_restart=True)
     # Each of them is needed for a commit, and a restart of the leader would stop the cluster.
     return (
         f"{problem}. Its client may be keeping it open, or its commit may be waiting for a voter that cannot store it. "
         f"First {run_health_on(followers)}, and mend what it finds. The rest applies only if it finds no fault there"
-        f"{_how_to_end_it(leader, kind, may_restart=False)}"
+        f"{_how_to_end_it(leader, release, may_restart=False)}"
     )
 
 
-def _how_to_end_it(leader: str, kind: Releases, may_restart: bool) -> str:
+def _how_to_end_it(leader: str, release: Releases, may_restart: bool) -> str:
     """The sentences that follow the problem, with its full stop, and without their last one."""
-    if kind.may(KEEPS_TRANSACTIONS):
+    if release.may(KEEPS_TRANSACTIONS):
         when = "" if may_restart else " once the cluster tolerates a failure"
         return (
             f". It may hide rows that are committed. End it, or restart {leader}{when}. Do not transfer the "
@@ -123,7 +123,7 @@ def _how_to_end_it(leader: str, kind: Releases, may_restart: bool) -> str:
         )
     transfer = shell_command("dqshell", "transfer", "--away-from", leader)  # harmless if it is run a second time
     advice = f". End it, or transfer the leadership: that rolls it back. For that, run `{transfer}`"
-    if kind.may(HANGS_ON_CUT_RESULTS):
+    if release.may(HANGS_ON_CUT_RESULTS):
         when = "" if may_restart else "once the cluster tolerates a failure, and "
         advice += f". If its client is gone, restart {leader} {when}before it leads again"
     return advice

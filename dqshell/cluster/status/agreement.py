@@ -11,7 +11,7 @@ from ...driver.routing.advice.finding import Fact, Finding
 from ...driver.routing.advice.next_steps import choose
 from ...driver.routing.cluster_identity import distinctive, keys
 from ...system.shell_command import remote_command, shell_command
-from .node import Node, View, leads_its_own
+from .node import Node, View, has_own_majority
 
 
 def about(node: Node, predicate: str, step: str = "", fact: Fact = Fact.FAULT) -> Finding:
@@ -25,7 +25,7 @@ def leaders(view: View) -> list[Node]:
     If there are several, each leads its own cluster: a node names only one leader, and any two majorities of one
     cluster have a node in common. So a deposed leader that does not know it yet is not included.
     """
-    return [node for node in view.nodes if leads_its_own(node, view.nodes)]
+    return [node for node in view.nodes if has_own_majority(node, view.nodes)]
 
 
 def several_clusters(view: View) -> str:
@@ -134,9 +134,9 @@ def _why_it_is_no_member(node: Node, authority: Node, view: View) -> Finding | N
     if not view.leader_is_confirmed or several_clusters(view):
         return None  # its list may be the right one
     text, step = "thinks it is a member, but was removed", "stop it, and move its data aside"
-    if doubt := doubt_about_leader(view):
+    if caveat := doubt_about_leader(view):
         text = f"thinks it is a member, but {authority.address} does not list it"
-        step = f"Perhaps it was removed. {doubt} Otherwise, stop {node.address}, and move its data aside"
+        step = f"Perhaps it was removed. {caveat} Otherwise, stop {node.address}, and move its data aside"
     if view.application is not None and view.application.takes_in_again:
         remove = view.application.how_to_remove(view.names().get(node.address, ""), node.address, is_lost=False)
         text = f"was removed, but {view.application.title} will add it again"

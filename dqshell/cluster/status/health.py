@@ -68,8 +68,8 @@ class Health:
         self._lone_voters = [node.address for node in view.nodes if node.would_lead_alone]
         self._drains = list(_about_drained_members(view))
         # These findings contradict a summary that says "works", so `line` never leaves them out.
-        doubts = [write_problem, *(finding.text for finding in about_lone_first_node(view))]
-        self._doubts = doubts if self.is_confirmed else []
+        caveats = [write_problem, *(finding.text for finding in about_lone_first_node(view))]
+        self._caveats = caveats if self.is_confirmed else []
 
         found = HealthFindings(list(_problems(view, max_latency, leaderless)), list(_warnings(view, listed)))
         for node in view.nodes:
@@ -172,10 +172,10 @@ class Health:
         if self._problems:
             problems = [one.text if one.fact is Fact.ABSENT else str(one) for one in self._problems]
             parts.append(first_of(problems, may_wrap))
-            parts += [first_of([one.text], may_wrap) for one in self._problems[1:] if one.text in self._doubts]
+            parts += [first_of([one.text], may_wrap) for one in self._problems[1:] if one.text in self._caveats]
             if len(problems) > 1:
                 parts += [f"{address} must be restarted" for address in self._to_restart]
-            warnings = [warning for warning in warnings if warning.text in self._doubts]
+            warnings = [warning for warning in warnings if warning.text in self._caveats]
         if warnings:
             parts.append(f"warning: {first_of(list(map(str, warnings)), may_wrap)}")
         return "; ".join(parts)

@@ -66,7 +66,7 @@ def probe_all_nodes(listener: Listener, target: Target, *, needs_members: bool =
     Raises NoLeader if no node tells who the members are. A caller that reports this itself turns `needs_members` off.
     """
     wait_rule = once_led(target.network.brief(_SHARE_OF_TIMEOUT * target.network.timeout))
-    view = _look(target, listener, wait_rule, with_releases=True)
+    view = _probe(target, listener, wait_rule, with_releases=True)
     if needs_members and view.authority is None:
         raise NoLeader(view.no_members, view.report(), advice_without_leader(view.outage()))
     return view
@@ -74,7 +74,7 @@ def probe_all_nodes(listener: Listener, target: Target, *, needs_members: bool =
 
 def probe_answering_nodes(target: Target) -> View:
     """The cluster, for a caller that needs no silent node. Those get only a moment once the leader is known."""
-    return _look(target, Listener(), once_led(_BRIEF_STEP_SECONDS))
+    return _probe(target, Listener(), once_led(_BRIEF_STEP_SECONDS))
 
 
 def probe_majority(listener: Listener, target: Target) -> Leadership:
@@ -82,14 +82,14 @@ def probe_majority(listener: Listener, target: Target) -> Leadership:
     timeout = target.network.brief(_BRIEF_STEP_SECONDS)
     if timeout > _BRIEF_STEP_SECONDS and remembered_cluster(target.network, target.cluster):
         # The remembered members are asked only when the named ones have failed, which must not take that long.
-        view = _look(target, listener, once_led(), _BRIEF_STEP_SECONDS)
+        view = _probe(target, listener, once_led(), _BRIEF_STEP_SECONDS)
         if view.leader_is_confirmed:
             return Leadership(view)
         target = target.reached_through(target.cluster.addresses)
-    return Leadership(_look(target, listener, once_led(), timeout))
+    return Leadership(_probe(target, listener, once_led(), timeout))
 
 
-def _look(
+def _probe(
     target: Target, listener: Listener, wait_rule: WaitRule, timeout: float | None = None, with_releases: bool = False
 ) -> View:
     addresses, network, cluster = target.addresses, target.network, target.cluster
@@ -118,7 +118,7 @@ def unconfirmed(leader: Node) -> str:
 
 def find_node(listener: Listener, target: Target, wanted: str, *, lenient: bool = False) -> Node:
     """The node with this name, without waiting for others. See View.find for `lenient`, and for what is raised."""
-    view = _look(target, listener, once_heard(wanted, lenient))
+    view = _probe(target, listener, once_heard(wanted, lenient))
     return view.find(wanted, lenient=lenient)
 
 

@@ -413,7 +413,7 @@ def moved_leader(leader: Node) -> ServerInfo | None:
     return own if own is not None and own.address != leader.address else None
 
 
-def mistaken(node: Node, member: ServerInfo, leader: Node | None, nodes: Sequence[Node]) -> str:
+def why_replaced(node: Node, member: ServerInfo, leader: Node | None, nodes: Sequence[Node]) -> str:
     """Why `node`, one of `nodes`, is not the `member` at whose address it answers; "" if it seems to be."""
     if node is leader:
         return ""
@@ -423,16 +423,16 @@ def mistaken(node: Node, member: ServerInfo, leader: Node | None, nodes: Sequenc
     other = next((own.id for own in node.members if own.address == node.address and own.id != member.id), None)
     if other is not None and member.role != SPARE:
         return f"another node runs at its address, with the id {other:x}"
-    if (leader is not None or node.is_stranger) and leads_its_own(node, nodes):
+    if (leader is not None or node.is_stranger) and has_own_majority(node, nodes):
         return "it leads a cluster of its own"
-    if node.stands_alone and member.role != SPARE and leader is not None and leads_its_own(leader, nodes):
+    if node.stands_alone and member.role != SPARE and leader is not None and has_own_majority(leader, nodes):
         return ALONE  # it follows for now, but needs no vote to lead as soon as the leader fails
     if node.is_stranger and node.named_leader:  # without a leader, its list may only be old
         return f"it {about_stranger(node.members, has_leader=True)}"
     return ""
 
 
-def leads_its_own(node: Node, nodes: Sequence[Node]) -> bool:
+def has_own_majority(node: Node, nodes: Sequence[Node]) -> bool:
     """Whether a majority of the voters that `node` lists names it as the leader, by the answers of `nodes`."""
     if not node.claims_to_lead:
         return False

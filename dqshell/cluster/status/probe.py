@@ -23,7 +23,7 @@ from ...wire.messages import Cluster, Describe, ServerInfo
 from .drain_marker import marker_in
 from .kept_connections import borrow
 from .naming import SELF
-from .node import Node, View, find_member, leads_its_own, mistaken, moved_leader
+from .node import Node, View, find_member, has_own_majority, moved_leader, why_replaced
 
 # Nodes that have delayed a command, by address, with the reason. They are still asked in the background, but
 # nothing waits for them until they answer.
@@ -204,12 +204,12 @@ class _Round:
         for address in addresses:
             self._ask(address)
         while self._pending and not self._is_over():
-            question = self._next_answer()
-            while question is not None:  # the wait rule is to see all answers that have arrived
-                self._note_answer(question)
-                question = self._done.take()
-        for question in self._pending.values():
-            self._give_up_on(question)
+            probe = self._next_answer()
+            while probe is not None:  # the wait rule is to see all answers that have arrived
+                self._note_answer(probe)
+                probe = self._done.take()
+        for probe in self._pending.values():
+            self._give_up_on(probe)
         self._pending = {}
 
     def _next_answer(self) -> NodeProbe | None:
@@ -218,12 +218,12 @@ class _Round:
         So while the answers do not suffice, the other nodes are asked again.
         """
         asks_again = self._network.is_timeout_given and self._deadline is None
-        question: NodeProbe | None = self._done.take(_ASK_AGAIN_SECONDS if asks_again else self._time_left())
-        if question is None and asks_again:
+        probe: NodeProbe | None = self._done.take(_ASK_AGAIN_SECONDS if asks_again else self._time_left())
+        if probe is None and asks_again:
             for address in {node.address for node in self._heard if node.is_online} - self._asked_again:
                 self._asked_again.add(address)
                 NodeProbe(address, self._network, self._timeout, self._done, self._with_releases)
-        return question
+        return probe
 
     def _ask(self, address: str) -> None:
         if address in self._nodes:
@@ -238,22 +238,22 @@ class _Round:
         """The error of a node that has delayed us before, unless it has answered in the background since."""
         if address not in self._silence:
             return None
-        error, question = self._silence[address]
-        if question.seconds is None:
+        error, probe = self._silence[address]
+        if probe.seconds is None:
             return error
-        if question.node.error is None:
+        if probe.node.error is None:
             del self._silence[address]
             return None
-        self._silence[address] = question.node.error, NodeProbe(address, self._network, self._timeout, Inbox())
-        return question.node.error
+        self._silence[address] = probe.node.error, NodeProbe(address, self._network, self._timeout, Inbox())
+        return probe.node.error
 
-    def _note_answer(self, question: NodeProbe) -> None:
-        node = question.node
+    def _note_answer(self, probe: NodeProbe) -> None:
+        node = probe.node
         self._pending.pop(node.address, None)
         self._asked_again.discard(node.address)
         self._nodes[node.address] = node
-        if node.error is not None and (question.seconds or 0.0) > _SLOW_FAILURE_SECONDS:
-            self._silence[node.address] = node.error, question
+        if node.error is not None and (probe.seconds or 0.0) > _SLOW_FAILURE_SECONDS:
+            self._silence[node.address] = node.error, probe
         self._census.add(node.address, node.members, has_leader=bool(node.named_leader))
         self._follow_lists()
 
@@ -271,7 +271,7 @@ class _Round:
     def _is_over(self) -> bool:
         """Whether the answers suffice, and the other nodes have had the time that the wait rule gives them."""
         if self._wait_rule is not None:
-            more = self._wait_rule(self._heard, [question.node for question in self._pending.values()])
+            more = self._wait_rule(self._heard, [probe.node for probe in self._pending.values()])
             if more is not None and (self._deadline is None or more < self._deadline.left):
                 self._deadline = Deadline(more)
         return self._time_left() <= 0
@@ -281,10 +281,10 @@ class _Round:
             return 60.0  # any time will do, because each question ends by its own timeout
         return self._deadline.left
 
-    def _give_up_on(self, question: NodeProbe) -> None:
-        address = question.node.address
-        error = NotAwaited(f"no answer within {clock.monotonic() - question.begun:.1f} s", node=address)
-        self._silence[address] = error, question
+    def _give_up_on(self, probe: NodeProbe) -> None:
+        address = probe.node.address
+        error = NotAwaited(f"no answer within {clock.monotonic() - probe.begun:.1f} s", node=address)
+        self._silence[address] = error, probe
         self._nodes[address] = Node(address, error=error)  # a late answer changes only the question's node
 
 
@@ -296,7 +296,7 @@ def once_led(more: float = 0.0) -> WaitRule:
 
     def wait_rule(heard: Sequence[Node], waiting: Sequence[Node]) -> float | None:
         leader = leader_of(heard)
-        return more if leader is not None and leads_its_own(leader, heard) else None
+        return more if leader is not None and has_own_majority(leader, heard) else None
 
     return wait_rule
 
@@ -341,7 +341,7 @@ def _merged(nodes: Sequence[Node], known: Sequence[ServerInfo]) -> View:
             node = leader
         node.id, node.role = member.id, member.role
         node.is_leader = node is leader
-        if node.is_online and (why := mistaken(node, member, leader, nodes)):
+        if node.is_online and (why := why_replaced(node, member, leader, nodes)):
             node.error = NodeUnreachable(why, node=node.address)
             node.is_replaced = True
         merged.append(node)

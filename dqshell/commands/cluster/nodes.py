@@ -93,33 +93,34 @@ def leader(call: Call, *, id: bool, expected: str | None, fresh: bool, wait: flo
     """
     console, target = call.console, call.target
     patient = wait is not None
-    view = probe_majority(console, target)
-    if (fresh or call.must_be_fresh or expected is not None) and not view.leader_is_confirmed:
+    leadership = probe_majority(console, target)
+    if (fresh or call.must_be_fresh or expected is not None) and not leadership.leader_is_confirmed:
         from ...cluster.status.waiting import wait_for_confirmed_leader
 
         try:
-            view = Leadership(wait_for_confirmed_leader(target, console, patient))
+            leadership = Leadership(wait_for_confirmed_leader(target, console, patient))
         except NoLeader as error:
-            if expected is None or call.at_prompt or not view.has_members:  # a wrong address must not pass in silence
+            # If no node lists any members, the address may be wrong, which the exit code alone would not show.
+            if expected is None or call.at_prompt or not leadership.has_members:
                 raise
             console.detail(error.message)
             return error.exit_code
     if expected is not None:
-        if view.leads(expected):
+        if leadership.leads(expected):
             return ExitCode.OK
         if call.at_prompt:  # nobody sees an exit code there
             raise Error(f"{expected} is not the leader")
         return ExitCode.FAILED
-    if view.leader is None and target.wait:
+    if leadership.leader is None and target.wait:
         with connect_to_leader(console, target, patient) as connection:
             found = connection.server
         assert found is not None
         return _leader_result(found.address, found.id, None, id)
-    if view.leader is None:
-        raise view.no_leader()
-    if not view.leader_is_confirmed:
-        console.notice(unconfirmed(view.leader))
-    return _leader_result(view.leader.address, view.leader.id, view.leader_is_confirmed, id)
+    if leadership.leader is None:
+        raise leadership.no_leader()
+    if not leadership.leader_is_confirmed:
+        console.notice(unconfirmed(leadership.leader))
+    return _leader_result(leadership.leader.address, leadership.leader.id, leadership.leader_is_confirmed, id)
 
 
 def _leader_result(address: str, id: int | None, is_confirmed: bool | None, shows_id: bool) -> CommandResult:
@@ -226,21 +227,21 @@ def health(
         call.values["format"] = None  # it is no format for other results
     elif cluster_label is not None:
         raise ConfigurationError("--cluster-label is only for -f prometheus")
-    request = health_check.HealthOptions(
+    options = health_check.HealthOptions(
         prove=prove, max_latency=max_latency, directory=directory, until_green=until_green
     )
     # Finding out why a node is down reads all of its data, which is too much for a probe that runs every minute.
-    request.is_probe = format == _PROMETHEUS or quiet
-    request.has_advice = format != _PROMETHEUS
+    options.is_verdict_only = format == _PROMETHEUS or quiet
+    options.has_advice = format != _PROMETHEUS
     if write:
-        request.write_to = database or call.database
-        if not request.write_to:
+        options.write_to = database or call.database
+        if not options.write_to:
             advice = f"Run:\n  {shell_command('dqshell', 'health', '--write', 'DATABASE')}\n{call.which_databases()}"
             raise ConfigurationError("--write needs a database that exists", advice=advice)
-        request.watches_log = format != _PROMETHEUS and (call.has_format or not quiet)  # only where it is shown
-        request.log_wait = wait
+        options.watches_log = format != _PROMETHEUS and (call.has_format or not quiet)  # only where it is shown
+        options.log_wait = wait
     else:
-        request.application_database = database
+        options.application_database = database
     if prove and call.readonly:
         raise Refused("--prove refused: it moves the leadership, and this session is read-only")
     try:
@@ -248,7 +249,7 @@ def health(
     except ConfigurationError as error:
         raise local_causes.with_local_causes(error, call, directory) from None
 
-    checked = health_check.check(call, target, request)
+    checked = health_check.check(call, target, options)
     exit_code = checked.exit_code(require_leader)
     if format == _PROMETHEUS:
         from ...monitoring.metrics import show_metrics

@@ -54,7 +54,7 @@ class Restart:
     def begin(self, command: str) -> None:
         """Note that the restart may be asked for from now on. Raises Refused if it could not be recognised."""
         turn = self._turn
-        if self._watch.look() is not Sighting.UNCHANGED:
+        if self._watch.poll() is not Sighting.UNCHANGED:
             raise Refused(
                 f"{turn.address} does not show its drain marker, so a restart could not be recognised",
                 advice="Check that it runs, and that no program sets its weight.",
@@ -85,7 +85,7 @@ class Restart:
         deadline = Deadline(seconds)
         while True:
             pid = self._running_command()
-            self._look()
+            self._update_sighting()
             if self.sighting is Sighting.RESTARTED and pid is None:
                 break
             self._give_up_if_failed()
@@ -101,9 +101,9 @@ class Restart:
             clock.sleep(_POLL_SECONDS)
         self._listener.waiting("")
 
-    def _look(self) -> None:
+    def _update_sighting(self) -> None:
         if self.sighting is not Sighting.RESTARTED:
-            self.sighting = self._watch.look()
+            self.sighting = self._watch.poll()
             if self.sighting is not Sighting.RESTARTED:
                 return
             self._turn.phase = TurnPhase.RETURNING

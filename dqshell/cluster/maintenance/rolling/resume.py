@@ -30,7 +30,7 @@ from ...status.quorum import Member
 from . import state as states
 from .command import running_pid
 from .options import RollingOptions
-from .state import AGENT, RunState, Turn, TurnPhase, why_not_go_on
+from .state import AGENT, RunState, Turn, TurnPhase, why_start_over
 
 _MAX_QUORUM_CHECK_AGE_SECONDS = 600.0  # seconds for which the earlier run's quorum checks count
 
@@ -54,7 +54,7 @@ def resume(
     if earlier is None:
         return state
     age = time() - earlier.updated
-    obstacle = why_not_go_on(earlier, state.named, members)
+    obstacle = why_start_over(earlier, state.named, members)
     goes_on = not start_over and not obstacle
     addresses = {one.address for one in members}
     if goes_on:

@@ -120,7 +120,7 @@ class RollingRestart:
             self._ask_for(restart, report)
             self._bring_back(restart, turn, report)
         report.seconds = round(clock.monotonic() - begun, 1)
-        self._count(turn, report)
+        self._end_turn(turn, report)
 
     def _finish_turn(self, turn: Turn) -> None:
         """Go on with a node whose restart an earlier run has asked for."""
@@ -129,7 +129,7 @@ class RollingRestart:
             self._announce(report, "its restart was asked for earlier, and is not repeated; waiting for it")
         with self._restart(turn, report) as restart:
             self._bring_back(restart, turn, report)
-        self._count(turn, report)
+        self._end_turn(turn, report)
 
     def _drain(self, node: Member, plan: Plan, report: NodeReport) -> Turn:
         state = self._state
@@ -190,7 +190,7 @@ class RollingRestart:
             self._state.leader = back.plan.next_leaders[-1]
         self._announce(report, "is back, but may still be catching up" if back.may_lag else "is back in service")
 
-    def _count(self, turn: Turn, report: NodeReport) -> None:
+    def _end_turn(self, turn: Turn, report: NodeReport) -> None:
         """End the turn. If the user stops the run because the command has failed, the node is not done."""
         state = self._state
         state.turn = None
@@ -264,7 +264,7 @@ class RollingRestart:
         finally:
             target.wait = usual
 
-    def _look_at(self, node: Member) -> tuple[Members, Member]:
+    def _probe_until_it_answers(self, node: Member) -> tuple[Members, Member]:
         """A look in which the node answers. Any other would not show its marker, which would then stay."""
         for _ in range(_MAX_MISSED_PROBES):
             _, members = self._admin.members()
@@ -275,7 +275,7 @@ class RollingRestart:
         raise Refused(f"{node.address} answers only now and then, so it stays drained", advice="Look at its log.")
 
     def _plan_undrain(self, node: Member, turn: Turn) -> Undrain:
-        members, node = self._look_at(node)
+        members, node = self._probe_until_it_answers(node)
         if node.marker not in (None, DrainMarker(turn.marker)):
             raise Refused(f"{node.address} was {node.marker}", advice="Wait until that maintenance has ended.")
         back = Undrain(members, node, drain_records.find(node, members), self._roles_before, has_restarted=True)
@@ -296,10 +296,10 @@ class RollingRestart:
         """All nodes are done, so a failure here is none of the rolling restart."""
         try:
             # One look may be delayed, and make a near node seem distant.
-            looks = [self._admin.members()[1] for _ in range(3)]
-            steps = [transfer_to_best(members) for members in looks]
+            samples = [self._admin.members()[1] for _ in range(3)]
+            steps = [transfer_to_best(members) for members in samples]
             if steps[-1] is not None and None not in steps:
-                self._admin.perform(Plan(looks[-1], [steps[-1]]))
+                self._admin.perform(Plan(samples[-1], [steps[-1]]))
         except Error as error:
             self._admin.listener.warning(f"the leadership may not be on the best voter: {error.message}")
 

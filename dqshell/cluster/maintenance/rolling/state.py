@@ -208,7 +208,7 @@ def _addresses(members: Sequence[Member]) -> dict[int, str]:
     return {member.id: member.address for member in members}
 
 
-def why_not_go_on(earlier: RunState, named: list[str], members: Sequence[Member]) -> str:
+def why_start_over(earlier: RunState, named: list[str], members: Sequence[Member]) -> str:
     """Why a run for the `named` nodes would start over; "" if it would continue the `earlier` one."""
     if abs(time() - earlier.updated) >= _MAX_STATE_AGE_SECONDS:
         return "is too old"

@@ -10,7 +10,7 @@ from ....system.shell_command import shell_command
 from ....wording import ago
 from ...planning import drain_records
 from ...status.quorum import DRAINED_WEIGHT, Member
-from .state import AGENT, RunState, is_running, readable, why_not_go_on
+from .state import AGENT, RunState, is_running, readable, why_start_over
 
 _SUDO_WITH_AGENT = f"sudo --preserve-env={AGENT}"
 _MAX_REBOOT_SECONDS = 3600.0  # a drained node that is down for longer may be gone for good
@@ -22,7 +22,7 @@ def unfinished_maintenance(members: Sequence[Member]) -> Iterator[Finding]:
     state = readable(members)
     in_turn = ""
     # A run that would start over is not advised, because it would restart nodes a second time.
-    if state is not None and not why_not_go_on(state, state.named, members):
+    if state is not None and not why_start_over(state, state.named, members):
         if state.turn is not None:
             in_turn = state.turn.address  # `undrain` would give the run up
         if (in_turn or state.restarted) and not is_running(members):
@@ -31,7 +31,7 @@ def unfinished_maintenance(members: Sequence[Member]) -> Iterator[Finding]:
             yield Finding(
                 "", f"Wait for the rolling restart, which has drained {in_turn}.", in_turn, Fact.IN_MAINTENANCE
             )
-    for member in drain_records.marked(members):
+    for member in drain_records.with_recorded_drains(members):
         if member.address == in_turn:
             continue
         drained = f"{member.address} was drained on this machine"

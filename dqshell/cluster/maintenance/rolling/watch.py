@@ -38,7 +38,7 @@ class RestartWatch:
         self._connection: Connection | None = None  # to the process that had the marker
         self._has_warned = False
 
-    def look(self) -> Sighting:
+    def poll(self) -> Sighting:
         """Raises Refused if somebody else has drained the node since."""
         if self._connection is not None:
             try:
