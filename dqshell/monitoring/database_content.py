@@ -68,8 +68,8 @@ def _read(
         opening = partial(application_members.open_for_reading, database=database)
         with borrow(network, view.leader.address, opening, scope.timeout) as (connection, _):
             membership = application_members.read(connection, database, network.application)
-            _add_kubernetes(found, connection, membership, view)
-            _add_unfinished_restore(found, connection, membership, database)
+            _check_kubernetes(found, connection, membership, view)
+            _check_restore(found, connection, membership, database)
     except Interrupted:
         raise
     except (DatabaseError, EndangersServer) as error:
@@ -107,16 +107,14 @@ def _can_remember_names() -> bool:
     return os.access(nearest, os.W_OK, effective_ids=True) and os.statvfs(nearest).f_bavail > 0
 
 
-def _add_kubernetes(found: HealthFindings, connection: Connection, membership: Membership, view: View) -> None:
+def _check_kubernetes(found: HealthFindings, connection: Connection, membership: Membership, view: View) -> None:
     if "kine" in membership.tables:
         from ..tools.kube.health import health_findings
 
         found.extend(health_findings(lambda sql, *params: connection.query(sql, params).fetchall(), view))
 
 
-def _add_unfinished_restore(
-    found: HealthFindings, connection: Connection, membership: Membership, database: str
-) -> None:
+def _check_restore(found: HealthFindings, connection: Connection, membership: Membership, database: str) -> None:
     tables = membership.tables
     text = unfinished.describe(lambda sql, params: connection.query(sql, params).fetchall(), tables, database)
     if unfinished.is_incomplete(tables):

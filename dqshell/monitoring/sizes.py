@@ -9,8 +9,6 @@ from .context import CommandContext
 from .database_content import why_not_open
 from .scope import STEP_TIMEOUT_SECONDS
 
-"""Seconds for each step with a node, for commands that must end soon."""
-
 
 def open_database(context: CommandContext, view: View, name: str) -> Session:
     """Open a session that only reads, and gives up after a short time.

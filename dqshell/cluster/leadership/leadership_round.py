@@ -7,15 +7,7 @@ from math import inf
 
 from ...driver import Connection, Listener
 from ...driver.quirks.releases import MIXES_PAGES, identify
-from ...errors import (
-    Abandoned,
-    AdministrationFailed,
-    Error,
-    Interrupted,
-    LeaderElsewhere,
-    NoLeader,
-    TimedOut,
-)
+from ...errors import Abandoned, AdministrationFailed, Error, Interrupted, LeaderElsewhere, NoLeader, TimedOut
 from ...system import clock
 from ...system.deadline import Deadline
 from ...system.log import Logger
@@ -164,11 +156,8 @@ class LeadershipRound:
         """
         failed = self.findings.failed
         for node in self._view.voters:
-            if (
-                node.address not in relied_on
-                or node.error is None
-                or isinstance(failed.get(node.address), StoppedAnswering)
-            ):
+            is_recorded = isinstance(failed.get(node.address), StoppedAnswering)
+            if node.address not in relied_on or node.error is None or is_recorded:
                 continue
             if node.address in failed or any(node.address not in heard for heard in self.findings.heard.values()):
                 failed[node.address] = NotAnswering(node.error.message)
@@ -200,16 +189,9 @@ class LeadershipRound:
         self._listener.waiting(f"moving the leadership to {address}")
         self._last_transfer = None
         try:
-            self._last_transfer = transfer.plan(self._view, address)
-            self._last_transfer.may_stay = {node.address for node in self._view.nodes} - {self._leaving}
-            transfer.move(
-                self._last_transfer,
-                self._target,
-                self._listener,
-                anywhere=False,
-                policy=self._policy,
-                few_elections=True,
-            )
+            plan = self._last_transfer = transfer.plan(self._view, address)
+            plan.may_stay = {node.address for node in self._view.nodes} - {self._leaving}
+            transfer.move(plan, self._target, self._listener, anywhere=False, policy=self._policy, few_elections=True)
         except (Abandoned, Interrupted, NoLeader, ApprovalLapsed):
             raise
         except TransferWithheld as error:

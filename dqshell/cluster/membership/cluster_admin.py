@@ -98,9 +98,8 @@ class ClusterAdmin:
     def wait_for_answer(self, node: Member) -> tuple[Member, list[Member]]:
         """Give a node the whole --timeout, if it was silent in the latest look. Returns it, and all members."""
         if node.silent:
-            self.view = wait_for_confirmed_leader(
-                self.target, self.listener, awaited={*self.policy.awaited, node.address}
-            )
+            awaited = {*self.policy.awaited, node.address}
+            self.view = wait_for_confirmed_leader(self.target, self.listener, awaited=awaited)
         members = self.known_members()
         return still_present(members, node.id, node.address), members
 
@@ -133,9 +132,8 @@ class ClusterAdmin:
         marker = seen.drain_marker or DrainMarker(DRAINED_WEIGHT)
         # With sudo, several people share one state directory.
         is_ours = not marker.is_rolling and marker.user in ("", this_user())
-        return member.changed(
-            marker=marker, drained_here=is_ours and drain_records.readable(member, members) is not None
-        )
+        drained_here = is_ours and drain_records.readable(member, members) is not None
+        return member.changed(marker=marker, drained_here=drained_here)
 
     def marker_of(self, node: Member) -> DrainMarker | None:
         """The drain marker that a node has now; None if it has none, or does not answer."""
@@ -198,9 +196,8 @@ def _with_old_lists(view: View) -> list[str]:
     for leader in (node for node in view.nodes if node.claims_to_lead):
         ids = {member.address: member.id for member in leader.members if member.role != SPARE}  # spares get no list
         for node in view.nodes:
-            is_misjudged = node.members != leader.members and (
-                node.is_stranger or node.is_replaced or leader.is_stranger
-            )
+            seems_foreign = node.is_stranger or node.is_replaced or leader.is_stranger
+            is_misjudged = node.members != leader.members and seems_foreign
             knows_both = {leader.named_id, ids.get(node.address)} <= {member.id for member in node.members}
             if is_misjudged and knows_both and node.named_leader in ("", leader.address):
                 found.append(node.address)

@@ -48,9 +48,8 @@ def _probe_with_leader(target: Target, listener: Listener, policy: Policy) -> Vi
     except NoLeader:
         view = poller.probe()
         if view.authority is None and any(node.is_stranger for node in view.nodes):
-            raise ApprovalLapsed(
-                f"not done: the cluster may have been rebuilt: {view.no_members}", advice=TRY_AGAIN
-            ) from None
+            message = f"not done: the cluster may have been rebuilt: {view.no_members}"
+            raise ApprovalLapsed(message, advice=TRY_AGAIN) from None
         raise
 
 

@@ -97,6 +97,7 @@ def _name_of_leader(found: MemberFindings, view: View) -> str:
 
 def _compare_with_dqlite(found: MemberFindings, application: Application, view: View) -> None:
     nodes = [node for node in view.nodes if node.role is not None]
+    may_have_left = MemberPhase.LEAVING, MemberPhase.UNKNOWN
     for member in found.members:
         node = next((node for node in nodes if is_same(member, node)), None)
         cure = application.cure_for_missing(member, len(nodes))
@@ -106,13 +107,9 @@ def _compare_with_dqlite(found: MemberFindings, application: Application, view: 
                 cure = f"If that lasts longer than a minute, {remove}"
             text = f"{_named(member)} is pending: it has not finished joining"
             found.problems.append(Finding(text, cure, member.address, Fact.WRONGLY_LISTED))
-        elif node is None and member.state.phase not in (
-            MemberPhase.LEAVING,
-            MemberPhase.UNKNOWN,
-        ):  # these may have left dqlite
-            found.note_mismatch(
-                member.address, f"{application.title} lists {_named(member)}, but dqlite does not", cure
-            )
+        elif node is None and member.state.phase not in may_have_left:
+            text = f"{application.title} lists {_named(member)}, but dqlite does not"
+            found.note_mismatch(member.address, text, cure)
     for node in nodes:
         if not any(is_same(member, node) for member in found.members):
             cure = application.cure_for_unlisted(node.address, _name_of_leader(found, view))

@@ -140,10 +140,9 @@ class ClusterWatch:
         asked = {node.address: node for node in view.nodes}
         for address, loss in lost.items():
             if address not in before:
-                absence = asked[address].absence
-                events.append(
-                    ClusterEvent(LOST, address, None, loss.reason, is_cut_off=loss.is_cut_off, absence=absence)
-                )
+                event = ClusterEvent(LOST, address, None, loss.reason, is_cut_off=loss.is_cut_off)
+                event.absence = asked[address].absence
+                events.append(event)
         for address, loss in before.items():
             if address not in lost and address in asked:  # one that was removed is not back
                 events.append(ClusterEvent(BACK, address, loss.reason, None, is_cut_off=loss.is_cut_off))

@@ -434,9 +434,8 @@ def _about_failure_domains(view: View) -> Iterator[Finding]:
     default = view.application.default_failure_domain if view.application else 0
     domains = {voter.domain for voter in voters}  # None for a voter that does not answer, unless the application tells
     if len(voters) > 1 and len(domains) == 1 and None not in domains:
-        yield Finding(
-            f"all voters are in the same failure domain, {voters[0].domain_name}", is_minor=default in domains
-        )
+        text = f"all voters are in the same failure domain, {voters[0].domain_name}"
+        yield Finding(text, is_minor=default in domains)
 
 
 def _about_drained_members(view: View) -> Iterator[Finding]:

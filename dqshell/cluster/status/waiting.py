@@ -100,9 +100,8 @@ def wait_until_followed(address: str, target: Target, listener: Listener, had_da
 def _must_be_replaced(node: Node, view: View) -> Refused:
     remove = shell_command("dqshell", "remove", node.address)
     if view.application is not None:
-        remove = (
-            view.application.remove_command(view.names().get(node.address, ""), node.address, is_lost=True) or remove
-        )
+        name = view.names().get(node.address, "")
+        remove = view.application.remove_command(name, node.address, is_lost=True) or remove
     return Refused(
         f"{node.address} has come back without its data, so it is no longer the same member",
         advice=f"If its disk is only not mounted, fix that and restart it. Otherwise replace it: run `{remove}` on "

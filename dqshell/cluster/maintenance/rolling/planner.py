@@ -111,9 +111,8 @@ class Planner:
         members = await_members(self._admin, self.absent)
         pending = set(state.order)
         # Roles may have changed since the start, because each drain has a plan of its own.
-        Approval(self._at_start, scope=Assumptions(named=pending, ignored=[DifferenceKind.ROLE])).check(
-            self._admin.view
-        )
+        assumptions = Assumptions(named=pending, ignored=[DifferenceKind.ROLE])
+        Approval(self._at_start, scope=assumptions).check(self._admin.view)
         _demand_all_up([one for one in self._others(members) if one.address not in self.absent])
         self._notice_other_leader()
         members = self._admin.known_members()

@@ -132,11 +132,10 @@ def _resume_turn(
         listener.notice(f"{turn.address}, whose turn it was, is no longer a member")
         return None
     failure = "no restart was seen"
+    holds_up_upgrade = turn.phase is TurnPhase.RETURNING and node.address in behind
     if turn.phase is TurnPhase.RESTARTING and _must_run_again(turn, node, members, options, goes_on):
         turn.phase = TurnPhase.DRAINING
-    elif (
-        turn.phase is TurnPhase.RETURNING and node.address in behind and _may_upgrade_now(turn, node, options, goes_on)
-    ):
+    elif holds_up_upgrade and _may_upgrade_now(turn, node, options, goes_on):
         turn.phase = TurnPhase.DRAINING
         failure = "it still has the old release"
     if turn.phase is not TurnPhase.DRAINING:

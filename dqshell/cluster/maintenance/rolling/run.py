@@ -237,12 +237,9 @@ class RollingRestart:
             one.change for one in lapsed_by if one.change is not DifferenceKind.CUT_OFF or one.address not in restarted
         }
         final = {DifferenceKind.DRAINED, *REACHABILITY_CHANGES} if plan.next_leaders else {DifferenceKind.DRAINED}
-        if (
-            not lapsed_by
-            or changes & final
-            or error.exit_code is ExitCode.UNKNOWN
-            or self._replans >= _MAX_REPLANS_PER_NODE
-        ):
+        if not lapsed_by or changes & final:
+            return False
+        if error.exit_code is ExitCode.UNKNOWN or self._replans >= _MAX_REPLANS_PER_NODE:
             return False
         clock.sleep(_REBALANCE_WAIT_SECONDS)
         view = self._admin.probe_with_leader()
