@@ -1,4 +1,16 @@
-"""Ask the leader once to hand over, and watch where the leadership goes."""
+"""Ask the leader once to hand over, and watch where the leadership goes.
+
+The leader's answer to the request does not settle who leads afterwards. It may report success, and another voter wins
+the election. Or it may crash without an answer, after the leadership has moved. So `hand_over` does this:
+
+    1. It waits until the next leader has the same list of members as the present one.
+    2. It lets running writes end, and finds out whether the transfer could harm the leader (see old_leader.py).
+    3. It sends the request.
+    4. It polls the nodes until a majority of the voters names a leader, and raises LeaderElsewhere if that is not the
+       node that was asked for.
+
+transfer.py chooses the next leader, and tries again after a failure.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +48,7 @@ _log = Logger(__name__)
 _POLL_SECONDS = 0.002  # seconds between two questions to the same node
 _NODE_ANSWER_SECONDS = 1.0
 _SETTLED_AFTER_SECONDS = 0.3  # seconds after which an unchanged answer is final
-_MAX_UNWATCHED_SECONDS = 1.0  # before the first look, that may still count as time without a leader
+_MAX_UNWATCHED_SECONDS = 1.0  # before the first probe, that may still count as time without a leader
 _LATE_ELECTION_SECONDS = 3.0  # seconds in which the leadership may still move after a failed request
 _LEARN_MEMBERS_SECONDS = 2.0  # seconds for the new leader to learn the members
 _NO_VOTER = "server ID is not valid"  # libraft's message (RAFT_BADID) before it does anything
@@ -46,7 +58,7 @@ _NO_VOTER = "server ID is not valid"  # libraft's message (RAFT_BADID) before it
 class TransferPlan:
     """A possible transfer from `leader` to `next_leader`.
 
-    is_guarded  it must only happen from this leader
+    is_guarded  the user expects this leader, so the transfer is not tried again if the leader changes
     objection   why `next_leader` should not lead, such as "is evacuated"; "" if nothing speaks against it
     took        the milliseconds after which the leader reported success, once it has
     may_stay    the addresses of nodes that need not give up the leadership, and so keep it if they might come to harm

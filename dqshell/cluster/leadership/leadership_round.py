@@ -1,4 +1,16 @@
-"""Pass the leadership from voter to voter, and record which voters follow each leader (see quorum_check.py)."""
+"""Pass the leadership from voter to voter, and record which voters follow each leader (see quorum_check.py).
+
+This is the moving part of the quorum check, which proves that voters can commit together. A node that wins an election
+has every committed change, and a voter that names it as the leader gets its messages. So after each transfer, the nodes
+are probed, and the result goes into a QuorumCheckResult. With the voters a, b and c, of which a leads:
+
+    at the start          heard[a] = {a, b, c}
+    transfer to b         heard[b] = {a, b}      c gets no messages from b
+    transfer to c fails   failed[c] = the error
+
+The caller says which voters must lead, and judges the result. A transfer is "withheld" if it is not even requested,
+because it might harm the leader (see old_leader.py).
+"""
 
 from __future__ import annotations
 
@@ -71,7 +83,7 @@ class LeadershipRound:
         self._view = View([])
         self._last_transfer: TransferPlan | None = None
         self._checked_before = set(findings.heard)
-        self._latencies: dict[str, float] = {}  # the lowest of all looks; a single one may have been delayed
+        self._latencies: dict[str, float] = {}  # the lowest of all probes; a single one may have been delayed
 
     def pass_around(self, wanted: Callable[[], Sequence[str]]) -> None:
         """Move the leadership until each voter that is `wanted` has led or failed. That may depend on the findings."""
@@ -183,7 +195,7 @@ class LeadershipRound:
         _log.info("quorum check: %s leads, and is followed by %s", leader, sorted(findings.heard[leader] - {leader}))
 
     def _move_to(self, address: str) -> None:
-        """Move the leadership, or note why that fails. Then look again."""
+        """Move the leadership, or note why that fails. Then probe the nodes again."""
         if self.findings.has_moved:
             clock.sleep(self._rest)
         self._listener.waiting(f"moving the leadership to {address}")

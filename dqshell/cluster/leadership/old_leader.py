@@ -1,5 +1,9 @@
 """Check whether a transfer could crash or block the present leader, and report that node's state afterwards.
 
+handover.py enters `preparing` before each transfer of the leadership, and gets a HandoverRisk. If there is a risk, a
+transfer that is only optional, as in a quorum check, is "withheld": it is not requested. Any other one goes ahead.
+What happens to a leader that hands over while clients use it depends on its release of dqlite:
+
     up to 1.18.1  it rolls back what is open
     1.18.2        it crashes later if a write transaction is open, and mixes up pages if a write arrives meanwhile
                   (releases.KEEPS_TRANSACTIONS and MIXES_PAGES). Neither can happen while we hold the write lock

@@ -9,6 +9,10 @@ shows that. But two things can be seen from outside:
 So voters that have led in turn, and have all named each other, are up to date and connected in both directions. A
 majority of them can commit alone. That takes one transfer with three voters, and two with five.
 
+For example, before `drain` lets c go down, the leadership moves from a to b. If b has named a, and a then names b, the
+two can commit without c. `with_check` adds that step to a plan, and `check_without` carries it out. `health --prove`
+uses `check_all`, which makes every voter lead.
+
 Voters go on naming a leader for some seconds after it has fallen mute. So the first leader counts only if it hands over
 promptly. If not, an election may have done that, and the node has to lead again. On dqlite 1.18.2, that would endanger
 the data (see releases.MIXES_PAGES), so there it does not count.
@@ -91,7 +95,7 @@ class QuorumCheckStep(TransferStep):
 
 
 def is_needed(plan: Plan, node: Member) -> bool:
-    """Whether a plan that gives up `node` relies on unchecked voters."""
+    """Whether a plan that removes, demotes or drains `node` needs a quorum check; the module's docstring says when."""
     if node.role != VOTER:
         return False
     at = _loses_vote(plan, node)
@@ -192,7 +196,10 @@ def _better_than_last(group: Members, members: Members) -> Member | None:
 
 
 def check_without(step: QuorumCheckStep, target: Target, listener: Listener, policy: Policy) -> str:
-    """Carry out the step, and say what it has proven. Raises Refused if it fails; Withheld; Lapsed; NoLeader."""
+    """Carry out the step, and say what it has proven.
+
+    Raises Refused if the check fails; TransferWithheld, ApprovalLapsed, NoLeader.
+    """
     try:
         return _check_without(step, target, listener, policy)
     except ApprovalLapsed as error:

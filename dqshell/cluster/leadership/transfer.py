@@ -1,7 +1,13 @@
 """Move the leadership to another voter, and make sure that it arrived.
 
-`plan` chooses the next leader. `move` makes attempts (see handover.py) until the leadership has moved, and sees to it
-that the node which leads in the end serves clients.
+One request is not always enough: another voter may win the election, or the chosen one may fail to take over. `plan`
+chooses the next leader, and `move` makes up to five attempts (see handover.py). If b was chosen, and c wins:
+
+    the user has asked for b     the leadership is moved on from c to b
+    any voter will do            c stays the leader
+
+A node can also win an election and yet serve no client (see `is_stuck` in transfer_guards.py). Then `move` passes the
+leadership on to another voter. The command `transfer`, the steps of a plan and the quorum check all use `move`.
 """
 
 from __future__ import annotations
@@ -145,7 +151,7 @@ def consequence(leader: str, network: Network, is_dry_run: bool = False) -> str:
 
 
 def consequences(leaders: Sequence[str], network: Network) -> str:
-    """The same for all nodes that hand over during a command, in whole sentences; "" if none does."""
+    """As `consequence`, for all nodes that hand over during a command, in whole sentences; "" if none does."""
     keeping = [leader for leader in dict.fromkeys(leaders) if must_not_lead_again(leader, network)]
     sentences = []
     if set(leaders).difference(keeping):
@@ -256,7 +262,7 @@ class _Move:
         raise self._after_moving_to(plan.leader.address, problem)
 
     def _attempt(self, plan: TransferPlan) -> Error | None:
-        """Returns the error, if another attempt may help against it."""
+        """Hand over once. Returns None on success, or an error after which another attempt may help."""
         try:
             self._gaps.append(hand_over(plan, self._target, self._listener, self._policy))
         except TransferWithheld:
@@ -310,7 +316,8 @@ class _Move:
         )
         self._listener.warning(f"{problem.message}, so another voter takes over. {problem.advice}")
         view = self._probe_again()
-        best = best_leader(self._policy.members(view), later=[self._plan.leader.id or 0])  # the first one wants to go
+        # The original leader was to give the leadership up, so other voters are preferred.
+        best = best_leader(self._policy.members(view), later=[self._plan.leader.id or 0])
         if best is None:
             raise self._after_moving_to(stuck, problem)
         onward = plan(view, best.address)

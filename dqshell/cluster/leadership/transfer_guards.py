@@ -1,4 +1,14 @@
-"""Protect the applications around a transfer: let their writes end before it, and see that the new leader serves."""
+"""Protect applications during a transfer of the leadership: let their writes end, and check that the new leader serves.
+
+A transfer cuts off the write transaction that is open on the leader. So `between_writes` first waits up to 5 s for the
+write lock, and holds it while the leadership moves:
+
+    with between_writes("10.0.0.1:9001", ["shop"], network, listener):
+        ...  # ask for the transfer
+
+On some releases of dqlite, a node can win an election and then answer no query. transfer.py asks `is_stuck` after each
+transfer, and moves the leadership on if so.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +36,7 @@ from ..planning.policy import Policy
 from ..status.kept_connections import borrow
 from ..status.node import View
 
-_CLOSED_CONNECTIONS_LIMIT = 2  # that a new leader must close in a row, before that counts against it
+_CLOSED_CONNECTIONS_LIMIT = 2  # a new leader that closes so many connections in a row counts as stuck
 WRITERS_WAIT_SECONDS = 5.0  # seconds for running write transactions to end
 QUIET_DATABASE_SECONDS = 1.0  # seconds without a commit, after which a database counts as quiet
 
@@ -40,7 +50,7 @@ class LockAttempt(Enum):
 
 
 def release_of(address: str, network: Network) -> Releases | None:
-    """The kind of server at this address; None if it does not answer, which the next request to it will report."""
+    """The releases that this node may run; None if it does not answer, which the next request to it will report."""
     try:
         with borrow(network, address, Connection.leader) as (connection, _):
             return identify(connection)
@@ -213,7 +223,7 @@ def _leaves_a_query_unanswered(leader: str, database: str, network: Network) -> 
 
 
 def _mark_if_it_leads(address: str, network: Network) -> bool:
-    """A node that is frozen, or has lost the leadership meanwhile, has another reason for its silence."""
+    """Mark the node for a restart, and return True, unless it is frozen or no longer leads, which explains silence."""
     try:
         with network.connect(address) as connection:
             if connection.leader().address != address:

@@ -1,6 +1,8 @@
 """Choose how to check that a node has caught up after its maintenance, and say so if that is impossible.
 
-The node's log can be read only on its machine, and a request for its copy may crash it. So there may be no way:
+`undrain` and the rolling restart make a test write, and wait until the node has it (see readiness/catch_up.py). The
+write shows in the node's log, which can be read only on its machine. It also shows in the copy of the database that the
+node sends on request, but from dqlite 1.18.3 on, that request may crash a node that lags. So there may be no way:
 
     check = choose_check(address, "shop", directory, target, listener)
     if check is None:
@@ -47,7 +49,7 @@ class CatchUpCheck:
     is_required: bool
 
     def run(self, target: Target, listener: Listener) -> bool | None:
-        """Whether the node has caught up; None if that is unknown. If it is required, raises instead of both."""
+        """Whether the node has caught up; None if that is unknown. A required check returns True, or raises."""
         if not self.is_required:
             return self._run_with_warnings(target, listener)
         if self.directory:
@@ -81,7 +83,7 @@ class CatchUpCheck:
 def choose_check(
     address: str, database: str, directory: str, target: Target, listener: Listener
 ) -> CatchUpCheck | None:
-    """None if there is no way. `directory`: the one that the node runs on, or "". Raises DatabaseError."""
+    """The node's check; None if there is no way. `directory`: its data directory, or "". Raises DatabaseError."""
     danger = why_unsafe(address, database, target, listener)
     if danger and not directory:
         listener.detail(f"{address} cannot be checked without its log: {danger}")
@@ -103,7 +105,7 @@ def not_checked(nodes: Sequence[Member], database: str) -> str:
 
 
 def how_to_check(nodes: Sequence[Member], database: str) -> str:
-    """The quorum check shows it only for voters, because no other node can lead."""
+    """The commands with which the user can check these nodes. `--prove` checks only voters, by making them lead."""
     steps = []
     if any(node.role == VOTER for node in nodes):
         steps.append(f"To check all voters, run:\n  {shell_command('dqshell', 'health', '--prove')}")

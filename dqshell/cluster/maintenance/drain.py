@@ -1,8 +1,13 @@
 """Drain a node: record what will change, mark the node, carry out the plan, and judge whether it can go down.
 
-The record on this machine lets `undrain` reverse the drain. The marker on the node keeps other machines from relying on
-it. Each drain sets its marker first, and then looks for those of others. So of two drains at the same time, at least
-one finds the other, and stops.
+To drain a node is to prepare the cluster for its absence, as before a reboot. The plan (see planning/plan.py) moves the
+leadership away from it, and may give its vote to another member. Two notes are left:
+
+    the record  a file on this machine with the former roles, which lets `undrain` reverse the drain
+    the marker  a special weight on the node, which keeps dqshell on other machines from relying on it
+
+Suppose that two operators drain two of three voters at the same moment. Each drain sets its marker first, and then
+looks for those of others. So at least one finds the other, and stops.
 """
 
 from __future__ import annotations
@@ -46,7 +51,7 @@ def drain(
 ) -> DrainResult:
     """Carry out a plan of `plan.drain`. A node that has a marker already keeps that one.
 
-    `gate` may raise Refused. It is called after the first look at the cluster that follows the marking.
+    `gate` may raise Refused. It is called after the first probe of the cluster that follows the marking.
 
     After an error whose exit code says that nothing was changed, marker and record are as before. Raises as
     `change.carry_out` does; ConfigurationError if the record cannot be written; Error if the node must not go down.
@@ -100,7 +105,10 @@ def _record(plan: Plan, node: Member) -> DrainRecord:
 
 
 def _mark(admin: ClusterAdmin, node: Member, marker: DrainMarker) -> None:
-    """Raises Refused if a rolling restart finds another marker there: it tells a restart by the loss of its own."""
+    """Set the marker, unless the node has one.
+
+    Raises Refused if a rolling restart finds somebody else's, because it recognises a restart by the loss of its own.
+    """
     present = admin.marker_of(node)
     if present is None:
         admin.weigh(node, marker.weight)
@@ -111,7 +119,7 @@ def _mark(admin: ClusterAdmin, node: Member, marker: DrainMarker) -> None:
 def _judge(admin: ClusterAdmin, plan: Plan, node: Member) -> DrainResult:
     """Raises Error if the node must not go down, unless forced.
 
-    Looks at the members again, because somebody who had not seen the marker may have changed them. A node that was
+    Probes the members again, because somebody who had not seen the marker may have changed them. A node that was
     marked later does not matter: that drain has seen our marker, and stops.
     """
     forget_connections(admin.target.network)  # a node that takes no new ones must not count
@@ -135,7 +143,7 @@ def _judge(admin: ClusterAdmin, plan: Plan, node: Member) -> DrainResult:
 
 
 def _changes_since_last_step(admin: ClusterAdmin, plan: Plan) -> list[str]:
-    """A proof holds only for the voters for which it was made, and a drained node must not lead."""
+    """The changes that make the drain unsafe: a quorum check holds only for its voters, and the node must not lead."""
     approval = admin.approval_of(plan)
     try:
         approval.check(admin.view, ignored=(*REACHABILITY_CHANGES, DifferenceKind.DRAINED))

@@ -1,10 +1,12 @@
 """Decide whether a machine may reboot unattended: the conditions of `drain --strict`.
 
-A plain drain refuses only what would lose the quorum, and warns of other risks. A script reads only the exit code, so
-here each risk is a refusal, and only one member may be away at a time.
+A script on each machine runs `dqshell drain --strict --yes self && reboot`. A plain drain refuses only what would lose
+the quorum, and warns of other risks. A script reads only the exit code, so here each risk is a refusal, and only one
+member may be away at a time: with five voters, one that is down is enough to refuse.
 
 A single check cannot ensure that, because two machines may check at the same moment. So the others are checked again
-once the node has its drain marker. Of two machines, the later one then finds the other drained or down.
+once the node has its drain marker, a special weight that all machines can see. Of two machines, the later one then
+finds the other drained or down.
 """
 
 from __future__ import annotations
@@ -26,7 +28,7 @@ _POLL_SECONDS = 0.5
 
 
 def check_the_others(admin: ClusterAdmin, node: Member) -> None:
-    """Raise Refused unless all other members are in service, by the latest look."""
+    """Raise Refused unless all other members are in service, by the latest probe."""
     if objections := list(_objections(admin, node)):
         advice = f"Try again later. If this lasts, run `{shell_command('dqshell', 'health')}`."
         raise _refusal(node, "; ".join(objections), advice)
@@ -40,7 +42,7 @@ def check_that_it_is_proven(admin: ClusterAdmin, node: Member) -> None:
 
 
 def check_once_marked(admin: ClusterAdmin, node: Member) -> None:
-    """Raise Refused unless the latest look shows that this node is taken, and no other."""
+    """Raise Refused unless the latest probe shows this node with its drain marker, and all others in service."""
     check_the_others(admin, node)
     # Even a node that is down needs the marker: it may be back before its machine goes down, and be counted on.
     if still_present(admin.known_members(), node.id, node.address).marker is None:

@@ -1,4 +1,15 @@
-"""Undrain a node: restore the roles and its weight, and wait until it has caught up."""
+"""Undrain a node: restore the roles and its weight, and wait until it has caught up.
+
+A drain has prepared the cluster for the node going down. It has left a drain marker in the node's weight, and a record
+of the former roles on this machine. If it has made the stand-by 10.0.0.4:9001 a voter and 10.0.0.1:9001 a spare, then
+undraining 10.0.0.1:9001 gives both their roles back, in this order:
+
+    1. make 10.0.0.1:9001 a voter       the leader confirms that only when the node has caught up
+    2. make 10.0.0.4:9001 a stand-by
+
+If the node gets no vote back, a test write shows whether it has caught up (see catch_up_check.py). Where an application
+chooses the roles, only those that the drain itself has changed are restored. The rolling restart uses this, too.
+"""
 
 from __future__ import annotations
 

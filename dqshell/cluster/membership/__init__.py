@@ -1,1 +1,6 @@
-"""Carry out a plan that adds or removes members, or changes their roles."""
+"""Carry out a plan that adds or removes members, or changes their roles.
+
+cluster_admin.py  the object through which a command probes the cluster and performs plans; begin to read here
+change.py         runs the steps of one plan, including its transfers of the leadership and its quorum check
+member_change.py  sends one request to add, assign or remove, and finds out whether it took effect
+"""

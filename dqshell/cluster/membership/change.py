@@ -1,4 +1,15 @@
-"""Carry out a plan, step by step. If a step fails, the error tells which ones were done."""
+"""Carry out a plan, step by step. If a step fails, the error tells which ones were done.
+
+A plan (see planning/plan.py) has steps that move the leadership, run a quorum check, or change one member. They are no
+transaction, so a failure leaves the earlier ones in effect. For example:
+
+    1. move the leadership to 10.0.0.2:9001     done
+    2. make 10.0.0.4:9001 a voter               the answer is lost, and there is no leader to ask: unknown
+    3. make 10.0.0.1:9001 a spare               left
+
+The error then carries these three parts. Before each step, the nodes are asked again, and the plan stops if the cluster
+is no longer as the user has approved it (see planning/approval.py). Commands call `carry_out` through ClusterAdmin.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,13 @@
-"""Hold the state that one command's membership changes share: the cluster, the policy, the listener, the steps done."""
+"""Hold the state that one command's membership changes share: the cluster, the policy, the listener, the steps done.
+
+`add`, `remove`, `drain` and the other commands that change a cluster all work through one ClusterAdmin:
+
+    view, members = admin.members()             # waits for a leader that a majority of the voters names
+    admin.perform(plan.remove(members, node))
+
+Its members combine the answers of the nodes (the View), the user's preferences for leaders (the Policy), and this
+machine's records of drained nodes. It asks the user nothing: InteractiveAdmin, in commands/framework/, adds that.
+"""
 
 from __future__ import annotations
 
@@ -28,10 +37,10 @@ _log = Logger(__name__)
 
 
 class ClusterAdmin:
-    """Looks at the cluster `target`, and changes it.
+    """Probes the cluster `target`, and changes it.
 
     force      ignore safety checks
-    view       the latest look at the cluster
+    view       the result of the latest probe
     done       the part of `taken` that belongs to finished plans; the error of a failed plan names its own steps
     taken      the steps of plans, as they were really done
     approval   that of the latest plan; None before the first one
@@ -91,12 +100,12 @@ class ClusterAdmin:
         return wait_for_confirmed_leader(self.target, self.listener, patient, self.policy.awaited)
 
     def members(self, patient: bool = False) -> tuple[View, list[Member]]:
-        """The same, and its members with all that is known about them."""
+        """The result of `probe_with_leader`, and its members with all that is known about them."""
         view = self.probe_with_leader(patient)
         return view, self.known_members()
 
     def wait_for_answer(self, node: Member) -> tuple[Member, list[Member]]:
-        """Give a node the whole --timeout, if it was silent in the latest look. Returns it, and all members."""
+        """Give a node the whole --timeout, if it was silent in the latest probe. Returns it, and all members."""
         if node.silent:
             awaited = {*self.policy.awaited, node.address}
             self.view = wait_for_confirmed_leader(self.target, self.listener, awaited=awaited)
@@ -104,7 +113,7 @@ class ClusterAdmin:
         return still_present(members, node.id, node.address), members
 
     def wait_while_cut_off(self, voters: Sequence[str], seconds: float) -> None:
-        """Look again, for so long, while all of these voters answer, but do not follow the leader.
+        """Probe again, for up to `seconds`, while all of these voters answer, but do not follow the leader.
 
         A voter that catches up loses the leader now and then, because the heartbeats wait behind its data.
         """
@@ -191,7 +200,10 @@ class ClusterAdmin:
 
 
 def _with_old_lists(view: View) -> list[str]:
-    """The members that do not seem to belong to their leader, although they know its id and their own."""
+    """The members that seem to be of another cluster only because their list of members is older than the leader's.
+
+    They are recognised by that list, which has both the leader's id and their own.
+    """
     found = []
     for leader in (node for node in view.nodes if node.claims_to_lead):
         ids = {member.address: member.id for member in leader.members if member.role != SPARE}  # spares get no list

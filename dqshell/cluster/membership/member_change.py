@@ -2,6 +2,10 @@
 
 A step describes the result, so it is safe to repeat: if an answer is lost, the members show whether the step took
 effect, and it is sent again only if not. The list of a leader that a majority of the voters names is complete.
+
+For example, the leader crashes after it was asked to make 10.0.0.4:9001 a voter. If the next leader and a majority of
+the voters list that node as a voter, the step is done. If the next leader does not, it gets the request, until the time
+is up. change.py uses this for each step of a plan that adds a member, removes one, or assigns a role.
 """
 
 from __future__ import annotations
@@ -66,10 +70,10 @@ class MemberChange:
 
     What is known about the requests so far decides how a failure is reported:
 
-        _accepted  _doubt   the step
-        False      None     was not done, and will not happen by itself
-        False      error    may still happen: the answer to a request was lost
-        True       None     may still happen: a leader has confirmed it, but no majority lists it yet
+        _accepted  _unknown_outcome  the step
+        False      None              was not done, and will not happen by itself
+        False      error             may still happen: the answer to a request was lost
+        True       None              may still happen: a leader has confirmed it, but no majority lists it yet
     """
 
     def __init__(

@@ -1,5 +1,10 @@
 """Check that a plan is still valid for the cluster as it is now. The user has approved only the plan as shown.
 
+Suppose that the user is asked whether to remove the voter 10.0.0.3:9001, and 10.0.0.2:9001 dies before they answer. The
+plan was safe when it was shown, but would now lose the quorum. So `Approval.check` runs after the answer and before
+each step, and raises ApprovalLapsed. A plan "gives up" a member if it removes it, takes its vote, or drains it, which
+means that it prepares the cluster for that member going down.
+
 The members are compared with those that the plan expects at this step, so our own steps are no difference. Whether a
 difference matters depends on what the plan does with that member:
 
@@ -49,7 +54,7 @@ class ApprovalLapsed(Refused):
 
 @dataclass(frozen=True)
 class Assumptions:
-    """What a command rests on that its steps do not show.
+    """What a command assumes about the cluster, beyond what the steps of its plan show.
 
     named      the addresses of members that it is about
     needed     those of members that must also stay in service
@@ -67,7 +72,7 @@ class Approval:
     """A plan that may be carried out, and how far that has come.
 
     was_asked  a person has seen the plan, and has answered
-    scope      what the command rests on beyond the steps
+    scope      what the command assumes beyond the steps
     lapsed_by  the differences that have ended the approval; empty while it holds
     """
 
@@ -95,7 +100,7 @@ class Approval:
         self.end_transfers()
 
     def begin_transfers(self) -> None:
-        """Who leads, answers and follows from now on is what the step finds out, and may be its own effect."""
+        """Ignore changes of who leads, answers and follows: the step may cause them, and judges them itself."""
         self._is_moving_leadership = True
 
     def end_transfers(self) -> None:
@@ -236,7 +241,7 @@ class Approval:
         return difference.is_voter and self._rests_on_voters
 
     def _changes_the_plan(self, difference: MemberDifference, members: Members) -> bool:
-        """For a member that has come, has gone, or has another role."""
+        """Whether it matters to the plan that a member has come, has gone, or has another role."""
         changes_vote = difference.was_voter != difference.is_voter
         if changes_vote and self._is_handed_over(difference, members):
             return False
@@ -283,7 +288,7 @@ class Approval:
         return now if len(now) > len(shown) else []
 
     def _dangers(self, members: Members) -> list[str]:
-        """Those of the remaining changes of the members. The leadership is dealt with when their time has come."""
+        """The dangers of the remaining steps. Who leads is ignored, because each step deals with that when it runs."""
         roles = {one.id: one.role for one in members}
         changes = [step for step in self._steps_left.steps if not isinstance(step, TransferStep)]
         steps = [step for step in changes if not step.is_done(roles)]

@@ -1,4 +1,13 @@
-"""Choose the member that becomes the leader or a voter, with pure functions over plain data."""
+"""Choose the member that becomes the leader or a voter, with pure functions over plain data.
+
+Before the leader is removed or drained (prepared for going down), another voter must take over. Before a voter is
+drained, a stand-by or spare may get its vote. Each choice sorts the candidates by the tuple in its `rank`, where the
+first difference decides. For example, of two followers that are otherwise equal, the one in another failure domain than
+the leader takes over.
+
+A member is `avoided` if it should not lead, such as one in the setting never_lead. Its `preference` is its place in the
+setting preferred_leaders. policy.py fills in both.
+"""
 
 from __future__ import annotations
 

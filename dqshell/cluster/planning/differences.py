@@ -1,4 +1,14 @@
-"""Compare two views of a cluster's members, with pure functions over plain data."""
+"""Compare two views of a cluster's members, with pure functions over plain data.
+
+approval.py compares the members that a plan expects with the present ones, and decides which differences matter. This
+module only lists them, by address. After a failover, `differences(then, now)` may give:
+
+    LEADS  10.0.0.2:9001 leads now
+    DOWN   10.0.0.1:9001 does not answer any more
+
+CUT_OFF is a voter that answers, but has stopped following the leader. DRAINED is a member that somebody has prepared
+for maintenance, so that it may go down.
+"""
 
 from __future__ import annotations
 

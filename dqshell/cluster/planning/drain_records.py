@@ -1,8 +1,14 @@
-"""Records of drained nodes: what `drain` changed, so that `undrain` can restore it.
+"""Record what `drain` has changed, so that `undrain` can restore it.
+
+`drain` prepares the cluster for a node going down. For example, it makes the stand-by 10.0.0.4:9001 a voter, and the
+voter 10.0.0.1:9001 a spare. The cluster does not remember the former roles, and the node forgets its drain marker (see
+status/drain_marker.py) when it restarts. So the roles and the node's weight are kept on the machine that ran `drain`.
 
 The state directory has a file for each drained node. Each holds all members, because ids alone do not identify a
-cluster: the first node of every cluster has the same id. The time of another file beside them tells when a node was
-undrained before it had restarted.
+cluster: the first node of every cluster has the same id.
+
+An "early undrain" is one before the node has restarted, so its machine may still be shutting down. It leaves another
+file beside the records, whose modification time tells when that was.
 """
 
 from __future__ import annotations
@@ -127,7 +133,7 @@ def find(node: Member, members: Sequence[Member]) -> DrainRecord | None:
 
 
 def readable(node: Member, members: Sequence[Member]) -> DrainRecord | None:
-    """The same for commands that can do without it: None if it cannot be read. They report the `warnings`."""
+    """As `find`, but None if a record cannot be read. The callers report that with `warnings`."""
     with suppress(ConfigurationError):
         return find(node, members)
     return None
@@ -154,7 +160,7 @@ def forget(node: Member) -> None:
 
 
 def with_recorded_drains(members: Sequence[Member]) -> list[Member]:
-    """The members, with those drained that this machine has recorded so, unless their role has changed since.
+    """The members, with `drained` set for each that has a record here, unless its role has changed since the drain.
 
     A restarted node has lost the drain marker, which other machines rely on.
     """
@@ -176,7 +182,7 @@ def note_early_undrain(node: Member, members: Sequence[Member]) -> None:
 
 
 def early_undrain(node: Member, members: Sequence[Member]) -> float | None:
-    """When that was last noted, in seconds since 1970; None if not since its last drain."""
+    """When the node was last undrained early, in seconds since 1970; None if not since its last drain."""
     try:
         return os.path.getmtime(directories.newest(_note_of(node, members)))
     except OSError:

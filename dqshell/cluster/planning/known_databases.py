@@ -1,4 +1,12 @@
-"""Find the application's databases without creating one. On some servers, opening a second one leads to a crash."""
+"""Find the application's databases without creating one. On some servers, opening a second one leads to a crash.
+
+Some changes need a database: a transfer of the leadership takes its write lock, and a test write goes into it. But no
+request lists the databases of a cluster, and opening a name that does not exist creates it. So a name is used only if:
+
+    an earlier command has found it in this cluster      the names are cached in `policy.databases`
+    it is the application's own, such as LXD's           and we are connected through that application
+    a node confirms that it exists                       see `has_database`
+"""
 
 from __future__ import annotations
 
@@ -26,7 +34,7 @@ def known_databases(view: View, network: Network, policy: Policy) -> list[str]:
 
 
 def all_known_databases(view: View, network: Network, policy: Policy) -> list[str]:
-    """The same, but the one in the settings does not hide the others."""
+    """As `known_databases`, but with those that were used before even if the settings name a database."""
     return list(dict.fromkeys([*known_databases(view, network, policy), *_surely_existing(view, network, policy)]))
 
 

@@ -2,6 +2,16 @@
 
 A plan is a list of steps. Each step knows how it changes the members, and what would be dangerous about it in a given
 state. So the plan can be checked at each step in advance, and again while it is carried out (see approval.py).
+
+To "drain" a node is to prepare the cluster for its going down. For the leader 10.0.0.1:9001 of three voters, with one
+stand-by, `drain` makes this plan:
+
+    1. move the leadership to 10.0.0.2:9001
+    2. make 10.0.0.4:9001 a voter
+    3. make 10.0.0.1:9001 a spare
+
+`assign`, `add`, `remove` and `undrain` make the plans for the commands of those names. A command refuses a plan that
+has `dangers`, unless it is forced. membership/change.py carries a plan out.
 """
 
 from __future__ import annotations
@@ -102,7 +112,10 @@ class AddStep:
 
 @dataclass(eq=False)
 class TransferStep:
-    """Move the leadership from the member `source` to another voter. `is_optional`: not if that may harm it."""
+    """Move the leadership from the member `source` to the voter `id`.
+
+    `is_optional`: leave the step out if handing over might harm `source`.
+    """
 
     id: int
     address: str
@@ -297,8 +310,11 @@ def drain(members: Members, node: Member, later: Collection[int] = ()) -> Plan:
 
 
 def _leaves_roles_alone(node: Member, vote_kept: Plan) -> bool:
-    """An application hands a vote over itself, at the shutdown or when it misses the node. We step in only if the
-    cluster would otherwise stop, and no member can be left with a wrong copy of its role."""
+    """Whether a drain leaves the roles to the application.
+
+    An application hands a vote over itself, at the shutdown or when it misses the node. We step in only if the cluster
+    would otherwise stop, and no member can be left with a wrong copy of its role.
+    """
     if not node.is_managed:
         return False
     return QuorumState(vote_kept.meanwhile).works or not may_lend_vote(node, vote_kept.before)
@@ -307,8 +323,9 @@ def _leaves_roles_alone(node: Member, vote_kept: Plan) -> bool:
 def may_lend_vote(node: Member, members: Members) -> bool:
     """Whether another member may hold the vote of `node` for a while, and give it back, without the application.
 
-    One that keeps a copy of the role notes the loss of the vote with the next heartbeat, but not its return. Of two
-    members, though, only one votes. The other does not know that it leads, and so sends no heartbeat.
+    Some applications keep their own copy of each role (`keeps_role`). They note the loss of a vote with their next
+    heartbeat, but not its return. A cluster of two members is safe, though, because only one of them votes. The member
+    that borrows this vote does not know that it leads, and so sends no heartbeat.
     """
     return not node.keeps_role or len(members) == 2
 

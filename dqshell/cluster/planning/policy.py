@@ -1,4 +1,12 @@
-"""Hold what a command knows beyond the nodes' answers: who should lead, and which databases exist."""
+"""Hold what a command knows beyond the nodes' answers: who should lead, and which databases exist.
+
+The nodes tell who can lead, but not who should. The user may have set preferred_leaders or never_lead, the application
+may have evacuated a member, and a former leader on dqlite 1.18.2 must not lead again before its restart.
+
+A command makes one Policy, and passes it to all that plans or moves the leadership. `Policy.members` turns a View (the
+answers of the nodes) into members with these facts. With 10.0.0.3 in never_lead, that member's `avoided` is "is in the
+setting never_lead", so choice.py ranks it behind the others.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +36,7 @@ class Policy:
     database        the application's database according to the settings, which need not exist; or ""
     existing        the databases that may be opened (see known_databases.py); None until they are looked up
     awaits_writes   let a running write transaction end before the leadership moves
-    needs_proof     refuse a change if its quorum check is withheld to spare the leader
+    needs_proof     refuse a change if its quorum check is skipped because it might harm the leader
     awaited         the addresses of nodes that get the whole --timeout to answer, whatever their role
     former_leaders  the addresses of nodes on dqlite 1.18.2 that this command has taken the leadership from
     restarted       the seconds that each node which this command has restarted may take to catch up, by address

@@ -1,4 +1,11 @@
-"""Find the repair that would make a refused plan safe, by checking the plan again as if that repair were done."""
+"""Find the repair that would make a refused plan safe, by checking the plan again as if that repair were done.
+
+With three voters, of which 10.0.0.3:9001 is down, a drain of 10.0.0.2:9001 is refused, because the quorum would be lost
+once that node goes down, too. `remedy` marks 10.0.0.3:9001 as online in a copy of the members, and makes the plan
+again. That plan has no dangers, so the advice is "Start 10.0.0.3:9001 first."
+
+_CURES lists the possible repairs. All combinations of those that apply are tried, the smallest first.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,13 @@
-"""Probe the cluster again during a change: after the user's confirmation, before each step, and after a failure."""
+"""Probe the cluster again during a change: after the user's confirmation, before each step, and after a failure.
+
+A question may wait for hours, and a node may die between two steps. The user has approved the plan only for the cluster
+as it was shown. So these functions ask the nodes again, and let the Approval (see approval.py) compare the answers with
+what the plan expects. It raises ApprovalLapsed if a difference matters:
+
+    with under_approval(approval, target, listener, policy):
+        view = probe_again(target, listener, policy)  # raises if, say, the node that is to get a vote has died
+        ...                                           # send the request
+"""
 
 from __future__ import annotations
 
@@ -14,7 +23,7 @@ from ..status.target import Target
 from .approval import TRY_AGAIN, Approval, ApprovalLapsed
 from .policy import Policy
 
-_WITHDRAWAL_SECONDS = 3.0  # for a drain that has found ours to take its own marker back
+_WITHDRAWAL_SECONDS = 3.0  # for another drain, which has found our drain marker, to remove its own
 _POLL_SECONDS = 0.1
 
 
@@ -33,7 +42,7 @@ def probe_again(target: Target, listener: Listener, policy: Policy) -> View:
 
 
 def probe_after_answer(approval: Approval, target: Target, listener: Listener, policy: Policy) -> View:
-    """The cluster, however long the question has waited. Raises ApprovalLapsed, NoLeader."""
+    """Probe all members of the plan after the user's answer, and check it. Raises ApprovalLapsed, NoLeader."""
     everyone = target.reached_through([*(member.address for member in approval.plan.before), *target.addresses])
     view = _probe_with_leader(everyone, listener, policy)
     approval.check(view)
@@ -55,7 +64,7 @@ def _probe_with_leader(target: Target, listener: Listener, policy: Policy) -> Vi
 
 @contextmanager
 def under_approval(approval: Approval, target: Target, listener: Listener, policy: Policy) -> Iterator[None]:
-    """Let `probe_again` check this approval. If the work fails, look at the members before a cause is named."""
+    """Let `probe_again` check this approval. If the work fails, add to its error how the members have changed."""
     policy.approval = approval
     try:
         yield
@@ -69,7 +78,7 @@ def under_approval(approval: Approval, target: Target, listener: Listener, polic
 
 @contextmanager
 def noticing_a_rebuild(view: View, network: Network) -> Iterator[None]:
-    """Around a question. Raises ApprovalLapsed afterwards if every voter has ended meanwhile.
+    """Wrap a question to the user. Raises ApprovalLapsed afterwards if the process of every voter has ended meanwhile.
 
     The members do not show every rebuild: a single node always has the same id, and ids that were chosen by hand
     repeat. But a node that has kept our connection open is still the same process.

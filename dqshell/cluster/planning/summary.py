@@ -1,4 +1,10 @@
-"""Say in a few sentences what a plan changes. Its numbered steps and its arithmetic are in `Plan.lines`."""
+"""Say in a few sentences what a plan changes. Its numbered steps and its arithmetic are in `Plan.lines`.
+
+The user reads these sentences before confirming a change. For the removal of the leader of three voters:
+
+    about_steps      This will move the leadership to 10.0.0.2:9001, then remove 10.0.0.1:9001 permanently.
+    about_tolerance  Afterwards, the cluster has 2 voters, and none may fail.
+"""
 
 from __future__ import annotations
 

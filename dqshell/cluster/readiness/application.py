@@ -1,4 +1,12 @@
-"""Wait until the application is back on a node. Its dqlite answers well before the other members count on it again."""
+"""Wait until the application is back on a node. Its dqlite answers well before the other members count on it again.
+
+The leader of an application such as LXD sends heartbeats to the members, and notes the time of each answer in its table
+of members. A member whose last answer is too old counts as offline. So after m2 has rebooted, its node may vote again
+within seconds, while LXD counts m2 as offline until the next heartbeat.
+
+`undrain` and the rolling restart poll that table before they rely on the member, and `restore` does so after it has
+brought back old heartbeats. With an application that has no heartbeats, these waits end at once.
+"""
 
 from __future__ import annotations
 
@@ -20,13 +28,13 @@ from .upgrade import must_wait
 APPLICATION_WAIT_SECONDS = 35.0
 _POLL_SECONDS = 0.5
 
-_USUAL_VOTERS = 3  # that all applications keep, if they have enough members
+_USUAL_VOTERS = 3  # all applications keep so many voters, if they have enough members
 
 
 def wait_for_heartbeat(address: str, target: Target, listener: Listener) -> None:
     """Wait until a member that has restarted answers a heartbeat. Raises TimedOut, NoLeader.
 
-    One from before the restart does not count: the member may be online by that, and offline a moment later.
+    A heartbeat from before the restart does not count: it may expire a moment later.
     """
     _wait(target, listener, [address], must_be_new=True)
 

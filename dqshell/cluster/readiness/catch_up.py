@@ -1,5 +1,8 @@
 """Check that a follower has caught up with the leader's log.
 
+After a restart, a node answers long before it has all data, and taking the next node down then may stop the writes. So
+`undrain` and the rolling restart raise the schema version, say from 41 to 42, and wait until the node has 42.
+
 No request tells how far a node is. But nodes apply the log in order, so one that has a test write has everything that
 was committed before, in any database. The test write raises the schema version of a database that exists. That changes
 no row and no table, is safe on all releases, and leaves nothing to clean up. It shows in the node's log, which

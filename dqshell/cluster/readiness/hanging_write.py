@@ -1,7 +1,8 @@
 """Remember a test write whose commit hangs, because it keeps the write lock after our connection has ended.
 
-A locked database lets `remove` go on, since the usual cause is a long transaction. So without a note, the command that
-was refused for its hanging write would pass when it is repeated.
+Before `remove` takes the vote from a stopped voter, a test write checks that the others can commit (see
+write_probe.py). If they cannot, the commit hangs, and `remove` is refused. A second `remove` finds the database locked.
+That alone does not stop it, since the usual cause is a long transaction. So the first run leaves a note in a file:
 
     with noted_if_it_hangs(session):
         session.run("PRAGMA user_version = 0")

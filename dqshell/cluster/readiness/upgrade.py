@@ -6,6 +6,9 @@ waits, it votes and answers heartbeats, so nothing but the versions tells.
 
 LXD and Incus compare a member's versions only with those of members that are not evacuated. So an evacuated member
 waits for the others, but none waits for it.
+
+For example, m1 was upgraded, and m2 and m3 were not. If m2 restarts with its old release, it stops serving, too. So the
+rolling restart warns before it restarts m2, and does not go on to m3 until m2 has the new release.
 """
 
 from __future__ import annotations
@@ -77,7 +80,7 @@ class MemberVersions:
                 )
 
     def _was_downgraded(self, member: ListedMember) -> bool:
-        """Then it waits for the others to follow, as the first member of an upgrade does."""
+        """Whether its release is older than at the start. It then waits for the others, as in an upgrade."""
         return any(one.address == member.address and _release(member) < _release(one) for one in self._members)
 
 

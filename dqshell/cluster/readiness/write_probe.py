@@ -1,4 +1,14 @@
-"""Show with a test write that a database accepts writes."""
+"""Show with a test write that a database accepts writes.
+
+All nodes may answer while nothing can be committed: a disk may be full, or a transaction may hold the write lock. The
+test write needs a quorum like any other, but changes no data:
+
+    PRAGMA user_version;       -- gives 7, say
+    PRAGMA user_version = 7;
+
+`prove_write` is for `health --write`, and describes a failure with advice. `check_writes_without` is for a change that
+gives up a voter which is down, and refuses that change if the other voters cannot commit.
+"""
 
 from __future__ import annotations
 
@@ -114,7 +124,7 @@ def _about_the_lock(database: str, seconds: float, leader: str, release: Release
 
 
 def _how_to_end_it(leader: str, release: Releases, may_restart: bool) -> str:
-    """The sentences that follow the problem, with its full stop, and without their last one."""
+    """The advice to append to the problem. It begins with a full stop, and does not end with one."""
     if release.may(KEEPS_TRANSACTIONS):
         when = "" if may_restart else " once the cluster tolerates a failure"
         return (

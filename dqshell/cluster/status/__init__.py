@@ -1,1 +1,14 @@
-"""Look at a cluster: ask its nodes, combine their answers, and judge its health. Nothing here changes it."""
+"""Ask the nodes of a cluster, combine their answers, and judge its health. Nothing here changes the cluster.
+
+To probe a cluster is to ask its nodes who leads and who the members are. The result is a View, with one Node for each.
+
+    target.py                    which cluster a command works on, and how to reach it
+    probe.py, node.py            one probe, and the View that it returns; begin to read here
+    lookup.py                    the probes that commands call, by what they need to know
+    poller.py, waiting.py        repeat probes until there is a leader, or until a node is back
+    quorum.py                    the members as plain data, and the arithmetic of majorities
+    health.py                    the verdict on a View, with findings from absences.py and agreement.py
+    application_members.py       the application's own list of members, which application_health.py judges
+    events.py                    what has changed from one View to the next
+    naming.py, this_machine.py   which node the user means by a name, or by `self`
+"""

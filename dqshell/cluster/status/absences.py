@@ -1,4 +1,13 @@
-"""Report the members that do not answer, with the commands that their application has for them."""
+"""Report the members that do not answer, with the commands that their application has for them.
+
+The right advice depends on why a member is missing. One that refuses connections may be gone for good, so the advice
+includes its removal. One that accepts connections, or rejects our certificate, is still running, so its removal is not
+offered. If an application such as LXD runs the cluster, the advice has that application's command, not dqshell's.
+
+The file also covers a node that answers, but lists itself as the only voter, as the first node of a cluster does after
+it has lost its data. `about_...` functions return a Finding (what was seen, and the next step) for health.py, and most
+`how_...` functions return only the text of a step. A View is the answers of all nodes at one moment.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +26,7 @@ from .node import ALONE, Node, View
 
 
 def about_absence(node: Node, view: View) -> Finding:
-    """Nothing tells whether a member comes back. But one whose node answers anything, or is busy, is not gone."""
+    """The finding for a member that is not online. It offers the removal, unless the node shows signs of running."""
     absent = view.absent([node])
     step = briefly_about(absent, view) or f"Run `{health_elsewhere()}` on that machine to see why."
     if not (absent.unusable or absent.accepting):
@@ -31,7 +40,7 @@ def if_gone_for_good(node: Node, view: View, called: str = "it") -> str:
 
 
 def about_lone_voter(node: Node, view: View) -> Finding:
-    """A member that `would_lead_alone`. Its log only seems to match the leader's, so it never catches up."""
+    """The finding for a node that `would_lead_alone`. Its log only seems to match, so it never catches up."""
     stop = "Stop it now"
     if not view.majority_answers:
         stop = (
@@ -47,7 +56,10 @@ def about_lone_voter(node: Node, view: View) -> Finding:
 
 
 def about_lone_first_node(view: View) -> Iterator[Finding]:
-    """A first node that has lost its data leads alone. But so does one whose cluster was shrunk on purpose."""
+    """Warn if the cluster's first node lists only itself, while other servers that the user has named do not answer.
+
+    That node may have lost its data, and begun a new cluster. But a cluster that was shrunk on purpose looks the same.
+    """
     leader = view.leader
     if leader is None or distinctive(keys(leader.members)):
         return
@@ -60,7 +72,7 @@ def about_lone_first_node(view: View) -> Iterator[Finding]:
 
 
 def how_a_vote_returns(view: View) -> str:
-    """The step for too few voters if a member is away, whose vote its program may have taken; otherwise ""."""
+    """Advice for too few voters, if a non-voter is down or evacuated, and may have been demoted for that; or ""."""
     application = view.application
     for node in view.nodes:
         is_away = node.is_evacuated or not (node.is_online or node.is_replaced or view.absent([node]).unusable)
@@ -82,7 +94,7 @@ def how_a_vote_returns(view: View) -> str:
 
 
 def how_to_wait_for_a_vote(view: View) -> str:
-    """The step for too few voters if an application has a member that it could promote; otherwise ""."""
+    """Advice for too few voters, if the application has a member that it could promote; otherwise ""."""
     candidates = [one.address for one in view.members() if one.role != VOTER and one.online and not one.drained]
     if not candidates or view.application is None or len(view.nodes) < 3:
         return ""
@@ -99,7 +111,7 @@ def _effect_of_removal(view: View) -> str:
 
 
 def briefly_about(absent: Absent, view: View) -> str:
-    """As `about_those_not_down`, but mere silence gets few words, because each reboot looks like that."""
+    """Advice for absent nodes that may be running. It is short if they are only silent, as during any reboot."""
     if absent.silent and not (absent.accepting or absent.unusable or view.via.routes):
         return "A silent node may be down, cut off or busy. Restart it only if it stays silent on its own machine, too."
     return absent.about_those_not_down()
@@ -117,7 +129,7 @@ def _how_to_remove(node: Node, view: View) -> str:
 
 
 def how_to_stop(view: View, problems: Sequence[Finding]) -> Iterator[Finding]:
-    """The command with which a node is stopped in an outage. The obvious one may hang, or stop workloads."""
+    """In an outage, yield the right command to stop a node, because the obvious one may hang, or stop workloads."""
     application = view.application
     if view.leader_is_confirmed or application is None or not application.home:  # which tells how it is installed
         return

@@ -1,4 +1,15 @@
-"""Find contradictions between the nodes of a cluster, about the leader and about the members."""
+"""Find contradictions between the nodes of a cluster, about the leader and about the members.
+
+Each node has its own list of members, and each voter names the leader that it follows. These answers should agree. This
+module compares them with those of the View's `authority`, which is the leader if there is one, and words each
+difference as a Finding, with a next step where one is known:
+
+    10.0.0.3:9001 knows no leader
+    10.0.0.3:9001 has another list of members: 10.0.0.4:9001 as a spare instead of a voter
+    10.0.0.5:9001 thinks it is a member, but was removed: stop it, and move its data aside
+
+`health` reports these findings, and `nodes` prints them below its table.
+"""
 
 from __future__ import annotations
 
@@ -48,7 +59,7 @@ def about_several_clusters(view: View) -> list[Finding]:
 
 
 def doubt_about_leader(view: View) -> str:
-    """What to check before a node is given up because a first node leads alone; otherwise ""."""
+    """A caveat if the leader is a first node that lists only itself, as it would after losing its data; or ""."""
     if view.leader is None or distinctive(keys(view.leader.members)):
         return ""
     return (

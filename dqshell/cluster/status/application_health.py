@@ -1,5 +1,16 @@
-"""Judge what an application keeps beside dqlite: its own lists of members, with their states, versions and
-certificates."""
+"""Judge the application's own records of its members: their list, states, versions and certificates.
+
+An application such as LXD keeps a table of its members, apart from dqlite's list. The application can be broken by what
+that table says, although dqlite is healthy. `judge` gets the table (see application_members.py), and reports:
+
+    a member that only one of the lists has     LXD lists m3 (10.0.0.3:8443), but dqlite does not
+    an upgrade that is half done                m2 has an older schema than m1
+    a certificate that has expired, or soon will
+    a member that counts as offline             it has not answered the heartbeats that the application's leader sends
+    a member that is out of service             it is evacuated, for example: its workloads were moved away
+
+monitoring/examination.py adds these findings to those of `health`. A "cure" is the advice that goes with a finding.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +38,7 @@ class MemberFindings(HealthFindings):
     """The findings about an application's members, with the facts behind them.
 
     names        the application's names for the nodes, by address
-    named        every name of a member that was seen
+    named        every name of a member that was seen, so that an anonymous report can hide it
     application  whose list of members was read; if None, the rest is empty
     members      that list
     mismatched   the addresses that are in one list of members, and not in another
@@ -49,7 +60,7 @@ class MemberFindings(HealthFindings):
 
     @property
     def offline(self) -> list[ListedMember]:
-        """The members that the application counts as offline. A pending one is reported as that."""
+        """The members that the application counts as offline. One that is still joining is reported separately."""
         return [member for member in self.members if member.state.is_offline and not member.is_pending]
 
     @property
@@ -58,7 +69,7 @@ class MemberFindings(HealthFindings):
 
 
 def judge(view: View, membership: Membership) -> MemberFindings:
-    """Hold the application's list of members against the cluster."""
+    """Compare the application's list of members with the nodes' answers in `view`, and run all checks."""
     found = MemberFindings()
     if membership.unchecked:
         found.unchecked.append(f"the application's members and versions: {membership.unchecked}")
@@ -117,7 +128,7 @@ def _compare_with_dqlite(found: MemberFindings, application: Application, view: 
 
 
 def _compare_with_this_machine(found: MemberFindings, application: Application, view: View) -> None:
-    """Members about which the table and dqlite differ are reported already."""
+    """Check the list in this machine's files, but only for members on which the table and dqlite agree."""
     if not (application.local_list and application.home):
         return
     what = f"{application.local_list} on this machine"
@@ -142,7 +153,10 @@ def _compare_with_this_machine(found: MemberFindings, application: Application, 
 
 
 def _outdated_here(text: str, application: Application, view: View) -> Finding:
-    """All machines may print this at the same time. A strict drain lets only one of them go ahead."""
+    """The finding that this machine's list is outdated, which a restart mends.
+
+    All machines may print it at the same time. So the command begins with `drain --strict`, which lets only one go on.
+    """
     service = application.service(application.home).with_quorum()
     if len(view.voters) > view.quorum:  # otherwise, even one restart stops the cluster
         drain = application.dqshell("drain", "--strict", "--yes", "self")
@@ -269,8 +283,9 @@ def _why_offline(members: Sequence[ListedMember], found: MemberFindings, view: V
 
 
 def _about_silent_leader(leader: ListedMember, application: Application, view: View) -> str:
-    """A heartbeat is a write, so whatever stops writes looks like this. There is one more cause, which cannot be seen.
+    """Advice if even the leader's own heartbeat is overdue.
 
+    A heartbeat is a write, so whatever stops writes has this effect. There is one more cause, which cannot be seen:
     LXD and Incus act as the leader only if their own copy of their role says voter (cluster/gateway.go, isLeader).
     They read that copy when they start, and do not notice a vote that they get in dqlite alone.
     """

@@ -1,4 +1,12 @@
-"""Read an application's own list of members: from its database, or from its files on this machine."""
+"""Read an application's own list of members: from its database, or from its files on this machine.
+
+dqlite knows a node only by its id and address. An application such as LXD also has a table of its members, with their
+names, versions and states (evacuated, offline). dqshell reads it to accept `m2` as the name of a node, to keep the
+leadership away from an evacuated member, and for `health`.
+
+`read` recognises the application by the tables of a database that is open on the leader. `ask` does the same on a
+connection of its own, and `recent_members` caches the result for commands that probe the nodes again and again.
+"""
 
 from __future__ import annotations
 
@@ -26,9 +34,9 @@ _MAX_LIST_AGE_SECONDS = 10.0  # seconds for which a command relies on the list t
 class Membership:
     """What a database says about the members of its application.
 
-    application    None if the tables are those of none
-    unchecked  why `members` could not be read; "" if they were, or if the application has no list
-    is_unread  not even the names of the tables could be read
+    application  None if the tables are not those of any known application
+    unchecked    why `members` could not be read; "" if they were, or if the application has no list
+    is_unread    not even the names of the tables could be read
     """
 
     application: Application | None
@@ -46,7 +54,7 @@ def tables_sql(wanted: Collection[str]) -> str:
 
 
 def tables_of(rows: Sequence[Sequence[Any]]) -> Tables:
-    """The result of that query."""
+    """The columns by table, from the rows of `tables_sql`."""
     return {str(name): str(columns or "").split(",") for name, columns in rows}
 
 
@@ -91,7 +99,7 @@ def _members(connection: Connection, application: Application, tables: Tables) -
 
 
 def ask(view: View, network: Network) -> Membership:
-    """The same with a connection of its own, for the cluster's application. A failure only makes it `unchecked`."""
+    """Connect to the leader, and `read` the application's database. A failure is not raised, but is in `unchecked`."""
     application = network.application
     if application is None or not application.member_tables:
         return Membership(application)
@@ -110,8 +118,8 @@ def ask(view: View, network: Network) -> Membership:
 def recent_members(view: View, target: Target) -> Sequence[ListedMember]:
     """The members in the application's table. If that cannot be read now, those that were read before, or none.
 
-    Commands look at the cluster many times a second, so the table is read again only after some seconds. That holds
-    after a failure, too: a leader that answers no query must not delay each look.
+    Commands probe the cluster many times a second, so the table is read again only after some seconds. That holds
+    after a failure, too: a leader that answers no query must not delay each probe.
     """
     known = target.application_list
     is_recent = known.asked_at is not None and clock.monotonic() - known.asked_at < _MAX_LIST_AGE_SECONDS
@@ -124,7 +132,7 @@ def recent_members(view: View, target: Target) -> Sequence[ListedMember]:
 
 
 def read_anew(target: Target) -> None:
-    """Let the next look read the table again. This is for after a wait, in which the members' states may change."""
+    """Let the next probe read the table again. This is for after a wait, in which the members' states may change."""
     target.application_list.asked_at = None
 
 

@@ -1,8 +1,13 @@
 """Recognise a machine that has a copy of a member's files, as after a virtual machine was cloned.
 
-Its files name an address that it does not have, and the original answers there. Three sound setups look the same at
-first: a node behind NAT, dqshell in a container into which the node's files are mounted, and dqshell on the host of the
-node's container, with DQSHELL_ROOT.
+The files on the clone say that its node is 10.0.0.2:9001, but the machine has another address, and the original answers
+at 10.0.0.2. `drain self` on the clone would then drain the original. So `self` and `health` ask `is_clone` first.
+
+Three sound setups also have files that name an address which the machine lacks. They are told apart like this:
+
+    dqshell on the host of the node's container    DQSHELL_ROOT is set
+    dqshell in a container with the node's files   the directory is a mounted volume
+    a node behind NAT                              connections to the address arrive on this machine
 """
 
 from __future__ import annotations

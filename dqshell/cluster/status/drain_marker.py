@@ -1,5 +1,8 @@
 """Note on a node that it is drained, by whom, and since when.
 
+To drain a node is to prepare the cluster for its absence, as before a reboot. An operator on another machine must be
+able to see that, or they might take a second voter down. So `nodes` shows "drained by alice 12 minutes ago".
+
 The only thing that a client can store on a node is its weight, and the node forgets it when it restarts. So a drain
 marker in the weight is seen from every machine, and a node that still has it has not restarted. Applications prefer
 nodes with a low weight as voters, so they promote others.
@@ -35,7 +38,7 @@ _MAX_CLOCK_SKEW_MINUTES = 24 * 60  # minutes by which the clock of another machi
 
 @dataclass(frozen=True)
 class DrainMarker:
-    """The marker of a drained node, as its `weight`. That of earlier versions, DRAINED_WEIGHT, has no details."""
+    """The marker of a drained node, as its `weight`. Older versions set DRAINED_WEIGHT, without details."""
 
     weight: int
 

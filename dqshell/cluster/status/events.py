@@ -1,4 +1,14 @@
-"""Compare one view of a cluster with the next, and describe what has changed. Needs no clock and no connection."""
+"""Compare one view of a cluster with the next, and describe what has changed. Needs no clock and no connection.
+
+`nodes --watch` probes the cluster at intervals, and hands each View (the answers of all nodes) to `ClusterWatch.see`.
+That returns the changes since the last View, as events such as these:
+
+    node_lost       10.0.0.1:9001 does not answer: (the reason)
+    leader_changed  no leader; it was 10.0.0.1:9001
+    leader_changed  10.0.0.2:9001 leads, after 3.0 s without a leader
+
+A voter also counts as lost if it is "cut off": it answers, but has not named the leader for two seconds.
+"""
 
 from __future__ import annotations
 
@@ -66,7 +76,7 @@ class ClusterEvent:
 
 
 class _Loss(NamedTuple):
-    """Why a node does not count."""
+    """Why a node counts as lost: it does not answer, or it is cut off."""
 
     reason: str
     is_cut_off: bool = False

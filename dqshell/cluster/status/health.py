@@ -1,4 +1,18 @@
-"""Judge whether a cluster is healthy, from the answers of its nodes at one moment."""
+"""Judge whether a cluster is healthy, from the answers of its nodes at one moment.
+
+`Health` gets a View (those answers), and gives the verdict that `dqshell health` prints:
+
+    green      there is no problem, though there may be warnings, such as an even number of voters
+    degraded   the cluster may still commit, but has a problem, such as a member that does not answer
+    no quorum  too few voters are online
+    unknown    no node tells who the members are
+
+The summary adds the numbers: "degraded: 3 voters, 2 online, quorum 2: works, tolerates 0 more failures". The verdict is
+"no quorum" only if that is certain, and not if this machine may merely be unable to reach the voters.
+
+Each problem or warning is a Finding: what was seen, and a step that would help. Steps can contradict each other, so
+`choose` keeps only those that are to be taken next. monitoring/examination.py adds what the answers do not show.
+"""
 
 from __future__ import annotations
 
@@ -54,7 +68,7 @@ class Health:
     ) -> None:
         """`listed`: addresses by id from a cluster.yaml. `max_latency`: the milliseconds that a voter may take.
         `leaderless`: how many seconds there has been no leader. `write_problem`: why a test write failed.
-        `proof`: what passing the leadership around has shown. `gathered`: what was found beyond the answers of the
+        `proof`: the result of the quorum check of --prove. `gathered`: what was found beyond the answers of the
         nodes. `names`: the application's names for the nodes, by address."""
         self.leader = view.leader.address if view.leader else None
         self.is_confirmed = view.leader_is_confirmed
@@ -115,13 +129,14 @@ class Health:
 
     @property
     def hint(self) -> str:
-        """The first step that the `problems` lack; or ""."""
+        """The first next step that the texts in `problems` leave out, such as that for an absent node; or ""."""
         steps = [problem.step for problem in self._problems if problem.fact is Fact.ABSENT and problem.step]
         return next(iter([*steps, *self._hints]), "")
 
     def remarks(self, *, on_terminal: bool = False, with_minor: bool = True) -> Iterator[tuple[str, str]]:
-        """The problems, hints and warnings for a person, each with its label. A drain explains an absence.
+        """The problems, hints and warnings for a person, each with its label.
 
+        If an absent node was drained, the drain is reported in place of the absence.
         `on_terminal` changes only the layout: steps and their commands get lines of their own.
         """
         drains = {warning.node: warning for warning in self._warnings if warning.fact is Fact.DRAINED}
@@ -135,7 +150,7 @@ class Health:
             elif on_terminal and problem.fact is Fact.NO_LEADER and problem.step:
                 if with_minor or self.state != NO_QUORUM:  # otherwise the summary has said it
                     yield "problem", problem.text
-                hints.insert(0, problem.hint)  # the way back follows the nodes that are down
+                hints.insert(0, problem.hint)  # this hint comes after the lines about the nodes that are down
             elif not on_terminal and problem.node in self._lone_voters:
                 yield "problem", str(problem)  # as for an absent node, its removal has a line of its own
             else:
@@ -163,8 +178,8 @@ class Health:
     def line(self, may_wrap: bool = False) -> str:
         """One line with the first problem, or else the first warning that is not minor.
 
-        It also names the drained nodes, because the numbers still count them, and those that are in danger. If the
-        line `may_wrap`, its commands are in backticks.
+        It also names the drained nodes, because the numbers still count them, and the nodes that must be restarted.
+        If the line `may_wrap`, its commands are in backticks.
         """
         drains = [self._with_name(drain).text for drain in self._drains]
         parts = [self.summary, *drains]
@@ -188,7 +203,7 @@ def first_of(texts: Sequence[str], may_wrap: bool) -> str:
 
 
 def _without_repeated_step(finding: Finding, findings: Sequence[Finding]) -> Finding:
-    """A step for the cluster may end with that for a node, as when an evacuated member is needed as a voter."""
+    """Drop a node's step if the step for the whole cluster ends with it, as when an evacuated member must vote."""
     is_said = any(other.step.endswith(finding.step) for other in findings if not other.node)
     return replace(finding, step="") if finding.node and is_said else finding
 
@@ -244,12 +259,12 @@ def _quorum_is_unknown(view: View) -> bool:
 
 
 def _needs_lone_voter(view: View) -> bool:
-    """Whether the leader has its majority only with a voter that does not count."""
+    """Whether the leader has its majority only with a voter that has probably lost its data."""
     return not view.majority_answers and any(node.would_lead_alone for node in view.voters)
 
 
 def _cannot_ask_enough(view: View) -> bool:
-    """Whether a majority of the voters may be running, if those count that answer, but cannot be asked."""
+    """Whether the online voters are a majority only together with voters that may be running, but cannot be asked."""
     online = sum(node.is_online for node in view.voters)
     return online < view.quorum <= online + len(view.absent(view.voters).possible_nodes)
 

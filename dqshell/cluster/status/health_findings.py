@@ -1,4 +1,7 @@
-"""Collect what an examination finds."""
+"""Collect the problems and warnings that the checks of `health` find, and what they could not check.
+
+Each check adds to a HealthFindings, and `Health` in health.py makes the verdict from all of them.
+"""
 
 from __future__ import annotations
 

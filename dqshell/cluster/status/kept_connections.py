@@ -1,7 +1,11 @@
 """Use one connection for many of a command's requests to a node. Each new one costs round trips, more so with TLS.
 
+    with reusing_connections(target) as target:
+        with borrow(target.network, "10.0.0.1:9001", Connection.leader) as (connection, leader):
+            ...
+
 Only `borrow` returns a connection that was used before; `Network.connect` always makes a new one. An old connection
-must tell the same as a new one would:
+must give the same result as a new one would. These are the ways in which it could differ, and what prevents each:
 
     it may have died unnoticed      each use begins with a question that changes nothing. If that gets no answer, it is
                                     asked again on a new connection, and only that one's failure counts
@@ -27,13 +31,13 @@ from .target import Target
 Answer = TypeVar("Answer")
 
 _LIFETIME_SECONDS = 5.0
-# For another thread to give a connection back; a look may end just before the last node has answered.
+# For another thread to give a connection back; a probe may end just before the last node has answered.
 _RETURN_WAIT_SECONDS = 0.1
 
 
 @contextmanager
 def reusing_connections(target: Target, lifetime: float = _LIFETIME_SECONDS) -> Iterator[Target]:
-    """The same cluster, where `borrow` uses each connection for `lifetime` seconds, unless it does so already."""
+    """Yield a target on which `borrow` reuses connections for `lifetime` seconds; `target` if it does so already."""
     if isinstance(target.network, _KeepingNetwork):
         yield target
         return
@@ -126,7 +130,7 @@ class _KeepingNetwork(Network):
         return connection.database is None and not connection.has_sent_ahead and connection.is_valid()
 
     def forget(self, but: Collection[str] = ()) -> None:
-        """Those that are in use are closed when they are given back."""
+        """See `forget_connections`. Connections that are in use are closed when they are given back."""
         for connection in self._expiry.copy():
             if connection.address not in but:
                 self._expiry.pop(connection, None)

@@ -1,5 +1,9 @@
 """Find the nodes, one of them, or the leader, without waiting for more than a command needs.
 
+A probe asks all nodes at the same time who leads and who the members are, and returns their answers as a View. A frozen
+node would hold it up for the whole timeout, although `dqshell leader` has its answer once two of three voters agree.
+So a command chooses the probe by what it needs:
+
     to show the state of nodes              probe_all_nodes
     to notice that a cluster is rebuilt     probe_answering_nodes
     to learn who leads, or who is a member  probe_majority

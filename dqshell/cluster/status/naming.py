@@ -3,7 +3,7 @@
 A command that changes something may run again after its node is gone, and must not take another node then. So it
 accepts only names that are whole, and the beginning of an id where an accident is improbable:
 
-    the word is                                example          to change   to look
+    the word is                                example          to change   to show
     an address, or a port with its colon       :9002            yes         yes
     an id, decimal or hexadecimal              17, 0x11         yes         yes
     the number of a node in a sandbox          2                yes         yes
@@ -50,7 +50,8 @@ def named_by(
 ) -> list[_Node]:
     """The nodes that fit the word, by the first line of the table above that any node fits.
 
-    `application_names` returns them by address. It may have to ask the leader, so it is called only if it is needed.
+    `application_names` returns the application's names by address. It may have to ask the leader, so it is called only
+    if it is needed. `lenient`: use the column "to show".
     """
     word = word.lower()
     if not word.removeprefix("0x"):

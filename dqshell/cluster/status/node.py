@@ -1,7 +1,16 @@
 """Describe a cluster as its nodes see it, and check whether each really is the member listed with its address.
 
-No request returns a node's own id. But voters and stand-bys always list the members of their cluster, and a leader
-names itself with its id.
+A probe (see probe.py) asks each node who leads and who the members are. A Node holds one answer, and a View holds all
+of them. Commands read the cluster's state from a View, and plans work on its `members()`.
+
+An answer at a member's address need not come from that member. Suppose that the voter 10.0.0.3:9001 was reinstalled
+with an empty disk: it answers, but must not count for the quorum. No request returns a node's own id. But voters and
+stand-bys always list the members of their cluster, and a leader names itself with its id. `why_replaced` uses that.
+
+    confirmed leader  a majority of the voters names it
+    cut off           a voter that answers, but does not name the leader
+    replaced          another node answers at the member's address; the member counts as offline
+    stranger          a node whose list of members is that of another cluster
 """
 
 from __future__ import annotations
@@ -49,8 +58,9 @@ class Node:
     members           its own list of members
     is_stranger       that list is not of the cluster that is meant (see driver/routing/known_cluster.py)
     certificate_days  how long its certificate is valid; None without one
-    restart_mark      what a client has noted on it, besides the weight
-    application_state     what the application's tables say about it; None if they were not read, or do not list it
+    restart_mark      why it must be restarted, if a client has noted that on it (see driver/node/restart_marker.py)
+    application_state
+                      what the application's tables say about it; None if they were not read, or do not list it
     drain_marker      who has drained it and when; None if nobody has since its last start
     release           the releases of dqlite that it may run; None if it was not asked, or did not tell
     """
@@ -117,7 +127,7 @@ class Node:
 
     @property
     def absence(self) -> str:
-        """What is wrong with a node that is not online, to follow its address. It may well answer."""
+        """The words after the address of a node that is not online, such as "does not answer". It may well answer."""
         if self.is_replaced:
             return "is lost to this cluster"
         answer = answer_in(self.error)
@@ -146,7 +156,7 @@ class Node:
 
     @property
     def would_lead_alone(self) -> bool:
-        """Whether it counts as replaced only because it `stands_alone` beside a confirmed leader."""
+        """Whether it counts as replaced only because it `stands_alone`, while another node leads."""
         return self.error is not None and self.error.reason == ALONE
 
     @property
@@ -228,7 +238,7 @@ class View:
 
     @property
     def releases(self) -> dict[Releases, list[str]]:
-        """The addresses of the members that have told their release, by that; the oldest comes first."""
+        """The addresses of the members that have told their release, by release; the oldest comes first."""
         members = [node for node in self._listed if node.is_online]
         found = {kind: [node.address for node in members if node.release is kind] for kind in KINDS}
         return {kind: addresses for kind, addresses in found.items() if addresses}
@@ -262,7 +272,7 @@ class View:
         return sum(node.named_leader == leader.address for node in self.voters)
 
     def out_of_reach(self) -> NoLeader | None:
-        """The error that says so, if there is an `unreached_leader`."""
+        """The error to raise if there is an `unreached_leader`; otherwise None."""
         return None if self.leader else self.outage().out_of_reach(self.report())
 
     @property

@@ -1,4 +1,15 @@
-"""Poll a cluster until a condition holds."""
+"""Probe a cluster again and again, while a command waits for an election or for a change to take effect.
+
+A probe asks all nodes who leads and who the members are, and returns their answers as a View. A loop looks like this:
+
+    poller = ClusterPoller(target, listener)
+    while not is_done(poller.probe_with_leader()):
+        if not poller.countdown.keep_waiting("waiting for the change"):
+            raise TimedOut(...)
+
+A frozen node must not delay each turn of such a loop. So the probes have short timeouts, and a node that has been
+silent once is not waited for again until it answers (see `Silence` in probe.py).
+"""
 
 from __future__ import annotations
 
@@ -21,10 +32,10 @@ _LEARN_LEADER_SECONDS = 2.0  # for a voter to hear of its leader after an electi
 
 
 class ClusterPoller:
-    """Looks at the cluster `target`. All its waiting shares one `countdown` of `wait` seconds, which by default
+    """Probes the cluster `target`. All its waiting shares one `countdown` of `wait` seconds, which by default
     are those that a change may take.
 
-    A look gives a voter two seconds by default, and other nodes only a moment more than the voters took. A node that
+    A probe gives a voter two seconds by default, and other nodes only a moment more than the voters took. A node that
     is far away or busy would seem to be down each time, so the `awaited` ones get the whole --timeout.
     """
 
@@ -74,8 +85,8 @@ class ClusterPoller:
     def probe_quickly(self, seconds: float, wait_rule: WaitRule | None = None) -> View:
         """Only what the nodes say now, also those that were silent before, or have joined. Never fails.
 
-        Each has `seconds` for a step, but no more than in a look. Until the members are known, the remembered ones are
-        asked if no named server answers.
+        Each has `seconds` for a step, but no more than in `probe`. Until the members are known, the remembered ones
+        are asked if no named server answers.
         """
         network, cluster = self._target.network, self._target.cluster
         timeout = min(network.brief(_STEP_TIMEOUT_SECONDS), seconds)
@@ -92,13 +103,13 @@ class ClusterPoller:
         return view
 
     def settled(self, view: View, with_stand_bys: bool = False) -> View:
-        """This view, or a later one. Gives a voter that does not name the leader a moment to hear of it, once.
+        """Probe again while a voter does not name the leader, but only for a moment. Returns the latest view.
 
-        `with_stand_bys`: also a new stand-by, to get its data. A change must not wait for that, because it is done.
+        `with_stand_bys`: also wait for a new stand-by to get its data. A role change is complete without that.
         """
         deadlines = self._target.cut_off
         while view.leader is not None:
-            # Forget the voters that follow again. The times are the command's, so later looks do not wait once more.
+            # Forget the voters that follow again. The deadlines stay in the target, so no voter is awaited twice.
             late = [*view.cut_off, *(node for node in view.nodes if with_stand_bys and node.awaits_data)]
             now = {node.address: deadlines.get(node.address, Deadline(_LEARN_LEADER_SECONDS)) for node in late}
             deadlines.clear()

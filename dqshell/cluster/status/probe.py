@@ -1,4 +1,17 @@
-"""Ask all nodes of a cluster at the same time, and combine their answers."""
+"""Ask all nodes of a cluster at the same time, and combine their answers.
+
+This is called a probe, and its result is a View (see node.py). Each node is asked, in a thread of its own, who leads,
+who the members are, and what its weight is. Any member that an answer names is asked, too, so one address is enough:
+
+    10.0.0.1:9001 is asked          it lists .1, .2 and .3, and names .2 as the leader
+    .2 and .3 are asked at once     .2 says that it leads; .3 refuses the connection
+    the View has three nodes        their roles come from the list of .2, and .3 has an error
+
+A "stranger" is a node that lists the members of another cluster. The nodes that it names are not asked.
+
+By default, a probe waits for every node. A WaitRule lets it stop earlier, for example once a majority has named the
+leader. Most commands do not call `probe_nodes` themselves, but lookup.py or poller.py, which choose the rule.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +51,7 @@ _ASK_AGAIN_SECONDS = 1.0
 
 
 class NodeProbe:
-    """What one node is asked, in its own thread. `seconds`: how long it took; None until then."""
+    """Asks one node in its own thread, and puts itself into `done`. `seconds`: how long that took; None until then."""
 
     def __init__(
         self, address: str, network: Network, timeout: float | None, done: Inbox, with_release: bool = False
@@ -213,9 +226,10 @@ class _Round:
         self._pending = {}
 
     def _next_answer(self) -> NodeProbe | None:
-        """Wait for an answer. A timeout of the user may outlast an election, after which the silent node is not needed.
+        """Wait for the next answer; None if none comes in time.
 
-        So while the answers do not suffice, the other nodes are asked again.
+        A --timeout that the user has given may outlast an election, after which a silent node is not needed any more.
+        So while the answers do not satisfy the wait rule, the nodes that have answered are asked again each second.
         """
         asks_again = self._network.is_timeout_given and self._deadline is None
         probe: NodeProbe | None = self._done.take(_ASK_AGAIN_SECONDS if asks_again else self._time_left())
@@ -278,14 +292,14 @@ class _Round:
 
     def _time_left(self) -> float:
         if self._deadline is None:
-            return 60.0  # any time will do, because each question ends by its own timeout
+            return 60.0  # any time will do, because each node's probe ends by its own timeout
         return self._deadline.left
 
     def _give_up_on(self, probe: NodeProbe) -> None:
         address = probe.node.address
         error = NotAwaited(f"no answer within {clock.monotonic() - probe.begun:.1f} s", node=address)
         self._silence[address] = error, probe
-        self._nodes[address] = Node(address, error=error)  # a late answer changes only the question's node
+        self._nodes[address] = Node(address, error=error)  # a late answer changes only the probe's own Node
 
 
 def once_led(more: float = 0.0) -> WaitRule:

@@ -1,4 +1,15 @@
-"""Calculate majorities, with pure functions over plain data."""
+"""Calculate majorities, with pure functions over plain data.
+
+A Member is what is known about one member, without any connection. So a plan can ask what would happen after a step, by
+changing copies of the members and counting again. QuorumState does the counting:
+
+    voters  online  quorum  tolerates
+    3       3       2       1
+    4       3       3       0
+    3       1       2       -1         the majority is lost
+
+A "drained" member was prepared for maintenance, and may go down at any time. `without_drained` counts it as offline.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,14 @@
-"""Hold what a quorum check has found, and put it into words."""
+"""Hold what a quorum check has found, and put it into words.
+
+A voter that answers may still lag behind, or be unable to reach the other voters. The quorum check finds that out by
+making the voters lead in turn, and noting which voters name each leader (see leadership/quorum_check.py). For example:
+
+    heard = {a: {a, b, c}, b: {a, b}}
+
+Here a and b have led, and each has named the other, so they can commit together. But c did not name b, which is
+reported as "c got no messages from the leader b". The result is kept apart from the check, because health.py reports
+it, too.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +51,7 @@ class QuorumCheckResult:
 
     heard    for each node that has led, the voters that named it
     failed   why each of these nodes did not take the leadership, or could not keep it
-    leaders  who led at each look
+    leaders  who led at each probe of the cluster, in order
     """
 
     heard: dict[str, set[str]] = field(default_factory=dict)

@@ -3,6 +3,9 @@
 While the cluster tolerates no failure, the restart of a voter stops it. It then stays down if the real fault is on
 another voter, such as a full disk, because applications need a working quorum to start. So members that are away must
 come back first. If none is, a restart is advised at once only for a fault that was seen on that very node.
+
+For example, a check of `health` wants to say "restart 10.0.0.1:9001", but 10.0.0.3:9001, one of three voters, is down.
+`advise_restart` then replaces that advice: keep the node running, and first bring 10.0.0.3:9001 back.
 """
 
 from __future__ import annotations

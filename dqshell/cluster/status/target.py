@@ -1,4 +1,9 @@
-"""Hold the cluster that a command works on, and how to reach it."""
+"""Hold the cluster that a command works on, and how to reach it.
+
+A command gets one Target, made from its options and the settings, and passes it to every function that talks to nodes.
+The Target also carries what the command has learned so far, such as which nodes are silent, so that the next probe of
+the nodes does not wait for them again.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +39,8 @@ class Target:
     listed        addresses by id, if they come from a cluster.yaml
     silence       nodes that have not answered this command; see probe.py
     cut_off       voters that do not name the leader, with the time that each has to hear of it
-    application_list  the application's own list of members, as this command has last read it; see Observer.look
+    application_list
+                  the application's own list of members, as this command has last read it; see application_members.py
 
     `limits`, `readonly` and `may_create` are the user's settings, which hold in every `session`.
     """

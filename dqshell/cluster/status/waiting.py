@@ -1,4 +1,14 @@
-"""Look at the cluster before and after a change: wait for a confirmed leader, or for a node to be back."""
+"""Wait for a confirmed leader before a change, or for a node to be back after its restart.
+
+A leader that is cut off still claims to lead for some seconds, and its list of members may be old. So a change is
+planned only once the leader is "confirmed": a majority of the voters names it. With three voters:
+
+    two name the same leader            the View, which holds the answers of all nodes, is returned
+    two answer, but name no leader      an election may be in progress, so wait for up to --wait
+    only one answers                    no election can succeed, so fail without waiting for one
+
+`wait_until_followed` is for `undrain` and the rolling restart. It also notices a node that is back without its data.
+"""
 
 from __future__ import annotations
 
@@ -54,8 +64,10 @@ def _lacks_majority(view: View) -> bool:
 
 
 def _check_that_one_is_meant(view: View, target: Target) -> None:
-    """Raise Refused if nodes of two clusters were named. The first may still list a node that was recovered alone; that
-    node counts only if it was named, too."""
+    """Raise Refused if the user has named nodes of two clusters.
+
+    A cluster may still list a node that was recovered alone, and leads itself. That counts only if the user named it.
+    """
     named = [node for node in view.nodes if node.address in target.cluster.servers]
     meant = {node.named_leader for node in named if not (node.is_stranger and node.is_replaced)}
     leading = leaders(view)

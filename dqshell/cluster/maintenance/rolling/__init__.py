@@ -7,7 +7,7 @@ schedule.py   the order of the nodes, and the plan for each
 restart.py    asks for the restart of a node (command.py), and waits until it has happened (watch.py)
 returning.py  waits until the node and its application are back, and the user's check succeeds (ready.py)
 state.py      the file that lets a run go on where the last one has stopped
-resume.py     what a new run makes of that file
-unfinished.py what `health` makes of it
+resume.py     decides from that file whether a new run resumes the last one, or starts over
+unfinished.py lets `health` warn of a run that has stopped
 report.py     the state of each node, for the user
 """

@@ -1,4 +1,8 @@
-"""Start the user's command for a node, and recognise its process later."""
+"""Start the user's command for a node, and recognise its process later.
+
+`rolling-restart --exec 'ssh "$NODE_HOST" reboot'` runs this command once for each node. It may outlive the dqshell that
+started it. So the run's state file keeps the `process_identity`, by which the next run knows whether it still runs.
+"""
 
 from __future__ import annotations
 

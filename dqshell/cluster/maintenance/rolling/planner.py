@@ -1,4 +1,16 @@
-"""Decide whose turn it is in a rolling restart, and whether the cluster allows it now."""
+"""Decide whose turn it is in a rolling restart, and whether the cluster allows it now.
+
+A rolling restart drains, restarts and undrains one node after the other; that is the node's "turn". schedule.py
+computes the order and the plans from a list of members. But the run takes minutes, in which the cluster can change. So
+before each turn, the Planner probes the nodes again, and reacts to what it finds:
+
+    another node is down or drained         the run stops
+    a pending node has left the cluster     the run stops
+    the leadership has moved by itself      the remaining nodes get a new order, and the quorum checks begin anew
+
+A quorum check makes voters lead in turn, to show that they can commit together. `state.heard` keeps its results (for
+each node that has led, the voters that named it), so that later turns need fewer transfers.
+"""
 
 from __future__ import annotations
 
@@ -148,8 +160,10 @@ class Planner:
                     self._forget_checks()
 
     def check_before_restart(self, node: Member) -> None:
-        """Another rolling restart may have taken a node down while this one was drained. And a new leader may be late
-        with its heartbeats."""
+        """Check the other members once more, between the node's drain and its restart.
+
+        Another rolling restart may have taken a node down meanwhile. And a new leader may be late with its heartbeats.
+        """
         address = node.address
         if node.is_managed and not has_lent_vote(node, self._admin.view.members()):
             self._wait_for_application()
@@ -202,7 +216,7 @@ class Planner:
         state.heard = {leader: heard for leader, heard in state.heard.items() if voters <= heard}
 
     def _forget_checks(self) -> None:
-        """A former leader on 1.18.2 cannot take part in a new check, so what is known about it has to do."""
+        """Drop the results of the quorum checks, except those of former leaders on 1.18.2, which cannot lead again."""
         state = self._state
         state.heard = {one: heard for one, heard in state.heard.items() if one in state.former_leaders}
 

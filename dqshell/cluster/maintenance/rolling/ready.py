@@ -1,4 +1,8 @@
-"""Repeat the user's check of a node until it succeeds."""
+"""Repeat the user's check of a node until it succeeds.
+
+dqshell cannot tell whether the workloads on a restarted machine are back. So `rolling-restart --ready COMMAND` takes a
+shell command that can, such as `ssh "$NODE_HOST" systemctl is-active myapp`, and goes on only when it exits with 0.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,7 @@ from ....system import clock
 from ....system.atomic_file import scratch_file, scratch_space
 from ....system.deadline import Deadline
 
-_POLL_SECONDS = 0.02  # between two looks at the process
+_POLL_SECONDS = 0.02  # between two checks whether the process has ended
 _RETRY_PAUSE_SECONDS = 1.0
 
 _CANNOT_RUN_EXIT_CODES = (126, 127)  # exit codes of a shell; a mistake, unless the program appears later in the boot

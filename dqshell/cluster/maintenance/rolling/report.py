@@ -1,4 +1,12 @@
-"""Tell how far a rolling restart has come: for each node, and in an error."""
+"""Tell how far a rolling restart has come: for each node, and in an error.
+
+The nodes are drained, restarted and undrained one at a time; that is a node's "turn". A NodeReport has the state of one
+node for the command's result. If the run stops, `stopped_by` adds to the error what is done, unknown and left:
+
+    done     restart 10.0.0.3:9001; drain 10.0.0.2:9001
+    unknown  whether 10.0.0.2:9001 restarts
+    left     restart 10.0.0.1:9001
+"""
 
 from __future__ import annotations
 

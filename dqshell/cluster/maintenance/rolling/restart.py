@@ -1,4 +1,16 @@
-"""Restart one node, or ask the user to, and wait for the restart. Each step is recorded in the state file."""
+"""Restart one node, or ask the user to, and wait for the restart. Each step is recorded in the state file.
+
+This is the middle of a node's turn in a rolling restart (see run.py). The node is drained, so it has a drain marker: a
+special weight, which it forgets when it restarts. The exit code of a command such as `ssh ... reboot` says little, so
+the loss of that marker is what proves the restart (see watch.py):
+
+    begin        checks that the marker is there, and saves the phase RESTARTING
+    run_command  starts the user's command, if there is one
+    wait         polls until the node answers without the marker, saves the phase RETURNING, and sets the marker again
+
+The marker is set again so that nobody relies on the node before it is undrained. The saved phase keeps a run that was
+interrupted from restarting the node twice.
+"""
 
 from __future__ import annotations
 
@@ -20,14 +32,14 @@ from .watch import RestartWatch, Sighting
 
 _log = Logger(__name__)
 
-_POLL_SECONDS = 0.1  # seconds between two looks at the node
+_POLL_SECONDS = 0.1  # seconds between two polls of the node
 _FAILURE_GRACE_SECONDS = 10.0  # seconds for which a node may still go down after its command has plainly failed
 
 
 class Restart:
     """The restart in one `turn`. Close it afterwards.
 
-    `record`: that of the node's drain. `sighting`: what the last look at the node has shown.
+    `record`: that of the node's drain. `sighting`: what the last poll of the node has shown.
 
     The command is never ended by us, not even at the time limit: it may be halfway through an upgrade, or between
     stopping the node and starting it.

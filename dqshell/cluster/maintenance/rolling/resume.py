@@ -1,13 +1,17 @@
 """Decide whether a rolling restart resumes an earlier, unfinished one, or starts over.
 
-It goes on if the same nodes are wanted, the state is less than a day old, and the user has not given the run up by
-undraining its node. Otherwise it starts over. Either way, the node whose turn was interrupted comes first:
+Suppose that a run has restarted a, has started the user's command for b, and is then interrupted. The next run should
+skip a, and must not reboot b a second time unasked. It resumes if the same nodes are wanted, the saved state is less
+than a day old, and the user has not given the run up by undraining its node. Otherwise it starts over.
 
-    the command                         the node                        now
-    was not started                                                     it is drained, and the command runs
-    may have run                        has lost its marker, or is down the run waits for it, and undrains it
-    may have run                        still has its marker            the run waits: it may be shutting down
-    has failed, is another one now,     still has its marker            the command runs again, with a warning
+Either way, the node whose turn was interrupted comes first. Its drain marker, a weight that a node forgets when it
+restarts, tells whether the restart has happened:
+
+    the command                         the node                        what the new run does
+    was not started                                                     it drains the node, and runs the command
+    may have run                        has lost its marker, or is down it waits for the node, and undrains it
+    may have run                        still has its marker            it waits: the machine may be shutting down
+    has failed, is another one now,     still has its marker            it runs the command again, with a warning
       the run starts over, or a person
       says so when asked
     has failed, and is another one now  answers                         the same: others may have taken its marker
@@ -69,7 +73,7 @@ def resume(
         listener.notice(f"starting over: the rolling restart that stopped {ago(age)} {obstacle}")
     state.leader = earlier.leader
     state.former_leaders = earlier.former_leaders
-    # A former leader on 1.18.2 cannot take part in a new check, so what is known about it has to do.
+    # A former leader on 1.18.2 cannot take part in a new check, so its results are kept, however old they are.
     state.heard = {
         one: heard
         for one, heard in earlier.heard.items()

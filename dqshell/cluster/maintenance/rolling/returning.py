@@ -1,4 +1,10 @@
-"""Wait until a node that has restarted can be relied on: it stays up, its application is back, and it is ready."""
+"""Wait until a node that has restarted can be relied on: it stays up, its application is back, and it is ready.
+
+A node may answer right after its start, and crash a moment later. If the rolling restart took the next node down then,
+the cluster could lose its quorum. So the node must follow the leader, keep one connection open for `options.stable`
+seconds, be online in its application, and pass the user's command of --ready. If it has lost its drain marker by then,
+which a node forgets when it restarts, the wait begins again.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +31,7 @@ def wait_until_reliable(
     versions: MemberVersions,
     with_application: bool,
 ) -> None:
-    """Begins anew if the node may have gone down meanwhile. Raises TimedOut, NoLeader, Refused."""
+    """Wait as described above, and again if the node may have gone down. Raises TimedOut, NoLeader, Refused."""
     address, listener = report.node.address, admin.listener
     deadline = Deadline(options.wait)
     while True:

@@ -1,4 +1,16 @@
-"""Run a rolling restart. For each node in turn: drain it, restart it, wait until it is back, and undrain it."""
+"""Run a rolling restart. For each node in turn: drain it, restart it, wait until it is back, and undrain it.
+
+`dqshell rolling-restart --exec 'ssh "$NODE_HOST" reboot'` reboots every machine, but takes only one down at a time.
+`_take_turn` does this for one node:
+
+    1. drain    mark the node as about to go down, and move the leadership and perhaps its vote away (planner.py)
+    2. restart  run the command, or ask the user, and wait until the node has really restarted (restart.py)
+    3. return   wait until it stays up, and its application is back (returning.py)
+    4. undrain  restore the roles, and check that it has caught up
+
+The progress is saved in a file (state.py), so the next run goes on where this one has stopped. If the members change
+during a drain or an undrain, as when the application moves a role, that part is planned again, up to three times.
+"""
 
 from __future__ import annotations
 
@@ -66,7 +78,7 @@ class RollingRestart:
         self.reports = first_reports(self._state, members, self.planner.absent, admin.view.names())
 
     def scope(self, is_schedule_binding: bool) -> Assumptions:
-        """What the question about this run rests on. That all nodes are in service is checked before each turn."""
+        """What must not change while the user is asked. Each turn checks anew that all nodes are in service."""
         state = self._state
         named = [*state.order, *([state.turn.address] if state.turn else [])]
         ignored = [*REACHABILITY_CHANGES, DifferenceKind.DRAINED]
@@ -252,7 +264,7 @@ class RollingRestart:
 
     @contextmanager
     def _patiently(self) -> Iterator[None]:
-        """A node that was down for long may need a copy of all databases, which takes longer than an election."""
+        """Wait as long as for a restart, because a node that was down for long may need a copy of all data."""
         target = self._admin.target
         usual = target.wait
         target.wait = self.options.wait
@@ -262,7 +274,7 @@ class RollingRestart:
             target.wait = usual
 
     def _probe_until_it_answers(self, node: Member) -> tuple[Members, Member]:
-        """A look in which the node answers. Any other would not show its marker, which would then stay."""
+        """The members and the node, from a probe that it answers. Otherwise its marker would be missed, and stay."""
         for _ in range(_MAX_MISSED_PROBES):
             _, members = self._admin.members()
             node = still_present(members, node.id, node.address)
@@ -282,7 +294,7 @@ class RollingRestart:
         return back
 
     def _choose_check(self, back: Undrain) -> CatchUpCheck | None:
-        """None for no test write."""
+        """How to check that the node has caught up; None if that is needless or impossible."""
         admin, address = self._admin, back.node.address
         if not back.may_lag or not admin.policy.database:
             return None
@@ -290,9 +302,9 @@ class RollingRestart:
         return choose_check(address, admin.policy.database, directory, admin.target, admin.listener)
 
     def _end_on_best_leader(self) -> None:
-        """All nodes are done, so a failure here is none of the rolling restart."""
+        """Move the leadership to the best voter. All nodes are done, so a failure here is only a warning."""
         try:
-            # One look may be delayed, and make a near node seem distant.
+            # One probe may be delayed, and make a near node seem distant.
             samples = [self._admin.members()[1] for _ in range(3)]
             steps = [transfer_to_best(members) for members in samples]
             if steps[-1] is not None and None not in steps:

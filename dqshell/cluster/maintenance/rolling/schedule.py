@@ -1,5 +1,7 @@
 """Order the nodes of a rolling restart, and plan the drain of each, with pure functions over plain data.
 
+Before a voter goes down, a quorum check may have to show that the others can commit without it, by making them lead in
+turn (see leadership/quorum_check.py). Each election pauses the writes, so the order is chosen to need few of them.
 Where no quorum checks are needed, the leader comes last, so the leadership moves once.
 
 A check needs a majority of voters that have led, and have not restarted since. So all checks share one such group, and

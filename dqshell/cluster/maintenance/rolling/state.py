@@ -2,6 +2,9 @@
 
 Each cluster has a folder in the state directory. A run holds a lock on it, and replaces the file in it atomically. The
 file is written before each step that must not be repeated unknowingly, and removed when all nodes are done.
+
+For example, `restarted` is [a], `order` is [b, c], and `turn` is that of b, in the phase RESTARTING. The next run then
+knows that a is done, and that the command for b may have run already. resume.py decides what follows from that.
 """
 
 from __future__ import annotations
@@ -69,11 +72,11 @@ class RunState:
     named           the nodes that the user has named; empty for all
     command         the command with which the first node was restarted; None if that is unknown
     has_ready       the run has a command that checks each node
-    words           see Options; None if they are unknown
+    words           see RollingOptions; None if they are unknown
     has_agent       the commands could use an ssh agent
     order           the nodes that are left, in their order
     restarted       the nodes that are done, in their order
-    turn            the node in between
+    turn            the node that is being drained, restarted or undrained; None between two nodes
     leader          the node that was last seen to lead
     heard           what the quorum checks have shown (see QuorumCheckResult)
     former_leaders  see Policy
@@ -154,7 +157,7 @@ def load(members: Sequence[Member]) -> RunState | None:
 
 
 def readable(members: Sequence[Member]) -> RunState | None:
-    """The same, but None if it cannot be read."""
+    """As `load`, but None if it cannot be read."""
     return _read(_folder(members) / _FILE)
 
 

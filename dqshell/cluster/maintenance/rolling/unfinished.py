@@ -1,4 +1,9 @@
-"""Report unfinished maintenance that was begun on this machine, and the command that finishes it."""
+"""Report unfinished maintenance that was begun on this machine, and the command that finishes it.
+
+A rolling restart that was interrupted, or a `drain` that nobody has undone, is easily forgotten. Both leave files in
+the state directory of this machine. `health` reads them here, and warns, for example: "10.0.0.2:9001 was drained on
+this machine, and is back", with the `undrain` command to run.
+"""
 
 from __future__ import annotations
 

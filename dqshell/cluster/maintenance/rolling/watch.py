@@ -2,7 +2,14 @@
 
 Neither the command's exit code nor a silent node tells that: `ssh ... reboot` often fails although it has worked, a
 machine may take minutes to shut down, and a node may merely be cut off. A node has restarted if our connection to it
-has ended, and it answers on a new one without the drain marker, which it kept only in memory.
+has ended, and it answers on a new one without the drain marker. That marker is a special weight, which the rolling
+restart has set before, and which a node keeps only in memory.
+
+    the old connection  a new connection            the node
+    answers                                         is still running
+    has ended           fails                       does not answer
+    has ended           shows our marker            is still running; only the connection was lost
+    has ended           shows no marker             has restarted
 """
 
 from __future__ import annotations
@@ -20,7 +27,7 @@ _POLL_SECONDS = 0.1  # seconds between two questions to a node that must stay up
 
 
 class Sighting(Enum):
-    """What a look at the node shows."""
+    """What one poll of the node shows."""
 
     UNCHANGED = "is still running"
     SILENT = "does not answer"
