@@ -13,5 +13,5 @@
     sizes         measures databases, within a short time
     context       what all of them need of the command that calls them
 
-The judgements themselves are in `cluster`: health.py, application_health.py and events.py.
+The judgements themselves are in cluster/status/: health.py, application_health.py and events.py.
 """

@@ -1,4 +1,11 @@
-"""Take addresses, names of machines and paths out of a text."""
+"""Take addresses, names of machines and paths out of a text.
+
+This is for an anonymous `report`, which a user can attach to a public ticket. Known hosts get numbers, so that a reader
+can still tell the nodes apart. If 10.0.0.1 is the only known host:
+
+    10.0.0.1:9001 cannot reach 10.0.0.7:9001, see /var/log/syslog
+    host1:9001 cannot reach ADDRESS:9001, see PATH
+"""
 
 from __future__ import annotations
 

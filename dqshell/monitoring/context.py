@@ -1,4 +1,8 @@
-"""Describe what this package needs of the command that calls it."""
+"""Describe what this package needs of the command that calls it.
+
+Commands pass their `Call` (see commands/framework/call.py), which has the settings, the console and the cluster. This
+package must not import from commands/, so it names the parts that it uses in a protocol.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,10 @@
 """Read the cluster's database on the leader: the application's members, Kubernetes' table, and an unfinished restore.
 
-This takes no lock, and no query reads a large table in full.
+Some faults show only in the data: all nodes answer, but a `restore` has stopped halfway, or LXD counts a member as
+offline. examination.py calls `read_database` to find them for `health`.
+
+Monitoring runs `health` often, so this takes no lock, and no query reads a large table in full. Opening a database that
+does not exist would create it, so `why_not_open` is asked first. What cannot be read is reported as not checked.
 """
 
 from __future__ import annotations
@@ -86,7 +90,7 @@ def why_not_open(
 ) -> str:
     """Why the database must not be opened, which would create a missing one; "" if it may. Raises DatabaseError.
 
-    The check may cost a copy. Unless the database `is_named` in the command, that must not happen at each probe.
+    A node may have to copy it to tell. Unless it `is_named` in the command, that must not happen in every run.
     If it `is_needed`, a leader of 1.18.3 or later is asked even while a member of an unknown release is down.
     """
     network, policy = context.target.network, context.policy()

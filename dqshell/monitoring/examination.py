@@ -2,7 +2,11 @@
 
 A cluster whose nodes all answer may still be broken for its application. So `gather` looks beyond the answers: into the
 configured database, and at this machine. `Examination` puts both together. A caller chooses how it asks the nodes, and
-how much time it has, but not what is checked.
+how much time it has, but not what is checked:
+
+    view = probe_all_nodes(console, target)             # the answers of all nodes
+    gathered = gather(context, view, CheckScope())
+    Examination(context, view, gathered).health.state   # such as "green" or "degraded"
 """
 
 from __future__ import annotations

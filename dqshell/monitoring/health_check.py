@@ -1,5 +1,8 @@
 """Examine the cluster for `health`, with the tests that were requested, and put the verdict into words or a row.
 
+`check` probes the nodes, waits for an election that may be in progress, and has examination.py give the verdict. Two
+tests are optional: --write commits a write that changes no data, and --prove makes each voter the leader in turn.
+
 Monitoring runs `health` every few seconds, mostly without --write or --prove. So the code of those two tests, which
 needs sessions and moves the leadership, is imported only when one is requested.
 """
@@ -38,9 +41,10 @@ class HealthOptions:
     prove               move the leadership to each voter
     max_latency         the milliseconds that a voter may take to answer
     directory           the data of this machine's node; without it, that of the selected application
-    is_probe            only the verdict is shown, so that directory is not searched for the causes of a failure
+    is_verdict_only     only the verdict is shown, so that directory is not searched for the causes of a failure
     has_advice          the verdict has the next step. Without a leader, that depends on the directory after all
-    application_database    the database with an application's tables; see CheckScope
+    application_database
+                        the database with an application's tables; see CheckScope
     write_to            the database for a test write
     watches_log         see whether this machine's node stores that write
     log_wait            the seconds for that, if the user has given them

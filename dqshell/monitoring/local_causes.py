@@ -1,4 +1,10 @@
-"""Find out why the node of this machine does not answer. This reads all of its data."""
+"""Find out why the node of this machine does not answer. This reads all of its data.
+
+From the network, a node that is down only refuses connections. Its data directory may show the cause, such as a damaged
+segment. So if `health` runs on that machine, it has tools/recovery/causes.py read the directory, and reports what that
+finds as problems. The directory is not read while all nodes answer, and none lists itself as the only voter beside the
+leader. The checks that are cheap enough for every run are in local_node.py.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,11 @@
 """Check the certificates in the application's files on this machine.
 
-With an expired one, its daemon does not start, or is refused. So is a member whose certificate was replaced. Only its
-own machine can tell, because all nodes show the cluster's certificate to their clients.
+A member has the certificate that the whole cluster shares, and with some applications, such as LXD, also one of its
+own. With an expired one, its daemon does not start, or is refused by the others. So is a member whose own certificate
+was replaced, because the application's list of members still has the old fingerprint.
+
+Only the member's own machine can tell, because all nodes show the cluster's certificate to their clients. So `health`
+checks these files wherever it runs with an application's settings.
 """
 
 from __future__ import annotations

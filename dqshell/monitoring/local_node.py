@@ -1,5 +1,8 @@
 """Find faults of this machine's node that its answers do not show.
 
+A node may answer normally although its disk is full or read-only, its attempt to join cannot succeed, or the files here
+were cloned from another machine. `health` finds that in the node's data directory, and adds it to its findings.
+
 Monitoring runs this every minute, so it reads no segment and no snapshot: only names, sizes, and the small files that
 tell whose directory it is.
 """
@@ -35,7 +38,7 @@ _MAX_JOIN_SECONDS = 60.0
 
 
 def add_local_faults(findings: HealthFindings, context: CommandContext, view: View, scope: CheckScope) -> None:
-    """Check the node of the scope, or else that of the application, or else one that is found. Raises Interrupted."""
+    """Check the directory that the user has named, or the application's, or any that is found. Raises Interrupted."""
     try:
         named = _named_directories(view, scope.directory)
         for path in named or likely_directories(context.chosen.text("servers") or ""):

@@ -1,5 +1,11 @@
 """Write the state of a cluster in the text format of Prometheus, for the textfile collector of node_exporter.
 
+`health -f prometheus` prints its result as gauges, which all begin with `dqlite_`:
+
+    # HELP dqlite_node_up Whether the node answers.
+    # TYPE dqlite_node_up gauge
+    dqlite_node_up{cluster="prod",node="10.0.0.1:9001"} 1
+
 https://prometheus.io/docs/practices/naming/ has the rules for names and units.
 """
 

@@ -1,4 +1,9 @@
-"""Show the nodes of a cluster as a table, and say why none of them leads."""
+"""Show the nodes of a cluster as a table, and say why none of them leads.
+
+This is the output of `dqshell nodes`. It has a row for each node of the View (the answers of all nodes), dead ones
+included. Programs always get the same columns, those of `_row`. A person gets as many as fit into the terminal, with a
+state such as "leader" or "DOWN", and explanations below the table.
+"""
 
 from __future__ import annotations
 
@@ -54,7 +59,7 @@ def show_nodes(console: Console, target: Target) -> None:
 
 
 def _probe_past_a_failover(console: Console, target: Target) -> View:
-    """Look at all nodes. An election is awaited only if a voter has died while it was asked, and nobody leads."""
+    """Probe all nodes. An election is awaited only if a voter has died while it was asked, and nobody leads."""
     view = probe_all_nodes(console, target, needs_members=False)
     cut = [node.address for node in view.voters if _has_closed_connection(node)]
     if view.leader is not None or not (cut and view.majority_answers):

@@ -1,5 +1,8 @@
 """Run a command for each event of a cluster, once.
 
+This is `nodes --watch --exec COMMAND`. An event is a change between two probes of the nodes (see
+cluster/status/events.py). The command gets it in variables, such as EVENT=node_lost and EVENT_NODE=10.0.0.3:9001.
+
 What was seen last is kept in a file, so that a watch that is started again neither repeats an event nor misses one that
 happened in the meantime. It is written before the command starts.
 """

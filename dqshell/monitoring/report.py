@@ -1,4 +1,9 @@
-"""Describe a cluster on one page, for a bug report or a ticket."""
+"""Describe a cluster on one page, for a bug report or a ticket.
+
+`dqshell report` is run when something is broken, so each section stands alone: if no node answers, the data directory
+is still described. `Report._lines` lists the sections. The page must come quickly, so large databases and directories
+are not read in full, and no further one is begun after five seconds.
+"""
 
 from __future__ import annotations
 

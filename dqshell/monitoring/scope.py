@@ -1,4 +1,4 @@
-"""Define the scope of an examination: where it looks, and what it may cost."""
+"""Define the scope of an examination of the cluster's health (see examination.py): what it reads, and for how long."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ STEP_TIMEOUT_SECONDS = 2.0  # for each step with a node, in checks that a silent
 
 @dataclass(frozen=True)
 class CheckScope:
-    """The defaults suit a probe that runs every few seconds.
+    """The defaults suit a check that runs every few seconds.
 
     database            the one that the user has named; without it, that of the application, or the configured one
     write_to            the database in which the caller makes a test write

@@ -1,4 +1,8 @@
-"""Show a live display on the whole terminal, and draw small graphs for it."""
+"""Show a live display on the whole terminal, and draw small graphs for it.
+
+This is for `nodes --watch`. watch.py decides what the lines say. This module draws them, and handles the key q, Ctrl-Z
+and a change of the window's size.
+"""
 
 from __future__ import annotations
 

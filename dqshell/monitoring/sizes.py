@@ -1,4 +1,4 @@
-"""Measure databases, within a short time."""
+"""Measure databases for `report` and the metrics, without creating one, and without waiting long for a busy leader."""
 
 from __future__ import annotations
 

@@ -1,4 +1,12 @@
-"""Watch the cluster for `nodes --watch`: a live screen on a terminal, otherwise one line of JSON for each change."""
+"""Watch the cluster for `nodes --watch`: a live screen on a terminal, otherwise one line of JSON for each change.
+
+The loop in `watch` probes all nodes at each interval, and gets their answers as a View. Four parts work on that:
+
+    _Watcher       makes the probes, and follows the cluster if it is recovered or rebuilt
+    ClusterWatch   compares each View with the last one, and returns events such as a lost node or a new leader
+    _Examiner      gives the verdict of `health`, for the line at the top of the screen
+    ClusterScreen  keeps the latencies, leaders and events, and lays them out as lines, which screen.py draws
+"""
 
 from __future__ import annotations
 
@@ -38,7 +46,7 @@ _MAX_KEPT_EVENTS = 200
 _MAX_STATE_LINES = 3
 _MIN_EVENT_LINES = 5  # the table of a large cluster leaves room for these
 _GATHER_EVERY_SECONDS = 10.0  # as often as LXD's heartbeats change its table
-_NOBODY = "·"  # stands for a look that found no leader
+_NOBODY = "·"  # stands for a probe that found no leader
 _PLAIN, _BOLD, _DIM, _RED, _GREEN = "", "1", "2", "38;5;167", "38;5;65"  # readable on dark and light
 
 # Widths on the screen, in characters.
@@ -47,7 +55,7 @@ _MIN_GRAPH_COLUMNS = 10
 
 
 def watch(context: CommandContext, interval: float, command: str | None, cluster: str) -> None:
-    """Show the cluster as it changes, with a look every `interval` seconds, until the user stops.
+    """Show the cluster as it changes, with a probe every `interval` seconds, until the user stops.
 
     A terminal without cursor control gets a line of text for each change. If there is a `command`, it is run for each
     event of the `cluster`; see OnEvent.
@@ -96,7 +104,7 @@ def watch(context: CommandContext, interval: float, command: str | None, cluster
 
 
 class _Watcher:
-    """Looks at a cluster for as long as it exists, and then at the one that takes its place. `notice` says so."""
+    """Probes a cluster for as long as it exists, and then the one that takes its place. `notice` says so."""
 
     def __init__(self, target: Target, console: Listener, notice: Callable[[str], object]) -> None:
         self._target = copy(target)
@@ -139,7 +147,7 @@ class _Watcher:
 
 
 class _Examiner:
-    """Judges each view. What lies beyond it costs a new connection to the leader, so that is gathered less often."""
+    """Judges each view. The other checks cost a new connection to the leader, so they are repeated less often."""
 
     def __init__(self, context: CommandContext) -> None:
         self._context = context
@@ -149,7 +157,7 @@ class _Examiner:
 
     def examine(self, view: View, leaderless: float) -> Examination:
         network = self._context.target.network
-        view.application, view.via = network.application, network.via  # a probe_quickly has only the answers
+        view.application, view.via = network.application, network.via  # `probe_quickly` may not set these
         # Findings and their advice depend on who leads, votes and answers.
         nodes = {(node.address, node.role, node.is_online, node.is_leader) for node in view.nodes}
         state = nodes, view.leader_is_confirmed
@@ -199,7 +207,7 @@ class ClusterScreen:
         latencies = {node.address: node.latency for node in view.nodes if node.is_online}
         for node in view.nodes:
             self._latencies.setdefault(node.address, deque(maxlen=_MAX_KEPT_VIEWS))
-        # A node that is silent or gone gets a gap, so that all graphs end at the same look.
+        # A node that is silent or gone gets a gap, so that all graphs end at the same probe.
         for address, history in self._latencies.items():
             history.append(latencies.get(address))
         time_of_day = strftime("%H:%M:%S", localtime(now))
@@ -269,13 +277,13 @@ class ClusterScreen:
             troubled = sum(node.address in self._trouble for node in left_out)
             text = f" … and {counted(len(left_out), 'more node')}, {troubled or 'none'} of them in trouble"
             rows.append((text, _RED if troubled else _DIM))
-        # Below the graphs, each look has one character: the last digit of the number of the node that led.
+        # Below the graphs, each probe has one character: the last digit of the number of the node that led.
         leaders = [numbers[address][-1] if address else _NOBODY for address in _last(self._leaders, room)]
         rows.append(("leader  ".rjust(len(header)) + "".join(leaders), _PLAIN))
         return rows
 
     def _room_for_graphs(self, available: int) -> int:
-        """How many looks the graphs show. They give way to errors, but only down to a minimum."""
+        """How many probes the graphs show. They give way to errors, but only down to a minimum."""
         wanted = available
         if self._trouble:
             wanted -= _ERROR_COLUMNS + 2

@@ -1,4 +1,8 @@
-"""Show the nodes of the cluster, its leader, and its health."""
+"""Define the commands `nodes`, `leader` and `health`, which show the state of the cluster.
+
+Their docstrings are their help texts. The functions check the options, and leave the work to monitoring/ and
+cluster/status/. Monitoring runs these commands often, so each imports only the modules that its options need.
+"""
 
 from __future__ import annotations
 
@@ -230,7 +234,7 @@ def health(
     options = health_check.HealthOptions(
         prove=prove, max_latency=max_latency, directory=directory, until_green=until_green
     )
-    # Finding out why a node is down reads all of its data, which is too much for a probe that runs every minute.
+    # Finding out why a node is down reads all of its data, which is too much for a check that runs every minute.
     options.is_verdict_only = format == _PROMETHEUS or quiet
     options.has_advice = format != _PROMETHEUS
     if write:
