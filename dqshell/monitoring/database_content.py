@@ -1,6 +1,10 @@
 """Read the cluster's database on the leader: the application's members, Kubernetes' table, and an unfinished restore.
 
-This takes no lock, and no query reads a large table in full.
+Some faults show only in the data: all nodes answer, but a `restore` has stopped halfway, or LXD counts a member as
+offline. examination.py calls `read_database` to find them for `health`.
+
+Monitoring runs `health` often, so this takes no lock, and no query reads a large table in full. Opening a database that
+does not exist would create it, so `why_not_open` is asked first. What cannot be read is reported as not checked.
 """
 
 from __future__ import annotations
@@ -68,8 +72,8 @@ def _read(
         opening = partial(application_members.open_for_reading, database=database)
         with borrow(network, view.leader.address, opening, scope.timeout) as (connection, _):
             membership = application_members.read(connection, database, network.application)
-            _add_kubernetes(found, connection, membership, view)
-            _add_unfinished_restore(found, connection, membership, database)
+            _check_kubernetes(found, connection, membership, view)
+            _check_restore(found, connection, membership, database)
     except Interrupted:
         raise
     except (DatabaseError, EndangersServer) as error:
@@ -86,7 +90,7 @@ def why_not_open(
 ) -> str:
     """Why the database must not be opened, which would create a missing one; "" if it may. Raises DatabaseError.
 
-    The check may cost a copy. Unless the database `is_named` in the command, that must not happen at each probe.
+    A node may have to copy it to tell. Unless it `is_named` in the command, that must not happen in every run.
     If it `is_needed`, a leader of 1.18.3 or later is asked even while a member of an unknown release is down.
     """
     network, policy = context.target.network, context.policy()
@@ -107,16 +111,14 @@ def _can_remember_names() -> bool:
     return os.access(nearest, os.W_OK, effective_ids=True) and os.statvfs(nearest).f_bavail > 0
 
 
-def _add_kubernetes(found: HealthFindings, connection: Connection, membership: Membership, view: View) -> None:
+def _check_kubernetes(found: HealthFindings, connection: Connection, membership: Membership, view: View) -> None:
     if "kine" in membership.tables:
         from ..tools.kube.health import health_findings
 
         found.extend(health_findings(lambda sql, *params: connection.query(sql, params).fetchall(), view))
 
 
-def _add_unfinished_restore(
-    found: HealthFindings, connection: Connection, membership: Membership, database: str
-) -> None:
+def _check_restore(found: HealthFindings, connection: Connection, membership: Membership, database: str) -> None:
     tables = membership.tables
     text = unfinished.describe(lambda sql, params: connection.query(sql, params).fetchall(), tables, database)
     if unfinished.is_incomplete(tables):

@@ -1,4 +1,4 @@
-"""Measure databases, within a short time."""
+"""Measure databases for `report` and the metrics, without creating one, and without waiting long for a busy leader."""
 
 from __future__ import annotations
 
@@ -8,8 +8,6 @@ from ..errors import Refused
 from .context import CommandContext
 from .database_content import why_not_open
 from .scope import STEP_TIMEOUT_SECONDS
-
-"""Seconds for each step with a node, for commands that must end soon."""
 
 
 def open_database(context: CommandContext, view: View, name: str) -> Session:

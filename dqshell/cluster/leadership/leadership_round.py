@@ -1,4 +1,16 @@
-"""Pass the leadership from voter to voter, and record which voters follow each leader (see quorum_check.py)."""
+"""Pass the leadership from voter to voter, and record which voters follow each leader (see quorum_check.py).
+
+This is the moving part of the quorum check, which proves that voters can commit together. A node that wins an election
+has every committed change, and a voter that names it as the leader gets its messages. So after each transfer, the nodes
+are probed, and the result goes into a QuorumCheckResult. With the voters a, b and c, of which a leads:
+
+    at the start          heard[a] = {a, b, c}
+    transfer to b         heard[b] = {a, b}      c gets no messages from b
+    transfer to c fails   failed[c] = the error
+
+The caller says which voters must lead, and judges the result. A transfer is "withheld" if it is not even requested,
+because it might harm the leader (see old_leader.py).
+"""
 
 from __future__ import annotations
 
@@ -7,15 +19,7 @@ from math import inf
 
 from ...driver import Connection, Listener
 from ...driver.quirks.releases import MIXES_PAGES, identify
-from ...errors import (
-    Abandoned,
-    AdministrationFailed,
-    Error,
-    Interrupted,
-    LeaderElsewhere,
-    NoLeader,
-    TimedOut,
-)
+from ...errors import Abandoned, AdministrationFailed, Error, Interrupted, LeaderElsewhere, NoLeader, TimedOut
 from ...system import clock
 from ...system.deadline import Deadline
 from ...system.log import Logger
@@ -79,14 +83,14 @@ class LeadershipRound:
         self._view = View([])
         self._last_transfer: TransferPlan | None = None
         self._checked_before = set(findings.heard)
-        self._latencies: dict[str, float] = {}  # the lowest of all looks; a single one may have been delayed
+        self._latencies: dict[str, float] = {}  # the lowest of all probes; a single one may have been delayed
 
     def pass_around(self, wanted: Callable[[], Sequence[str]]) -> None:
         """Move the leadership until each voter that is `wanted` has led or failed. That may depend on the findings."""
         findings = self.findings
         deadline = Deadline(self._target.wait)
         tried: set[str] = set()
-        self._look()
+        self._probe_and_record()
         if self._policy.approval is not None:
             self._policy.approval.begin_transfers()
         while not self.is_given_up:
@@ -164,11 +168,8 @@ class LeadershipRound:
         """
         failed = self.findings.failed
         for node in self._view.voters:
-            if (
-                node.address not in relied_on
-                or node.error is None
-                or isinstance(failed.get(node.address), StoppedAnswering)
-            ):
+            is_recorded = isinstance(failed.get(node.address), StoppedAnswering)
+            if node.address not in relied_on or node.error is None or is_recorded:
                 continue
             if node.address in failed or any(node.address not in heard for heard in self.findings.heard.values()):
                 failed[node.address] = NotAnswering(node.error.message)
@@ -176,7 +177,7 @@ class LeadershipRound:
     def _members(self) -> list[Member]:
         return [one.changed(latency=self._latencies.get(one.address)) for one in self._policy.members(self._view)]
 
-    def _look(self) -> None:
+    def _probe_and_record(self) -> None:
         """Ask the nodes again, and record the leader and the voters that follow it."""
         findings = self.findings
         view = self._view = probe_again(self._target, self._listener, self._policy)
@@ -194,22 +195,15 @@ class LeadershipRound:
         _log.info("quorum check: %s leads, and is followed by %s", leader, sorted(findings.heard[leader] - {leader}))
 
     def _move_to(self, address: str) -> None:
-        """Move the leadership, or note why that fails. Then look again."""
+        """Move the leadership, or note why that fails. Then probe the nodes again."""
         if self.findings.has_moved:
             clock.sleep(self._rest)
         self._listener.waiting(f"moving the leadership to {address}")
         self._last_transfer = None
         try:
-            self._last_transfer = transfer.plan(self._view, address)
-            self._last_transfer.may_stay = {node.address for node in self._view.nodes} - {self._leaving}
-            transfer.move(
-                self._last_transfer,
-                self._target,
-                self._listener,
-                anywhere=False,
-                policy=self._policy,
-                few_elections=True,
-            )
+            plan = self._last_transfer = transfer.plan(self._view, address)
+            plan.may_stay = {node.address for node in self._view.nodes} - {self._leaving}
+            transfer.move(plan, self._target, self._listener, anywhere=False, policy=self._policy, few_elections=True)
         except (Abandoned, Interrupted, NoLeader, ApprovalLapsed):
             raise
         except TransferWithheld as error:
@@ -223,7 +217,7 @@ class LeadershipRound:
         finally:
             self._listener.waiting("")
         try:
-            self._look()
+            self._probe_and_record()
         except NoLeader as error:
             if not self.is_given_up or self.withheld is not None:
                 raise

@@ -1,4 +1,15 @@
-"""Carry out a plan, step by step. If a step fails, the error tells which ones were done."""
+"""Carry out a plan, step by step. If a step fails, the error tells which ones were done.
+
+A plan (see planning/plan.py) has steps that move the leadership, run a quorum check, or change one member. They are no
+transaction, so a failure leaves the earlier ones in effect. For example:
+
+    1. move the leadership to 10.0.0.2:9001     done
+    2. make 10.0.0.4:9001 a voter               the answer is lost, and there is no leader to ask: unknown
+    3. make 10.0.0.1:9001 a spare               left
+
+The error then carries these three parts. Before each step, the nodes are asked again, and the plan stops if the cluster
+is no longer as the user has approved it (see planning/approval.py). Commands call `carry_out` through ClusterAdmin.
+"""
 
 from __future__ import annotations
 
@@ -147,7 +158,7 @@ class _StepRunner:
         """Try a test write in place of a withheld check, if the voter does not answer. Raises Refused if it fails."""
         if node.answers or self._force or not self._approval.plan.takes_vote_of(node):
             return
-        if databases := databases_to_await(self._look(), self._target.network, self._policy):
+        if databases := databases_to_await(self._probe_again(), self._target.network, self._policy):
             check_writes_without(node.address, databases[0], self._target, self._listener)
 
     def _free_from_leadership(self, step: AssignStep) -> None:
@@ -155,7 +166,7 @@ class _StepRunner:
 
         The plan contains a step for that, unless the node became the leader after the plan was made.
         """
-        view = self._look()
+        view = self._probe_again()
         next_leader = best_leader(self._policy.members(view), {step.id})
         if view.leader is not None and view.leader.id == step.id and next_leader is not None:
             first = TransferStep(next_leader.id, next_leader.address, step.id)
@@ -166,7 +177,7 @@ class _StepRunner:
 
     def _move_leadership(self, step: TransferStep) -> str:
         """Move the leadership, if the node still has it. Returns the address of the leader afterwards."""
-        view = self._look()
+        view = self._probe_again()
         assert view.leader is not None
         if view.leader.id != step.source:
             return view.leader.address
@@ -212,5 +223,5 @@ class _StepRunner:
         transfer.move(transfer.plan(view, old), self._target, self._listener, anywhere=False, policy=self._policy)
         raise error.amended(detail=f"{old} leads again")
 
-    def _look(self) -> View:
+    def _probe_again(self) -> View:
         return probe_again(self._target, self._listener, self._policy)

@@ -1,7 +1,16 @@
 """Describe a cluster as its nodes see it, and check whether each really is the member listed with its address.
 
-No request returns a node's own id. But voters and stand-bys always list the members of their cluster, and a leader
-names itself with its id.
+A probe (see probe.py) asks each node who leads and who the members are. A Node holds one answer, and a View holds all
+of them. Commands read the cluster's state from a View, and plans work on its `members()`.
+
+An answer at a member's address need not come from that member. Suppose that the voter 10.0.0.3:9001 was reinstalled
+with an empty disk: it answers, but must not count for the quorum. No request returns a node's own id. But voters and
+stand-bys always list the members of their cluster, and a leader names itself with its id. `why_replaced` uses that.
+
+    confirmed leader  a majority of the voters names it
+    cut off           a voter that answers, but does not name the leader
+    replaced          another node answers at the member's address; the member counts as offline
+    stranger          a node whose list of members is that of another cluster
 """
 
 from __future__ import annotations
@@ -49,8 +58,9 @@ class Node:
     members           its own list of members
     is_stranger       that list is not of the cluster that is meant (see driver/routing/known_cluster.py)
     certificate_days  how long its certificate is valid; None without one
-    restart_mark      what a client has noted on it, besides the weight
-    application_state     what the application's tables say about it; None if they were not read, or do not list it
+    restart_mark      why it must be restarted, if a client has noted that on it (see driver/node/restart_marker.py)
+    application_state
+                      what the application's tables say about it; None if they were not read, or do not list it
     drain_marker      who has drained it and when; None if nobody has since its last start
     release           the releases of dqlite that it may run; None if it was not asked, or did not tell
     """
@@ -117,7 +127,7 @@ class Node:
 
     @property
     def absence(self) -> str:
-        """What is wrong with a node that is not online, to follow its address. It may well answer."""
+        """The words after the address of a node that is not online, such as "does not answer". It may well answer."""
         if self.is_replaced:
             return "is lost to this cluster"
         answer = answer_in(self.error)
@@ -146,7 +156,7 @@ class Node:
 
     @property
     def would_lead_alone(self) -> bool:
-        """Whether it counts as replaced only because it `stands_alone` beside a confirmed leader."""
+        """Whether it counts as replaced only because it `stands_alone`, while another node leads."""
         return self.error is not None and self.error.reason == ALONE
 
     @property
@@ -228,7 +238,7 @@ class View:
 
     @property
     def releases(self) -> dict[Releases, list[str]]:
-        """The addresses of the members that have told their release, by that; the oldest comes first."""
+        """The addresses of the members that have told their release, by release; the oldest comes first."""
         members = [node for node in self._listed if node.is_online]
         found = {kind: [node.address for node in members if node.release is kind] for kind in KINDS}
         return {kind: addresses for kind, addresses in found.items() if addresses}
@@ -262,7 +272,7 @@ class View:
         return sum(node.named_leader == leader.address for node in self.voters)
 
     def out_of_reach(self) -> NoLeader | None:
-        """The error that says so, if there is an `unreached_leader`."""
+        """The error to raise if there is an `unreached_leader`; otherwise None."""
         return None if self.leader else self.outage().out_of_reach(self.report())
 
     @property
@@ -413,7 +423,7 @@ def moved_leader(leader: Node) -> ServerInfo | None:
     return own if own is not None and own.address != leader.address else None
 
 
-def mistaken(node: Node, member: ServerInfo, leader: Node | None, nodes: Sequence[Node]) -> str:
+def why_replaced(node: Node, member: ServerInfo, leader: Node | None, nodes: Sequence[Node]) -> str:
     """Why `node`, one of `nodes`, is not the `member` at whose address it answers; "" if it seems to be."""
     if node is leader:
         return ""
@@ -423,16 +433,16 @@ def mistaken(node: Node, member: ServerInfo, leader: Node | None, nodes: Sequenc
     other = next((own.id for own in node.members if own.address == node.address and own.id != member.id), None)
     if other is not None and member.role != SPARE:
         return f"another node runs at its address, with the id {other:x}"
-    if (leader is not None or node.is_stranger) and leads_its_own(node, nodes):
+    if (leader is not None or node.is_stranger) and has_own_majority(node, nodes):
         return "it leads a cluster of its own"
-    if node.stands_alone and member.role != SPARE and leader is not None and leads_its_own(leader, nodes):
+    if node.stands_alone and member.role != SPARE and leader is not None and has_own_majority(leader, nodes):
         return ALONE  # it follows for now, but needs no vote to lead as soon as the leader fails
     if node.is_stranger and node.named_leader:  # without a leader, its list may only be old
         return f"it {about_stranger(node.members, has_leader=True)}"
     return ""
 
 
-def leads_its_own(node: Node, nodes: Sequence[Node]) -> bool:
+def has_own_majority(node: Node, nodes: Sequence[Node]) -> bool:
     """Whether a majority of the voters that `node` lists names it as the leader, by the answers of `nodes`."""
     if not node.claims_to_lead:
         return False

@@ -1,4 +1,17 @@
-"""Ask all nodes of a cluster at the same time, and combine their answers."""
+"""Ask all nodes of a cluster at the same time, and combine their answers.
+
+This is called a probe, and its result is a View (see node.py). Each node is asked, in a thread of its own, who leads,
+who the members are, and what its weight is. Any member that an answer names is asked, too, so one address is enough:
+
+    10.0.0.1:9001 is asked          it lists .1, .2 and .3, and names .2 as the leader
+    .2 and .3 are asked at once     .2 says that it leads; .3 refuses the connection
+    the View has three nodes        their roles come from the list of .2, and .3 has an error
+
+A "stranger" is a node that lists the members of another cluster. The nodes that it names are not asked.
+
+By default, a probe waits for every node. A WaitRule lets it stop earlier, for example once a majority has named the
+leader. Most commands do not call `probe_nodes` themselves, but lookup.py or poller.py, which choose the rule.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +36,7 @@ from ...wire.messages import Cluster, Describe, ServerInfo
 from .drain_marker import marker_in
 from .kept_connections import borrow
 from .naming import SELF
-from .node import Node, View, find_member, leads_its_own, mistaken, moved_leader
+from .node import Node, View, find_member, has_own_majority, moved_leader, why_replaced
 
 # Nodes that have delayed a command, by address, with the reason. They are still asked in the background, but
 # nothing waits for them until they answer.
@@ -38,7 +51,7 @@ _ASK_AGAIN_SECONDS = 1.0
 
 
 class NodeProbe:
-    """What one node is asked, in its own thread. `seconds`: how long it took; None until then."""
+    """Asks one node in its own thread, and puts itself into `done`. `seconds`: how long that took; None until then."""
 
     def __init__(
         self, address: str, network: Network, timeout: float | None, done: Inbox, with_release: bool = False
@@ -204,26 +217,27 @@ class _Round:
         for address in addresses:
             self._ask(address)
         while self._pending and not self._is_over():
-            question = self._next_answer()
-            while question is not None:  # the wait rule is to see all answers that have arrived
-                self._note_answer(question)
-                question = self._done.take()
-        for question in self._pending.values():
-            self._give_up_on(question)
+            probe = self._next_answer()
+            while probe is not None:  # the wait rule is to see all answers that have arrived
+                self._note_answer(probe)
+                probe = self._done.take()
+        for probe in self._pending.values():
+            self._give_up_on(probe)
         self._pending = {}
 
     def _next_answer(self) -> NodeProbe | None:
-        """Wait for an answer. A timeout of the user may outlast an election, after which the silent node is not needed.
+        """Wait for the next answer; None if none comes in time.
 
-        So while the answers do not suffice, the other nodes are asked again.
+        A --timeout that the user has given may outlast an election, after which a silent node is not needed any more.
+        So while the answers do not satisfy the wait rule, the nodes that have answered are asked again each second.
         """
         asks_again = self._network.is_timeout_given and self._deadline is None
-        question: NodeProbe | None = self._done.take(_ASK_AGAIN_SECONDS if asks_again else self._time_left())
-        if question is None and asks_again:
+        probe: NodeProbe | None = self._done.take(_ASK_AGAIN_SECONDS if asks_again else self._time_left())
+        if probe is None and asks_again:
             for address in {node.address for node in self._heard if node.is_online} - self._asked_again:
                 self._asked_again.add(address)
                 NodeProbe(address, self._network, self._timeout, self._done, self._with_releases)
-        return question
+        return probe
 
     def _ask(self, address: str) -> None:
         if address in self._nodes:
@@ -238,22 +252,22 @@ class _Round:
         """The error of a node that has delayed us before, unless it has answered in the background since."""
         if address not in self._silence:
             return None
-        error, question = self._silence[address]
-        if question.seconds is None:
+        error, probe = self._silence[address]
+        if probe.seconds is None:
             return error
-        if question.node.error is None:
+        if probe.node.error is None:
             del self._silence[address]
             return None
-        self._silence[address] = question.node.error, NodeProbe(address, self._network, self._timeout, Inbox())
-        return question.node.error
+        self._silence[address] = probe.node.error, NodeProbe(address, self._network, self._timeout, Inbox())
+        return probe.node.error
 
-    def _note_answer(self, question: NodeProbe) -> None:
-        node = question.node
+    def _note_answer(self, probe: NodeProbe) -> None:
+        node = probe.node
         self._pending.pop(node.address, None)
         self._asked_again.discard(node.address)
         self._nodes[node.address] = node
-        if node.error is not None and (question.seconds or 0.0) > _SLOW_FAILURE_SECONDS:
-            self._silence[node.address] = node.error, question
+        if node.error is not None and (probe.seconds or 0.0) > _SLOW_FAILURE_SECONDS:
+            self._silence[node.address] = node.error, probe
         self._census.add(node.address, node.members, has_leader=bool(node.named_leader))
         self._follow_lists()
 
@@ -271,21 +285,21 @@ class _Round:
     def _is_over(self) -> bool:
         """Whether the answers suffice, and the other nodes have had the time that the wait rule gives them."""
         if self._wait_rule is not None:
-            more = self._wait_rule(self._heard, [question.node for question in self._pending.values()])
+            more = self._wait_rule(self._heard, [probe.node for probe in self._pending.values()])
             if more is not None and (self._deadline is None or more < self._deadline.left):
                 self._deadline = Deadline(more)
         return self._time_left() <= 0
 
     def _time_left(self) -> float:
         if self._deadline is None:
-            return 60.0  # any time will do, because each question ends by its own timeout
+            return 60.0  # any time will do, because each node's probe ends by its own timeout
         return self._deadline.left
 
-    def _give_up_on(self, question: NodeProbe) -> None:
-        address = question.node.address
-        error = NotAwaited(f"no answer within {clock.monotonic() - question.begun:.1f} s", node=address)
-        self._silence[address] = error, question
-        self._nodes[address] = Node(address, error=error)  # a late answer changes only the question's node
+    def _give_up_on(self, probe: NodeProbe) -> None:
+        address = probe.node.address
+        error = NotAwaited(f"no answer within {clock.monotonic() - probe.begun:.1f} s", node=address)
+        self._silence[address] = error, probe
+        self._nodes[address] = Node(address, error=error)  # a late answer changes only the probe's own Node
 
 
 def once_led(more: float = 0.0) -> WaitRule:
@@ -296,7 +310,7 @@ def once_led(more: float = 0.0) -> WaitRule:
 
     def wait_rule(heard: Sequence[Node], waiting: Sequence[Node]) -> float | None:
         leader = leader_of(heard)
-        return more if leader is not None and leads_its_own(leader, heard) else None
+        return more if leader is not None and has_own_majority(leader, heard) else None
 
     return wait_rule
 
@@ -341,7 +355,7 @@ def _merged(nodes: Sequence[Node], known: Sequence[ServerInfo]) -> View:
             node = leader
         node.id, node.role = member.id, member.role
         node.is_leader = node is leader
-        if node.is_online and (why := mistaken(node, member, leader, nodes)):
+        if node.is_online and (why := why_replaced(node, member, leader, nodes)):
             node.error = NodeUnreachable(why, node=node.address)
             node.is_replaced = True
         merged.append(node)

@@ -1,4 +1,16 @@
-"""Restart one node, or ask the user to, and wait for the restart. Each step is recorded in the state file."""
+"""Restart one node, or ask the user to, and wait for the restart. Each step is recorded in the state file.
+
+This is the middle of a node's turn in a rolling restart (see run.py). The node is drained, so it has a drain marker: a
+special weight, which it forgets when it restarts. The exit code of a command such as `ssh ... reboot` says little, so
+the loss of that marker is what proves the restart (see watch.py):
+
+    begin        checks that the marker is there, and saves the phase RESTARTING
+    run_command  starts the user's command, if there is one
+    wait         polls until the node answers without the marker, saves the phase RETURNING, and sets the marker again
+
+The marker is set again so that nobody relies on the node before it is undrained. The saved phase keeps a run that was
+interrupted from restarting the node twice.
+"""
 
 from __future__ import annotations
 
@@ -20,14 +32,14 @@ from .watch import RestartWatch, Sighting
 
 _log = Logger(__name__)
 
-_POLL_SECONDS = 0.1  # seconds between two looks at the node
+_POLL_SECONDS = 0.1  # seconds between two polls of the node
 _FAILURE_GRACE_SECONDS = 10.0  # seconds for which a node may still go down after its command has plainly failed
 
 
 class Restart:
     """The restart in one `turn`. Close it afterwards.
 
-    `record`: that of the node's drain. `sighting`: what the last look at the node has shown.
+    `record`: that of the node's drain. `sighting`: what the last poll of the node has shown.
 
     The command is never ended by us, not even at the time limit: it may be halfway through an upgrade, or between
     stopping the node and starting it.
@@ -54,7 +66,7 @@ class Restart:
     def begin(self, command: str) -> None:
         """Note that the restart may be asked for from now on. Raises Refused if it could not be recognised."""
         turn = self._turn
-        if self._watch.look() is not Sighting.UNCHANGED:
+        if self._watch.poll() is not Sighting.UNCHANGED:
             raise Refused(
                 f"{turn.address} does not show its drain marker, so a restart could not be recognised",
                 advice="Check that it runs, and that no program sets its weight.",
@@ -85,7 +97,7 @@ class Restart:
         deadline = Deadline(seconds)
         while True:
             pid = self._running_command()
-            self._look()
+            self._update_sighting()
             if self.sighting is Sighting.RESTARTED and pid is None:
                 break
             self._give_up_if_failed()
@@ -101,9 +113,9 @@ class Restart:
             clock.sleep(_POLL_SECONDS)
         self._listener.waiting("")
 
-    def _look(self) -> None:
+    def _update_sighting(self) -> None:
         if self.sighting is not Sighting.RESTARTED:
-            self.sighting = self._watch.look()
+            self.sighting = self._watch.poll()
             if self.sighting is not Sighting.RESTARTED:
                 return
             self._turn.phase = TurnPhase.RETURNING

@@ -1,13 +1,17 @@
 """Decide whether a rolling restart resumes an earlier, unfinished one, or starts over.
 
-It goes on if the same nodes are wanted, the state is less than a day old, and the user has not given the run up by
-undraining its node. Otherwise it starts over. Either way, the node whose turn was interrupted comes first:
+Suppose that a run has restarted a, has started the user's command for b, and is then interrupted. The next run should
+skip a, and must not reboot b a second time unasked. It resumes if the same nodes are wanted, the saved state is less
+than a day old, and the user has not given the run up by undraining its node. Otherwise it starts over.
 
-    the command                         the node                        now
-    was not started                                                     it is drained, and the command runs
-    may have run                        has lost its marker, or is down the run waits for it, and undrains it
-    may have run                        still has its marker            the run waits: it may be shutting down
-    has failed, is another one now,     still has its marker            the command runs again, with a warning
+Either way, the node whose turn was interrupted comes first. Its drain marker, a weight that a node forgets when it
+restarts, tells whether the restart has happened:
+
+    the command                         the node                        what the new run does
+    was not started                                                     it drains the node, and runs the command
+    may have run                        has lost its marker, or is down it waits for the node, and undrains it
+    may have run                        still has its marker            it waits: the machine may be shutting down
+    has failed, is another one now,     still has its marker            it runs the command again, with a warning
       the run starts over, or a person
       says so when asked
     has failed, and is another one now  answers                         the same: others may have taken its marker
@@ -30,7 +34,7 @@ from ...status.quorum import Member
 from . import state as states
 from .command import running_pid
 from .options import RollingOptions
-from .state import AGENT, RunState, Turn, TurnPhase, why_not_go_on
+from .state import AGENT, RunState, Turn, TurnPhase, why_start_over
 
 _MAX_QUORUM_CHECK_AGE_SECONDS = 600.0  # seconds for which the earlier run's quorum checks count
 
@@ -54,7 +58,7 @@ def resume(
     if earlier is None:
         return state
     age = time() - earlier.updated
-    obstacle = why_not_go_on(earlier, state.named, members)
+    obstacle = why_start_over(earlier, state.named, members)
     goes_on = not start_over and not obstacle
     addresses = {one.address for one in members}
     if goes_on:
@@ -69,7 +73,7 @@ def resume(
         listener.notice(f"starting over: the rolling restart that stopped {ago(age)} {obstacle}")
     state.leader = earlier.leader
     state.former_leaders = earlier.former_leaders
-    # A former leader on 1.18.2 cannot take part in a new check, so what is known about it has to do.
+    # A former leader on 1.18.2 cannot take part in a new check, so its results are kept, however old they are.
     state.heard = {
         one: heard
         for one, heard in earlier.heard.items()
@@ -132,11 +136,10 @@ def _resume_turn(
         listener.notice(f"{turn.address}, whose turn it was, is no longer a member")
         return None
     failure = "no restart was seen"
+    holds_up_upgrade = turn.phase is TurnPhase.RETURNING and node.address in behind
     if turn.phase is TurnPhase.RESTARTING and _must_run_again(turn, node, members, options, goes_on):
         turn.phase = TurnPhase.DRAINING
-    elif (
-        turn.phase is TurnPhase.RETURNING and node.address in behind and _may_upgrade_now(turn, node, options, goes_on)
-    ):
+    elif holds_up_upgrade and _may_upgrade_now(turn, node, options, goes_on):
         turn.phase = TurnPhase.DRAINING
         failure = "it still has the old release"
     if turn.phase is not TurnPhase.DRAINING:

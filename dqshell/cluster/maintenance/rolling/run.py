@@ -1,4 +1,16 @@
-"""Run a rolling restart. For each node in turn: drain it, restart it, wait until it is back, and undrain it."""
+"""Run a rolling restart. For each node in turn: drain it, restart it, wait until it is back, and undrain it.
+
+`dqshell rolling-restart --exec 'ssh "$NODE_HOST" reboot'` reboots every machine, but takes only one down at a time.
+`_take_turn` does this for one node:
+
+    1. drain    mark the node as about to go down, and move the leadership and perhaps its vote away (planner.py)
+    2. restart  run the command, or ask the user, and wait until the node has really restarted (restart.py)
+    3. return   wait until it stays up, and its application is back (returning.py)
+    4. undrain  restore the roles, and check that it has caught up
+
+The progress is saved in a file (state.py), so the next run goes on where this one has stopped. If the members change
+during a drain or an undrain, as when the application moves a role, that part is planned again, up to three times.
+"""
 
 from __future__ import annotations
 
@@ -66,7 +78,7 @@ class RollingRestart:
         self.reports = first_reports(self._state, members, self.planner.absent, admin.view.names())
 
     def scope(self, is_schedule_binding: bool) -> Assumptions:
-        """What the question about this run rests on. That all nodes are in service is checked before each turn."""
+        """What must not change while the user is asked. Each turn checks anew that all nodes are in service."""
         state = self._state
         named = [*state.order, *([state.turn.address] if state.turn else [])]
         ignored = [*REACHABILITY_CHANGES, DifferenceKind.DRAINED]
@@ -120,7 +132,7 @@ class RollingRestart:
             self._ask_for(restart, report)
             self._bring_back(restart, turn, report)
         report.seconds = round(clock.monotonic() - begun, 1)
-        self._count(turn, report)
+        self._end_turn(turn, report)
 
     def _finish_turn(self, turn: Turn) -> None:
         """Go on with a node whose restart an earlier run has asked for."""
@@ -129,7 +141,7 @@ class RollingRestart:
             self._announce(report, "its restart was asked for earlier, and is not repeated; waiting for it")
         with self._restart(turn, report) as restart:
             self._bring_back(restart, turn, report)
-        self._count(turn, report)
+        self._end_turn(turn, report)
 
     def _drain(self, node: Member, plan: Plan, report: NodeReport) -> Turn:
         state = self._state
@@ -190,7 +202,7 @@ class RollingRestart:
             self._state.leader = back.plan.next_leaders[-1]
         self._announce(report, "is back, but may still be catching up" if back.may_lag else "is back in service")
 
-    def _count(self, turn: Turn, report: NodeReport) -> None:
+    def _end_turn(self, turn: Turn, report: NodeReport) -> None:
         """End the turn. If the user stops the run because the command has failed, the node is not done."""
         state = self._state
         state.turn = None
@@ -237,12 +249,9 @@ class RollingRestart:
             one.change for one in lapsed_by if one.change is not DifferenceKind.CUT_OFF or one.address not in restarted
         }
         final = {DifferenceKind.DRAINED, *REACHABILITY_CHANGES} if plan.next_leaders else {DifferenceKind.DRAINED}
-        if (
-            not lapsed_by
-            or changes & final
-            or error.exit_code is ExitCode.UNKNOWN
-            or self._replans >= _MAX_REPLANS_PER_NODE
-        ):
+        if not lapsed_by or changes & final:
+            return False
+        if error.exit_code is ExitCode.UNKNOWN or self._replans >= _MAX_REPLANS_PER_NODE:
             return False
         clock.sleep(_REBALANCE_WAIT_SECONDS)
         view = self._admin.probe_with_leader()
@@ -255,7 +264,7 @@ class RollingRestart:
 
     @contextmanager
     def _patiently(self) -> Iterator[None]:
-        """A node that was down for long may need a copy of all databases, which takes longer than an election."""
+        """Wait as long as for a restart, because a node that was down for long may need a copy of all data."""
         target = self._admin.target
         usual = target.wait
         target.wait = self.options.wait
@@ -264,8 +273,8 @@ class RollingRestart:
         finally:
             target.wait = usual
 
-    def _look_at(self, node: Member) -> tuple[Members, Member]:
-        """A look in which the node answers. Any other would not show its marker, which would then stay."""
+    def _probe_until_it_answers(self, node: Member) -> tuple[Members, Member]:
+        """The members and the node, from a probe that it answers. Otherwise its marker would be missed, and stay."""
         for _ in range(_MAX_MISSED_PROBES):
             _, members = self._admin.members()
             node = still_present(members, node.id, node.address)
@@ -275,7 +284,7 @@ class RollingRestart:
         raise Refused(f"{node.address} answers only now and then, so it stays drained", advice="Look at its log.")
 
     def _plan_undrain(self, node: Member, turn: Turn) -> Undrain:
-        members, node = self._look_at(node)
+        members, node = self._probe_until_it_answers(node)
         if node.marker not in (None, DrainMarker(turn.marker)):
             raise Refused(f"{node.address} was {node.marker}", advice="Wait until that maintenance has ended.")
         back = Undrain(members, node, drain_records.find(node, members), self._roles_before, has_restarted=True)
@@ -285,7 +294,7 @@ class RollingRestart:
         return back
 
     def _choose_check(self, back: Undrain) -> CatchUpCheck | None:
-        """None for no test write."""
+        """How to check that the node has caught up; None if that is needless or impossible."""
         admin, address = self._admin, back.node.address
         if not back.may_lag or not admin.policy.database:
             return None
@@ -293,13 +302,13 @@ class RollingRestart:
         return choose_check(address, admin.policy.database, directory, admin.target, admin.listener)
 
     def _end_on_best_leader(self) -> None:
-        """All nodes are done, so a failure here is none of the rolling restart."""
+        """Move the leadership to the best voter. All nodes are done, so a failure here is only a warning."""
         try:
-            # One look may be delayed, and make a near node seem distant.
-            looks = [self._admin.members()[1] for _ in range(3)]
-            steps = [transfer_to_best(members) for members in looks]
+            # One probe may be delayed, and make a near node seem distant.
+            samples = [self._admin.members()[1] for _ in range(3)]
+            steps = [transfer_to_best(members) for members in samples]
             if steps[-1] is not None and None not in steps:
-                self._admin.perform(Plan(looks[-1], [steps[-1]]))
+                self._admin.perform(Plan(samples[-1], [steps[-1]]))
         except Error as error:
             self._admin.listener.warning(f"the leadership may not be on the best voter: {error.message}")
 
