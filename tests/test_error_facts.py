@@ -10,7 +10,7 @@ import pytest
 from dqshell import errors
 from dqshell.commands.framework.writer import ShellWriter
 from dqshell.errors import Effect, Error, Outcome, Partial
-from dqshell.system.shell_command import UserChoices, using
+from dqshell.shell_command import UserChoices, using
 from tests.memory import console
 
 

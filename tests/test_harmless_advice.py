@@ -24,7 +24,7 @@ ALLOWED = {
     ("sandbox/local.py", "Remove the directory"),  # what `sandbox down` has failed to remove
     ("commands/kube/carrying_out.py", "and erase the data"),  # the question of --erase-volumes
     ("sql/resuming/shell_lines.py", "rm"),  # in lists of programs
-    ("system/shell_command.py", "rm"),
+    ("shell_command.py", "rm"),
 }
 
 

@@ -25,8 +25,8 @@ from ..config.profiles import AccessDenied, NotInstalled, exists, root
 from ..config.schema import Setting
 from ..data_directory.files import Folder
 from ..errors import ConfigurationError
+from ..shell_command import shell_command
 from ..system.next_step import NextStep
-from ..system.shell_command import shell_command
 from .facts import IdentityColumns, ListedMember, Patch, RecoveryFacts, Tables, UpgradeRequest
 from .member_files import MemberFiles, app_files, lasting_app_files
 from .services import Service

@@ -21,9 +21,9 @@ from ..config import servers
 from ..config.profiles import AccessDenied, NotInstalled, demand, exists
 from ..config.schema import Setting
 from ..errors import ConfigurationError, reason_of
+from ..shell_command import shell_command
 from ..system import small_files
 from ..system.next_step import NextStep
-from ..system.shell_command import shell_command
 from .application import Application, force_if, has_columns
 from .facts import ListedMember, MemberPhase, MemberState, RecoveryFacts, Tables
 from .member_files import MemberFiles, app_files, lasting_app_files

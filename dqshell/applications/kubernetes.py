@@ -15,8 +15,8 @@ from dataclasses import replace
 
 from ..config.profiles import demand
 from ..config.schema import Setting
+from ..shell_command import shell_command, tool_command
 from ..system.next_step import NextStep
-from ..system.shell_command import shell_command, tool_command
 from .application import Application, force_if
 from .facts import RecoveryFacts
 from .member_files import MemberFiles, app_files, lasting_app_files

@@ -26,10 +26,10 @@ from typing import Any
 from ..config.profiles import NotInstalled, demand, exists, member_pair
 from ..config.schema import Setting
 from ..data_directory.files import Folder, neighbour
+from ..shell_command import tool_command
 from ..sqltext.quoting import text_literal
 from ..system import small_files
 from ..system.next_step import NextStep
-from ..system.shell_command import tool_command
 from .application import Application, force_if, has_columns
 from .facts import ListedMember, MemberPhase, MemberState, RecoveryFacts, Tables, UpgradeRequest
 from .kubernetes import K8S_DQLITE

@@ -10,7 +10,7 @@ from __future__ import annotations
 import shlex
 from dataclasses import dataclass, replace
 
-from ..system.shell_command import shell_command, tool_command
+from ..shell_command import shell_command, tool_command
 
 STOP_GRACE_SECONDS = 20  # for LXD or Incus to stop by itself, before it is killed
 _READY_SECONDS = 600  # for LXD to be ready again; Debian's unit allows as much

@@ -19,9 +19,9 @@ from functools import cached_property
 from typing import Any
 
 from ..errors import ConfigurationError, reason_of
+from ..shell_command import shell_command
 from ..system import small_files
 from ..system.interrupts import raise_if_interrupted
-from ..system.shell_command import shell_command
 from ..wording import similar
 from .schema import CLUSTER, SHELL, Setting, SettingKey, from_directory
 

@@ -14,8 +14,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from ..errors import SandboxError, reason_of
+from ..shell_command import shell_command
 from ..system import directories, small_files
-from ..system.shell_command import shell_command
 
 STATE_FILE = "sandbox.json"
 

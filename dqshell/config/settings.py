@@ -24,9 +24,9 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING, NamedTuple
 
 from ..errors import ConfigurationError, InterfaceError
+from ..shell_command import exact_command
 from ..system import directories
 from ..system.interrupts import raise_if_interrupted
-from ..system.shell_command import exact_command
 from ..wording import did_you_mean, similar
 from . import servers
 from .schema import CLUSTER, SHELL, Setting, SettingKey, commands_in, from_directory

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from ..system.shell_command import shell_command, writer
+from ..shell_command import shell_command, writer
 from .base import Error, LateAdvice
 from .facts import NOTHING_CHANGED, Effect, ExitCode, Outcome, Partial
 

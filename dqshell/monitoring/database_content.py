@@ -25,7 +25,7 @@ from ..driver import Connection, Network
 from ..driver.routing.advice.finding import Finding
 from ..driver.routing.database_names import names_at, which_databases
 from ..errors import ConfigurationError, DatabaseError, EndangersServer, Interrupted
-from ..system.shell_command import shell_command
+from ..shell_command import shell_command
 from ..tools.backups import unfinished
 from .context import CommandContext
 from .scope import CheckScope

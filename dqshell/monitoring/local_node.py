@@ -19,8 +19,8 @@ from ..cluster.status.node import Node, View
 from ..cluster.status.restart_advice import advise_restart
 from ..driver.routing.advice.finding import Finding
 from ..errors import Error, Interrupted
+from ..shell_command import shell_command
 from ..system.atomic_file import explained
-from ..system.shell_command import shell_command
 from ..tools.recovery.data_owner import Owner
 from ..tools.recovery.disk import disk_faults, dropped_files, emptied_files
 from ..tools.recovery.local_directories import (

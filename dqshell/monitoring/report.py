@@ -24,8 +24,8 @@ from ..errors import ConfigurationError, Error, Interrupted, reason_of
 from ..output.report import without_keys
 from ..render.values import markdown_cell, sanitize
 from ..sandbox.node import WITHOUT_VERSION, NodeError, library_version
+from ..shell_command import shell_command
 from ..system.deadline import Deadline
-from ..system.shell_command import shell_command
 from ..tools.history.history import cluster_history
 from ..tools.history.lines import lines_of
 from ..tools.history.log import open_log

@@ -30,11 +30,11 @@ from ..errors import Cancelled, ConfigurationError, Error, Refused, reason_of
 from ..render.renderer import Renderer, open_renderer
 from ..render.settings import Settings
 from ..render.values import sanitize
+from ..shell_command import UserChoices
 from ..system import clock
 from ..system.environment import Environment, OutputFailed
 from ..system.interrupts import note, raise_if_interrupted
 from ..system.keyboard import END_OF_INPUT
-from ..system.shell_command import UserChoices
 from .fitting import fitted, table_width
 from .report import InputPlace, explain, explain_as_json, json_line, shortened, without_keys
 from .wrapping import between_words

@@ -29,10 +29,10 @@ from ..commands.prompt.queries import last_statement
 from ..driver.node.cut_results import harmless_end
 from ..driver.routing.database_names import which_databases
 from ..errors import Cancelled, ExitCode, InterfaceError
+from ..shell_command import using
 from ..system.deadline import Deadline
 from ..system.interrupts import note
 from ..system.keyboard import MAX_LINE_BYTES
-from ..system.shell_command import using
 from ..wording import counted, plural
 from .appearance import prompt
 from .catalog import matching

@@ -1,6 +1,6 @@
 """Write the commands that we suggest at the prompt as dot-commands, such as `.transfer --away-from 10.0.0.1:9001`.
 
-Any message can suggest a command, by calling `shell_command` (see system/shell_command.py). While the prompt runs,
+Any message can suggest a command, by calling `shell_command` (see shell_command.py). While the prompt runs,
 app.py lets a PromptWriter write these commands, so that the user can type them without leaving:
 
     shell_command("dqshell", "undrain", "10.0.0.2:9001")  ->  .undrain 10.0.0.2:9001

@@ -33,9 +33,9 @@ from ..config.sandbox import STATE_FILE, SandboxNode, SandboxRecord, read, sandb
 from ..driver import Network
 from ..driver.transport import Tls, dialer
 from ..errors import SandboxError, reason_of
+from ..shell_command import writer
 from ..system import clock
 from ..system.directories import how_to_mend
-from ..system.shell_command import writer
 from . import processes
 from .forming import HOST, PortTaken, check_ports, form, make_certificate
 from .starting import log_of, start_nodes, wait_for_port, wait_until

@@ -15,9 +15,9 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
+from ..shell_command import shell_command
 from ..sqltext.patterns import NO_CODE
 from ..sqltext.splitter import SplitStatement, UnreadableScript
-from ..system.shell_command import shell_command
 
 # How each database exports a table, and the arguments with which we import that.
 _ADVICE = {

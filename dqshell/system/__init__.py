@@ -4,6 +4,6 @@ waiting   interrupts.py (begin there: it explains Ctrl-C), clock.py, deadline.py
 streams   environment.py, keyboard.py, backlog.py, locale_text.py, log.py
 files     atomic_file.py, small_files.py, state_file.py, scratch_folder.py, compression.py, mounts.py
 users     directories.py, user_files.py, ownership.py: where files belong, also under sudo
-advice    shell_command.py and next_step.py: the commands and steps that messages suggest
+advice    next_step.py: the steps that messages suggest
 sorting   ordering.py
 """

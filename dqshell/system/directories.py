@@ -22,7 +22,7 @@ import pwd
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from .shell_command import exact_command
+from ..shell_command import exact_command
 
 if TYPE_CHECKING:  # only a run under sudo needs it
     from .user_files import UserFile

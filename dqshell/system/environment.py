@@ -22,11 +22,11 @@ from select import POLLIN, POLLOUT, poll
 from typing import Any, BinaryIO, TextIO
 
 from ..errors import Error, Interrupted
+from ..shell_command import UserChoices
 from . import clock
 from .backlog import Backlog
 from .interrupts import wait
 from .keyboard import Keyboard
-from .shell_command import UserChoices
 
 _PIPE_BUF_BYTES = 4096  # bytes that a pipe accepts without blocking, if it accepts any (PIPE_BUF)
 _BUFFER_BYTES = 1 << 16  # the usual size of a pipe

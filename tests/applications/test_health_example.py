@@ -3,7 +3,7 @@
 import re
 from pathlib import Path
 
-from dqshell.system.shell_command import Sudo
+from dqshell.shell_command import Sudo
 from tests.cli.program import within
 from tests.config.machines import MICROK8S, cluster_yaml, write
 from tests.conftest import LATENCY_MS, running_sandbox

@@ -24,7 +24,7 @@ from dqshell.config.file import ConfigFile
 from dqshell.config.merged import Configuration
 from dqshell.driver import Session
 from dqshell.errors import Busy
-from dqshell.system.shell_command import UserChoices, using
+from dqshell.shell_command import UserChoices, using
 from dqshell.tools.kube.kubectl import kubectl
 from tests.cli.program import Finished, within
 from tests.commands.hints import PACKAGE
@@ -92,7 +92,7 @@ def test_no_command_is_made_while_a_module_is_imported() -> None:
     """Making one imports the module of that command, which may be the half-imported one."""
     program = """
 from dqshell.commands.framework.catalog import COMMANDS
-from dqshell.system.shell_command import CommandWriter
+from dqshell.shell_command import CommandWriter
 CommandWriter.dqshell_command = lambda self, words: exit(" ".join(words))
 for entry in COMMANDS.values():
     entry.load()

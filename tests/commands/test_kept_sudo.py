@@ -10,7 +10,7 @@ import pytest
 
 from dqshell.commands.framework.kept_sudo import typed_sudo
 from dqshell.commands.framework.writer import ShellWriter
-from dqshell.system.shell_command import remote_command, shell_command, tool_command, using, writer
+from dqshell.shell_command import remote_command, shell_command, tool_command, using, writer
 from tests.addresses import NOBODY
 from tests.cli.program import within
 from tests.memory import console

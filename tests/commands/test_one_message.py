@@ -14,7 +14,7 @@ from dqshell.errors import ConnectionLost, NoLeader, how_to_find_out
 from dqshell.repl.background import SessionKeeper
 from dqshell.repl.console import PromptConsole
 from dqshell.repl.writer import PromptWriter
-from dqshell.system.shell_command import shell_command, using
+from dqshell.shell_command import shell_command, using
 from tests.driver.nodes import leader_of, wait_until
 from tests.driver.proxy import Cut, Proxy, through
 from tests.facts import Facts

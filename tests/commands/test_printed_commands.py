@@ -12,7 +12,7 @@ from collections.abc import Iterator
 import pytest
 
 from dqshell import applications
-from dqshell.system.shell_command import PROGRAMS, CommandWriter, Sudo, using
+from dqshell.shell_command import PROGRAMS, CommandWriter, Sudo, using
 from tests.commands.hints import PACKAGE
 from tests.commands.unmarked import of_the_program, unmarked
 

@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from ...driver import VOTER, Listener
 from ...driver.routing.advice.absent import health_elsewhere
 from ...errors import Abandoned, Error, Interrupted, reason_of
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from ...wording import listed, plural
 from ..readiness.catch_up import (
     has_stored_test_write,

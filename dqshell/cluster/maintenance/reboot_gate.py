@@ -14,9 +14,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ...errors import Refused
+from ...shell_command import shell_command
 from ...system import clock
 from ...system.deadline import Deadline
-from ...system.shell_command import shell_command
 from ...wording import listed
 from ..membership.cluster_admin import ClusterAdmin, still_present
 from ..readiness.application import APPLICATION_WAIT_SECONDS

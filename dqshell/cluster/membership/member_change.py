@@ -29,8 +29,8 @@ from ...errors import (
     Refused,
     TimedOut,
 )
+from ...shell_command import shell_command
 from ...system.log import Logger
-from ...system.shell_command import shell_command
 from ...wording import listed
 from ..leadership.transfer_guards import must_not_lead_again
 from ..planning.plan import AddStep, AssignStep

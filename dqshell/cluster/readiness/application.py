@@ -15,8 +15,8 @@ from collections.abc import Collection
 from ...applications.facts import ListedMember
 from ...driver import Listener
 from ...errors import Cancelled, Error, TimedOut
+from ...shell_command import shell_command
 from ...system import clock
-from ...system.shell_command import shell_command
 from ...wording import listed
 from ..status import application_members
 from ..status.node import View

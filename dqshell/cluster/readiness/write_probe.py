@@ -18,9 +18,9 @@ from ...driver.routing.advice.absent import run_health_on
 from ...driver.routing.cluster_cache import Databases
 from ...driver.routing.database_names import which_databases
 from ...errors import Abandoned, Busy, DatabaseError, Interrupted, NoLeader, Refused
+from ...shell_command import shell_command
 from ...system import clock
 from ...system.log import Logger
-from ...system.shell_command import shell_command
 from ..planning.known_databases import is_there
 from ..planning.policy import Policy
 from ..status.absences import about_lone_first_node

@@ -19,7 +19,7 @@ from ...driver import VOTER
 from ...driver.routing.advice.absent import Absent, health_elsewhere
 from ...driver.routing.advice.finding import Fact, Finding
 from ...driver.routing.cluster_identity import distinctive, keys
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from ...wording import listed
 from .agreement import about
 from .node import ALONE, Node, View

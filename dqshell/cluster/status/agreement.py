@@ -21,7 +21,7 @@ from ...driver.routing.advice.conflicts import conflict
 from ...driver.routing.advice.finding import Fact, Finding
 from ...driver.routing.advice.next_steps import choose
 from ...driver.routing.cluster_identity import distinctive, keys
-from ...system.shell_command import remote_command, shell_command
+from ...shell_command import remote_command, shell_command
 from .node import Node, View, has_own_majority
 
 

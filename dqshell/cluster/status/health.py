@@ -27,7 +27,7 @@ from ...driver.routing.advice.finding import Fact, Finding
 from ...driver.routing.advice.next_steps import choose
 from ...driver.routing.advice.outage import ELECTION_SECONDS
 from ...driver.transport.dial import HOW_TO_RENEW
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from ...wording import counted, on_one_line
 from .absences import (
     about_absence,

@@ -22,7 +22,7 @@ from ...driver.routing.advice.next_steps import advice_without_leader
 from ...driver.routing.known_cluster import KnownCluster
 from ...driver.routing.remembered_members import remembered_cluster, search_with_others
 from ...errors import ConfigurationError, InterfaceError, NoLeader
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from .node import Node, View
 from .probe import WaitRule, once_heard, once_led, probe_nodes
 from .target import Target

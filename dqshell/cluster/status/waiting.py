@@ -17,8 +17,8 @@ from collections.abc import Collection, Iterable
 from ...driver import SPARE, VOTER, Listener, ServerInfo
 from ...driver.routing.advice.next_steps import advice_without_leader
 from ...errors import NoLeader, Refused, TimedOut
+from ...shell_command import shell_command
 from ...system.deadline import Deadline
-from ...system.shell_command import shell_command
 from .agreement import leaders, several_clusters
 from .health import answering
 from .node import Node, View

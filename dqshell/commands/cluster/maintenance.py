@@ -47,7 +47,7 @@ from ...cluster.status.quorum import Member, QuorumState
 from ...driver import ROLE_NAMES, SPARE, VOTER
 from ...driver.routing.database_names import names_at, which_databases
 from ...errors import ConfigurationError, Error, Refused
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from ...wording import counted, listed
 from ..framework.call import Call
 from ..framework.interactive_admin import InteractiveAdmin, member, no_proof_option

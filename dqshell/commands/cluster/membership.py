@@ -26,7 +26,7 @@ from ...driver import ROLE_NAMES, SPARE
 from ...driver.routing.cluster_identity import keys
 from ...driver.transport.dial import check_address
 from ...errors import ConfigurationError, InterfaceError, Refused
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from ..framework.call import Call
 from ..framework.catalog import plannable
 from ..framework.interactive_admin import InteractiveAdmin, member, no_proof_option

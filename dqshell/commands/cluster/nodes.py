@@ -11,7 +11,7 @@ import click
 from ...cluster.status.lookup import Leadership, connect_to_leader, probe_majority, unconfirmed
 from ...config.schema import MILLISECONDS, number
 from ...errors import Cancelled, ConfigurationError, Error, ExitCode, NoLeader, Refused
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from ..framework.call import Call
 from ..framework.options import show_options, yes_option
 from ..framework.parsing import DIRECTORY, Command, ValueKind

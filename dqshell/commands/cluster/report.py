@@ -6,7 +6,7 @@ import click
 
 from ...errors import Error, Refused
 from ...monitoring.report import Report
-from ...system.shell_command import CommandWriter, using
+from ...shell_command import CommandWriter, using
 from ..framework.call import Call
 from ..framework.options import show_options
 from ..framework.parsing import DIRECTORY, Command

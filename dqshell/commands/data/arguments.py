@@ -19,7 +19,7 @@ from ...config.schema import CLUSTER
 from ...driver.routing.cluster_cache import Databases
 from ...driver.transport.dial import check_address
 from ...errors import ConfigurationError, InterfaceError
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from ..framework.call import Call
 from ..framework.parsing import ORDER
 

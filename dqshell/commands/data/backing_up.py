@@ -24,11 +24,11 @@ from typing import NamedTuple
 from ...cluster.status.lookup import find_node
 from ...errors import Error, ExitCode, InterfaceError
 from ...output.console import Console
+from ...shell_command import shell_command
 from ...system.atomic_file import explained
 from ...system.compression import ending_of
 from ...system.progress import ignore
 from ...system.scratch_folder import remove_abandoned_folders
-from ...system.shell_command import shell_command
 from ...tools.backups.backup import (
     Examine,
     Manifest,

@@ -11,7 +11,7 @@ import click
 
 from ...cluster.status.lookup import connect_to_leader
 from ...errors import Error, ExitCode, InterfaceError, ProgrammingError
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from ...tools.backups.compressed import is_sqlite_file
 from ...tools.backups.dump import CopyOptions
 from ...tools.compare.comparison import NodeComparison

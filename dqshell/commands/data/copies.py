@@ -13,7 +13,7 @@ import click
 
 from ...cluster.status.lookup import find_node
 from ...errors import ExitCode, InterfaceError
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from ...tools.backups.dump import CopyOptions
 from ..framework.call import Call
 from ..framework.options import busy_timeout_option, dry_run_option, exactly_once_option, show_options, yes_option

@@ -22,7 +22,7 @@ from ...driver.sessions.exactly_once.token import TABLE, TABLE_EXISTS, Fate
 from ...errors import ConfigurationError, Error, ExitCode, InterfaceError, Interrupted
 from ...output.console import Cell
 from ...output.question import confirm_for_database
-from ...system.shell_command import exact_command
+from ...shell_command import exact_command
 from ...wording import counted, on_one_line
 from ..framework.call import Call
 from ..framework.journal_location import journal, words_of

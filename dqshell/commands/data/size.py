@@ -7,8 +7,8 @@ import os
 import click
 
 from ...errors import InterfaceError
+from ...shell_command import shell_command
 from ...sql.executor import check_reads
-from ...system.shell_command import shell_command
 from ...tools.backups.compressed import check_head, is_sqlite_file, why_not_sqlite_file
 from ...tools.history.opened import session_on
 from ..framework.call import Call

@@ -28,9 +28,9 @@ from ...output.output_file import kind_of
 from ...render.literals import identifier
 from ...render.renderer import Write
 from ...render.settings import Settings
+from ...shell_command import shell_command
 from ...sql.executor import check_reads
 from ...system import compression
-from ...system.shell_command import shell_command
 from ...tools.import_export import exporting
 from ...tools.import_export.importing.plan import ImportPlan
 from ...tools.import_export.importing.reading import form_of

@@ -32,8 +32,8 @@ from ...driver.routing.network import SILENCE
 from ...errors import Cancelled, ConfigurationError, Error, InterfaceError, Refused
 from ...output.console import Console, Verbosity
 from ...render.settings import Settings
+from ...shell_command import shell_command
 from ...system.environment import Environment
-from ...system.shell_command import shell_command
 from .command_target import CommandTarget
 from .options import choose, is_to_be_run
 from .parsing import Command, Values, read

@@ -28,11 +28,11 @@ from ...driver import Session, Value
 from ...errors import InterfaceError, Refused
 from ...output.console import Console
 from ...output.recent import RecentStatements
+from ...shell_command import shell_command
 from ...sql.failures import Failures, InputPosition
 from ...sql.parameters import Parameters
 from ...sql.switches import RunOptions
 from ...system.progress import ignore
-from ...system.shell_command import shell_command
 from ...wording import mistyped
 from .catalog import COMMANDS as PROGRAM_COMMANDS
 from .options import VERBS, dot_option

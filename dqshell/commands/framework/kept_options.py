@@ -21,7 +21,7 @@ from urllib.parse import quote, unquote
 from ...config import servers
 from ...driver.transport.certificate import is_text
 from ...errors import ConfigurationError
-from ...system.shell_command import UserChoices
+from ...shell_command import UserChoices
 from .catalog import COMMANDS, split
 from .parsing import ORDER, peek
 

@@ -20,7 +20,7 @@ from collections.abc import Mapping
 from ... import applications
 from ...config import settings
 from ...config.schema import CLUSTER
-from ...system.shell_command import Sudo
+from ...shell_command import Sudo
 from .kept_options import can_be_shown
 
 # A word that names this program, as in "/usr/bin/timeout 5 dqshell health" or "./dqshell-1.0.pyz health".

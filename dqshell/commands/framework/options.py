@@ -20,7 +20,7 @@ from ...config.schema import CLUSTER as SETTINGS
 from ...config.schema import SECONDS
 from ...errors import InterfaceError
 from ...render.settings import Settings
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from .parsing import DIRECTORY, FILE_OR_STREAM, Decorator, PathKind, ValueKind, given_options, together
 from .words import split_words
 

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from ...errors import Cancelled, Error, InterfaceError
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from ...wording import did_you_mean, mistyped
 from .result import CommandResult
 

@@ -10,8 +10,8 @@ from io import BufferedReader
 from ...config.settings import ChosenSettings
 from ...driver.transport import Tls, certificate
 from ...errors import ConfigurationError
+from ...shell_command import shell_command
 from ...system.environment import InputFile
-from ...system.shell_command import shell_command
 
 
 def warnings(tls: Tls, chosen: ChosenSettings) -> list[str]:

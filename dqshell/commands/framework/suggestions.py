@@ -22,7 +22,7 @@ import click
 from ...errors import ConfigurationError, InterfaceError
 from ...output.report import shortened
 from ...render.settings import MODE_NAMES
-from ...system.shell_command import exact_command, shell_command, writer
+from ...shell_command import exact_command, shell_command, writer
 from .catalog import COMMANDS, split, take_word
 from .options import VERBS, is_address, is_to_be_run, sql_options
 from .other_tools import DATABASE, FLAGS, our_command, our_phrase, with_our_meanings, with_servers

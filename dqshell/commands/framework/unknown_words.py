@@ -20,7 +20,7 @@ from collections.abc import Collection, Iterable, Sequence
 
 from ...errors import ConfigurationError, InterfaceError
 from ...output.report import shortened
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from ...wording import similar
 from .catalog import COMMANDS
 from .options import VERBS, is_address, is_to_be_run

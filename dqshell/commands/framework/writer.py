@@ -1,6 +1,6 @@
 """Write the commands that we suggest on the command line: with the user's options, and with sudo if it was typed.
 
-Any message can suggest a command, by calling `shell_command` (see system/shell_command.py). While dqshell runs,
+Any message can suggest a command, by calling `shell_command` (see shell_command.py). While dqshell runs,
 cli/main.py lets a ShellWriter write these commands. After `sudo dqshell -C prod drain 10.0.0.2:9001`:
 
     shell_command("dqshell", "undrain", "10.0.0.2:9001")  ->  sudo dqshell undrain 10.0.0.2:9001 -C prod
@@ -12,8 +12,8 @@ from __future__ import annotations
 
 from functools import cached_property
 
+from ...shell_command import CommandWriter, Sudo, UserChoices, exact_command, without_needless_dashes
 from ...system.environment import Environment
-from ...system.shell_command import CommandWriter, Sudo, UserChoices, exact_command, without_needless_dashes
 
 
 class ShellWriter(CommandWriter):

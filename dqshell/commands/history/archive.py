@@ -30,10 +30,10 @@ from ...config.schema import number
 from ...errors import ConfigurationError, Error, ExitCode, InterfaceError
 from ...output.console import Console
 from ...render.values import sanitize
+from ...shell_command import shell_command
 from ...system import clock
 from ...system.atomic_file import explained
 from ...system.deadline import Deadline
-from ...system.shell_command import shell_command
 from ...tools.archive.accepted_gaps import accept, lacking
 from ...tools.archive.checking import ArchiveProblems, check_archive
 from ...tools.archive.copying import ArchiveRun, copy_new

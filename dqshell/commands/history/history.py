@@ -25,9 +25,9 @@ from ...config.schema import number
 from ...errors import Error, ExitCode, InterfaceError, ProgrammingError
 from ...output.console import Console
 from ...render.json_text import json_of
+from ...shell_command import shell_command
 from ...sqltext.quoting import fold
 from ...system.progress import Throttle
-from ...system.shell_command import shell_command
 from ...tools.history.changes import UNKNOWN, UNREADABLE
 from ...tools.history.history import HistoryEntry
 from ...tools.history.lines import bulk_changes, masked, step_lines

@@ -14,7 +14,7 @@ from dataclasses import replace
 
 from ...errors import Refused
 from ...output.console import Console
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from ...tools.history.changes import UPDATE, Change
 from ...tools.history.lines import masked
 from ...tools.history.log import open_newest

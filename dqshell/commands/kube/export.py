@@ -16,8 +16,8 @@ import click
 from ...errors import Error, ExitCode, InterfaceError
 from ...output.console import Console
 from ...output.steps import step_lines
+from ...shell_command import shell_command, writer
 from ...system.next_step import NextStep
-from ...system.shell_command import shell_command, writer
 from ...tools.kube import manifests
 from ...tools.kube.catalog import ObjectCatalog
 from ...tools.kube.caveats import MAX_NAMED_OBJECTS

@@ -22,7 +22,7 @@ from ...config.schema import number
 from ...errors import ExitCode, InterfaceError
 from ...output.console import Console, safe
 from ...output.wrapping import wrapped
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from ...tools.history.lines import shorten_pair
 from ...tools.kube import printing
 from ...tools.kube.catalog import ObjectCatalog

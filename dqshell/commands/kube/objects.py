@@ -16,7 +16,7 @@ import click
 
 from ...errors import DataError, Error, ExitCode, InterfaceError
 from ...output.console import Cell, Console
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from ...tools.kube import printing
 from ...tools.kube.catalog import ObjectCatalog, StoredObject, hide_secrets
 from ...tools.kube.columns import kubectl_age, status

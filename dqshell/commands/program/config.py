@@ -16,7 +16,7 @@ from ...driver.routing.from_settings import select
 from ...driver.transport.certificate import described
 from ...errors import ConfigurationError, ExitCode
 from ...output.fitting import aligned
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from ..framework.call import Call
 from ..framework.options import message_options, output_options, show_options
 from ..framework.parsing import Command

@@ -24,8 +24,8 @@ from ...output.fitting import aligned
 from ...sandbox.forming import HOST
 from ...sandbox.local import Sandbox
 from ...sandbox.node import WITHOUT_VERSION, NodeError, library_version
+from ...shell_command import shell_command
 from ...system import directories
-from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.options import connection_options, format_option
 from ..framework.parsing import Command

@@ -17,8 +17,8 @@ from ...config.schema import number
 from ...driver import role_name
 from ...errors import InterfaceError, Refused
 from ...sandbox.local import Sandbox
+from ...shell_command import exact_command, shell_command
 from ...system import directories
-from ...system.shell_command import exact_command, shell_command
 from ...wording import counted
 from ..framework.call import Call
 from ..framework.catalog import COMMANDS as PROGRAM_COMMANDS

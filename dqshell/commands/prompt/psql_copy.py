@@ -20,9 +20,9 @@ from ...errors import Cancelled, Error, InterfaceError, Interrupted, Refused, in
 from ...output.console import Console
 from ...output.output_file import OutputFile
 from ...render.settings import Settings
+from ...shell_command import shell_command
 from ...sqltext.patterns import CLOSED_STRING
 from ...sqltext.quoting import quoted, unquoted
-from ...system.shell_command import shell_command
 from ...tools.import_export.importing.delimited import DelimitedRecords, Separators
 from ...tools.import_export.importing.loading import FileLoader
 from ...tools.import_export.importing.rows import RowMaker

@@ -23,8 +23,8 @@ from ...errors import ExitCode
 from ...output.console import Cell, Fields
 from ...output.wrapping import between_words, wrapped
 from ...sandbox.node import installed_version
+from ...shell_command import shell_command
 from ...system.atomic_file import cannot
-from ...system.shell_command import shell_command
 from ...tools.history.reach import LogReach, reach_of
 from ...tools.recovery.data_owner import application_of, owner_of
 from ...tools.recovery.data_places import find_data

@@ -30,8 +30,8 @@ from ...errors import InterfaceError, Refused, reason_of
 from ...output.console import Console
 from ...output.steps import step_lines
 from ...sandbox.node import installed_version
+from ...shell_command import shell_command
 from ...system.atomic_file import explained
-from ...system.shell_command import shell_command
 from ...tools.recovery import recover_directory
 from ...tools.recovery.data_owner import application_of
 from ...tools.recovery.data_places import DataPlace, find_data

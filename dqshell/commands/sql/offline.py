@@ -25,9 +25,9 @@ from time import localtime, strftime
 from ...errors import ConfigurationError, InterfaceError, Refused
 from ...output.console import Console
 from ...output.steps import step_lines
+from ...shell_command import shell_command
 from ...system.atomic_file import explained
 from ...system.next_step import NextStep
-from ...system.shell_command import shell_command
 from ...tools.backups.compressed import check_head, is_sqlite_file
 from ...tools.history.lines import lines_of
 from ...tools.history.log import Log, open_newest

@@ -27,10 +27,10 @@ from ...driver.routing.databases import look_up
 from ...errors import Cancelled, ConfigurationError, Error, ExitCode
 from ...output.console import Console
 from ...output.report import shortened
+from ...shell_command import shell_command
 from ...sql.resuming.upcoming import NestedInput
 from ...sql.script_file import check_script
 from ...sqltext.parameters import parameter_names
-from ...system.shell_command import shell_command
 from ..framework import parsing
 from ..framework.call import Call, Quit, open_console
 from ..framework.catalog import COMMANDS

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from ...wire.messages import VOTER, ServerInfo
 
 # See releases.WAITS_FOR_STATEMENTS.

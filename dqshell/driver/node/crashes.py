@@ -20,7 +20,7 @@ from contextlib import contextmanager
 from typing import TypeVar
 
 from ...errors import ConnectionDropped, ConnectionLost, Error, NoAnswer, NodeUnreachable, NotSent, ReadCutOff
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 
 _Answer = TypeVar("_Answer")
 

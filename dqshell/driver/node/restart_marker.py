@@ -17,7 +17,7 @@ from __future__ import annotations
 
 from enum import Enum
 
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from .connection import Connection
 
 _WEIGHT_BITS = 53

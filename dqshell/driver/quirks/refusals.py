@@ -14,12 +14,12 @@ from __future__ import annotations
 from itertools import islice
 
 from ...errors import EndangersServer
+from ...shell_command import exact_command
 from ...sqltext.quoting import fold, unquoted
 from ...sqltext.statement import Statement
 from ...sqltext.target import tables_read
 from ...sqltext.tokens import tokens
 from ...system.log import Logger
-from ...system.shell_command import exact_command
 from .releases import CANNOT_SHRINK, CRASHES_ON_FILES, CRASHES_ON_SETTINGS, LOSES_RETURNING, LOSES_SYNCHRONOUS, Releases
 
 _log = Logger(__name__)

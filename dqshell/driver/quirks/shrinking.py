@@ -25,8 +25,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from ...shell_command import shell_command
 from ...system.log import Logger
-from ...system.shell_command import shell_command
 from ..node.connection import Connection
 from .write_lock import when_unlocked
 

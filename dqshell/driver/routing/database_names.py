@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from ...config import settings
-from ...system.shell_command import shell_command, writer
+from ...shell_command import shell_command, writer
 from ...wording import listed, similar
 from .cluster_cache import Databases, Remembered
 

@@ -22,7 +22,7 @@ from copy import copy
 from typing import TYPE_CHECKING
 
 from ...errors import Refused
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from ...wire.messages import VOTER, ServerInfo
 from ..transport.dial import is_same_endpoint
 from .cluster_identity import another_cluster, descends_from, keys, means_another_node, same_cluster, share_generated_id

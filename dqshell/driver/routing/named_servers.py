@@ -13,7 +13,7 @@ from functools import partial
 from typing import NamedTuple
 
 from ...errors import Error, Refused
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from ...system.threads import ask_all
 from ...wire.messages import VOTER, Cluster, Leader, ServerInfo
 from .cluster_identity import keys, same_cluster

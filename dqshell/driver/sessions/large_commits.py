@@ -44,11 +44,11 @@ from ...errors import (
     StoppedByServer,
     TimedOut,
 )
+from ...shell_command import shell_command
 from ...sqltext.statement import COMMIT, ROLLBACK
 from ...sqltext.tokens import terminated
 from ...system.interrupts import COMMIT_GRACE_SECONDS
 from ...system.log import Logger
-from ...system.shell_command import shell_command
 from ...wire.messages import VOTER, ExecSql, Result, ServerInfo
 from ...wire.values import Params
 from ..node.connection import Connection, Meanwhile, Unsent

@@ -34,9 +34,9 @@ from ...errors import (
     unforeseen,
 )
 from ...errors.classes import how_to_wait
+from ...shell_command import shell_command
 from ...sqltext.statement import ROLLBACK
 from ...system.log import Logger
-from ...system.shell_command import shell_command
 from ..node.connection import Connection
 from ..quirks import partial_effects
 from ..quirks.releases import HANGS_ON_CUT_RESULTS

@@ -15,8 +15,8 @@ from contextlib import suppress
 from itertools import count
 
 from ...errors import ConfigurationError, NodeUnreachable
+from ...shell_command import shell_command
 from ...system.log import Logger
-from ...system.shell_command import shell_command
 from .dial import Dial, NotConnected, check_address, connect, split_address
 from .stream import Stream
 

@@ -34,9 +34,9 @@ from ...data_directory.segments import Entry
 from ...data_directory.source import ByteSource
 from ...data_directory.start import FIRST_IDS
 from ...errors import Error
+from ...shell_command import shell_command
 from ...system.atomic_file import explained
 from ...system.log import Logger
-from ...system.shell_command import shell_command
 from ..history.log import elections, open_log
 from ..history.outline import read_effect
 from ..recovery.data_places import DataPlace

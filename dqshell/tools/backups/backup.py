@@ -32,12 +32,12 @@ from ...data_directory.pages import SizeCollector
 from ...data_directory.source import PIECE_BYTES
 from ...driver import Connection
 from ...errors import Error, ProgrammingError, Refused
+from ...shell_command import shell_command
 from ...system import small_files
 from ...system.atomic_file import AtomicFile, MachineError, close, explained
 from ...system.interrupts import raise_if_interrupted
 from ...system.log import Logger
 from ...system.progress import ReportProgress, ignore
-from ...system.shell_command import shell_command
 from ..recovery.packed import PackedFolder
 from ..recovery.page_file import PageFile, is_machine_failure
 from ..recovery.soundness import IntegrityResult, check_file

@@ -53,12 +53,12 @@ from ...errors import (
     ProgrammingError,
     ReadCutOff,
 )
+from ...shell_command import shell_command
 from ...system import clock
 from ...system.atomic_file import AtomicFile, cannot, explained
 from ...system.deadline import Deadline
 from ...system.log import Logger
 from ...system.progress import FIRST_BYTE_WAIT_SECONDS, ReportProgress, Throttle
-from ...system.shell_command import shell_command
 from ...wire.messages import Failure, QuerySql
 from ...wording import readable_size
 from .by_sql import copy_pages, copy_pages_if_idle, copy_rows, sends_pages

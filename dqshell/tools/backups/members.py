@@ -29,7 +29,7 @@ from ...applications.facts import IdentityColumns, ListedMember
 from ...driver import Session
 from ...driver.routing.cluster_identity import FIRST_IDS
 from ...errors import Refused
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from ...wording import listed
 from . import member_edits
 from .certificate_edits import CertificateEdits

@@ -15,8 +15,8 @@ from contextlib import closing, contextmanager
 from typing import NamedTuple
 
 from ...errors import Error, Refused
+from ...shell_command import remote_command
 from ...sqltext.schema import SchemaReader
-from ...system.shell_command import remote_command
 from ..recovery.page_file import open_database
 from ..recovery.unknown_schema import THIS_SQLITE
 from .companions import reading_options

@@ -28,9 +28,9 @@ from ...driver.routing.databases import find, may_confuse
 from ...driver.routing.member_releases import risk_of_another_database
 from ...driver.sessions.exactly_once.token import TABLE_EXISTS
 from ...errors import Interrupted, Outcome, OutcomeUnknown, Refused, TransactionLost
+from ...shell_command import shell_command
 from ...system.log import Logger
 from ...system.progress import ReportProgress, ignore
-from ...system.shell_command import shell_command
 from ...wording import counted, listed, plural, readable_size
 from .batches import BatchedRestore
 from .contents import UTF8, FileValues

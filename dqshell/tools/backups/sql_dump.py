@@ -9,9 +9,9 @@ from __future__ import annotations
 import codecs
 
 from ...errors import Error
+from ...shell_command import shell_command
 from ...sqltext.tokens import tokens
 from ...system.compression import ending_of
-from ...system.shell_command import shell_command
 
 _FIRST_WORDS = ("PRAGMA", "BEGIN", "CREATE", "INSERT", "DROP", "SET")
 _UNPACKERS = {"gz": "zcat", "zip": "zcat", "bz2": "bzcat", "xz": "xzcat"}

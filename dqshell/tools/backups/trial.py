@@ -20,11 +20,11 @@ from functools import partial
 from ...driver import Connection
 from ...driver.quirks.write_lock import when_unlocked
 from ...errors import Error, ProgrammingError
+from ...shell_command import shell_command
 from ...sqltext.definition import Definition
 from ...sqltext.quoting import fold, folded_name
 from ...sqltext.target import target_of
 from ...sqltext.tokens import read_tokens
-from ...system.shell_command import shell_command
 
 
 def try_schema(leader: Connection, statements: Sequence[str], path: str, database: str, readonly: bool) -> bool:

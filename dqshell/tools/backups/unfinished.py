@@ -16,8 +16,8 @@ import re
 from collections.abc import Collection, Sequence
 
 from ...driver.sessions.exactly_once.token import TABLE
+from ...shell_command import shell_command
 from ...sqltext.schema import Query
-from ...system.shell_command import shell_command
 
 UNFINISHED = "dqshell_restore_unfinished"
 _MARKER = "dqshell_restore_[0-9a-f]{8}"

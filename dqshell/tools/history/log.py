@@ -33,9 +33,9 @@ from ...data_directory.source import ByteSource
 from ...data_directory.stale import StaleWatch
 from ...driver import VOTER
 from ...errors import ConfigurationError, InterfaceError
+from ...shell_command import shell_command
 from ...system.atomic_file import explained
 from ...system.interrupts import raise_if_interrupted
-from ...system.shell_command import shell_command
 from ..recovery.data_owner import owner_of, steady
 from ..recovery.data_places import DataPlace
 from ..recovery.file_times import plausible

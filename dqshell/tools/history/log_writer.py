@@ -19,8 +19,8 @@ from ...data_directory.recovery import recover_log
 from ...data_directory.segments import encode_frames
 from ...driver import VOTER
 from ...errors import Refused
+from ...shell_command import shell_command
 from ...system.atomic_file import scratch_file
-from ...system.shell_command import shell_command
 from ..recovery.data_owner import owner_of, why_running
 from ..recovery.data_places import DataPlace
 from ..recovery.recover_directory import replace

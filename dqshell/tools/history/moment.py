@@ -22,9 +22,9 @@ from ...data_directory.names import SnapshotName
 from ...data_directory.pages import Collector, read_snapshot
 from ...data_directory.source import ByteSource
 from ...errors import Error
+from ...shell_command import shell_command
 from ...system.atomic_file import cannot, scratch_file, scratch_space
 from ...system.interrupts import raise_if_interrupted
-from ...system.shell_command import shell_command
 from ..recovery.packed import PackedFolder
 from ..recovery.page_file import PageFile
 from .btree import cells, children, is_inner

@@ -33,11 +33,11 @@ from ...driver.quirks.releases import MISSING_DATABASE
 from ...driver.transport.stream import Stream
 from ...errors import Error, InterfaceError, ProgrammingError, RemoteProtocolError, ServerFailed
 from ...errors.server_codes import CORRUPT_VTAB, failure_class
+from ...shell_command import shell_command
 from ...sqltext.schema import SchemaObject
 from ...system.atomic_file import MachineError, explained
 from ...system.interrupts import forget, note, raise_if_interrupted
 from ...system.progress import ReportProgress, ignore
-from ...system.shell_command import shell_command
 from ...wire import messages
 from ...wire.framing import HANDSHAKE, Frame, encode_frame
 from ...wire.rows import DONE, PART

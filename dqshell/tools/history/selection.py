@@ -26,9 +26,9 @@ from ... import applications
 from ...data_directory.segments import Frames
 from ...driver.sessions.exactly_once.token import TABLE as SESSIONS
 from ...errors import Error, InterfaceError
+from ...shell_command import shell_command
 from ...sqltext.patterns import CLOSED_STRING
 from ...sqltext.quoting import fold, text_literal
-from ...system.shell_command import shell_command
 from ..recovery.data_places import DataPlace
 from ..recovery.packed import END_INDEX, PackedFolder
 from .changes import DELETE, INSERT, UNKNOWN, UNREADABLE, UPDATE, Change, Key, RowChanges, changed_columns

@@ -20,7 +20,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 
 from ...errors import InterfaceError, ProgrammingError
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from ...wording import did_you_mean, similar
 from .kine import END, Kine, NewestRow
 from .protobuf import Object, Undecodable

@@ -14,7 +14,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from ...wording import listed, plural
 from .kine import END, Query
 from .protobuf import Object

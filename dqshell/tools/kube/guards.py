@@ -16,9 +16,9 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from ...errors import Refused
+from ...shell_command import shell_command
 from ...sqltext.statement import Statement
 from ...sqltext.tokens import tokens
-from ...system.shell_command import shell_command
 from .kine import is_kine
 
 if TYPE_CHECKING:

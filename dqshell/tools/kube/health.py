@@ -15,7 +15,7 @@ from ...cluster.status.health_findings import HealthFindings
 from ...cluster.status.node import View
 from ...cluster.status.restart_advice import advise_restart
 from ...driver.routing.advice.finding import Finding
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from ...wording import counted
 from .compaction import compaction_of
 from .ending_claims import ending_claims, rescues

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from ... import applications
 from ...applications.kubernetes import Kubernetes
-from ...system.shell_command import shell_command, tool_command, writer
+from ...shell_command import shell_command, tool_command, writer
 
 
 def kubectl(*words: str) -> str:

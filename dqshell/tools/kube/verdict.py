@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from itertools import islice
 from time import time
 
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from ...wording import counted, listed, plural
 from .contents import ValueFindings
 from .ending_claims import ending_claims, rescues

@@ -25,8 +25,8 @@ from ...data_directory.start import BOOTSTRAP_ID
 from ...driver import SPARE
 from ...driver.routing.advice.last_resort import how_to_recover
 from ...errors import reason_of
+from ...shell_command import shell_command
 from ...system import small_files
-from ...system.shell_command import shell_command
 from .data_owner import APP, CLUSTER, INFO, Owner, read
 from .diagnosis import Diagnosis
 from .placing import COPIED

@@ -29,7 +29,7 @@ from ...data_directory.names import META, METADATA, closed_segments, snapshot_in
 from ...data_directory.start import PredictedStart, predict_start
 from ...driver import VOTER
 from ...driver.routing.advice.finding import Fact
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from .disk import OPEN_SEGMENT_BYTES
 from .soundness import ASK_THE_SERVER
 

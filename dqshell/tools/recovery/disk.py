@@ -15,8 +15,8 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 
 from ...data_directory.names import PUT_ASIDE, snapshot_names
+from ...shell_command import shell_command
 from ...system.mounts import mount_of
-from ...system.shell_command import shell_command
 from ...wording import counted, listed, readable_size
 from .data_owner import CLUSTER, INFO
 

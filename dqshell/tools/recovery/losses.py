@@ -20,7 +20,7 @@ from ...data_directory.damage import entries
 from ...data_directory.description import DataDirectory
 from ...data_directory.misplaced import ASIDE, NEWER
 from ...driver import SPARE, VOTER
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from .app_files import unknown_files
 from .diagnosis import ODD_ENTRY, UNCHECKED, WRONG_PAGES
 from .inspect import age, only_in

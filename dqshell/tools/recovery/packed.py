@@ -33,7 +33,7 @@ from ...data_directory.names import (
 )
 from ...data_directory.source import ByteSource
 from ...errors import Error, reason_of
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 from .file_times import plausible
 from .packed_file import FileHeader, TimeMark, read_head, unpack, unpack_as_needed
 

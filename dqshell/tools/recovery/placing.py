@@ -20,7 +20,7 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from ...system.shell_command import shell_command
+from ...shell_command import shell_command
 
 REPLACED = ".replaced"
 COPIED = "dqshell-copied"

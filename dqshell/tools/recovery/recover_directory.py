@@ -36,10 +36,10 @@ from ...data_directory.files import Folder
 from ...data_directory.names import INCOMPLETE, LOCK, PUT_ASIDE, segment_in, snapshot_in
 from ...data_directory.recovery import RecoveredLog, find_flaw
 from ...errors import Cancelled, Effect, Error, Interrupted, Refused, reason_of
+from ...shell_command import shell_command
 from ...system import small_files
 from ...system.atomic_file import cannot, explained, lock, sync_directory
 from ...system.log import Logger
-from ...system.shell_command import shell_command
 from .file_copies import NOT_SUPPORTED, copy_access, copy_all, copy_content, copy_owner, link, write_new
 from .packed import SUFFIX, is_packed
 from .placing import COPIED, REPLACED, copy_data, folder_for_replaced

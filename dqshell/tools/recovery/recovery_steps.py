@@ -21,8 +21,8 @@ from shlex import quote
 
 from ...applications import PLAIN
 from ...applications.services import Service
+from ...shell_command import shell_command
 from ...system.next_step import NextStep
-from ...system.shell_command import shell_command
 from ...wording import listed, plural
 from .app_files import address_line
 from .data_owner import APP, BARE, CLUSTER, INFO, is_of_this_machine

@@ -16,8 +16,8 @@ from dqshell.driver.routing.databases import find
 from dqshell.driver.routing.known_cluster import KnownCluster
 from dqshell.errors import Cancelled, NoLeader, Refused
 from dqshell.monitoring.watch import _Watcher
+from dqshell.shell_command import UserChoices
 from dqshell.system import interrupts
-from dqshell.system.shell_command import UserChoices
 from tests.driver.landscape import Landscape, address, members
 from tests.driver.nodes import wait_until
 from tests.driver.simulated import NEWEST, OLDEST, Told, held_up

@@ -26,7 +26,7 @@ from time import time
 
 from ....driver import Listener
 from ....errors import Refused
-from ....system.shell_command import shell_command
+from ....shell_command import shell_command
 from ....wording import ago, listed
 from ...planning import drain_records
 from ...planning.plan import Members

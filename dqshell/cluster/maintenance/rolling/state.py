@@ -20,9 +20,9 @@ from time import time
 from typing import Any
 
 from ....errors import ConfigurationError, Error, Refused, reason_of
+from ....shell_command import shell_command
 from ....system import directories, state_file
 from ....system.atomic_file import cannot, sync_directory
-from ....system.shell_command import shell_command
 from ...planning.drain_records import digest, early_undrain, is_same_cluster
 from ...status.quorum import Member
 

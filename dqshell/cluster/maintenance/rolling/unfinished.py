@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from time import time
 
 from ....driver.routing.advice.finding import Fact, Finding
-from ....system.shell_command import shell_command
+from ....shell_command import shell_command
 from ....wording import ago
 from ...planning import drain_records
 from ...status.quorum import DRAINED_WEIGHT, Member

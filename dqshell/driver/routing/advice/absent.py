@@ -22,7 +22,7 @@ from collections.abc import Collection, Mapping, Sequence
 from errno import ECONNREFUSED
 
 from ....errors import ConnectionDropped, Error, NoAnswer, NodeUnreachable, RemoteProtocolError
-from ....system.shell_command import remote_command, writer
+from ....shell_command import remote_command, writer
 from ....wire.framing import PeerSpeaksTls
 from ....wording import listed, plural
 from ...transport.dial import Answered, NotAccepted, NotConnected, OtherProgram, Rejected

@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from itertools import permutations
 
-from ....system.shell_command import remote_command
+from ....shell_command import remote_command
 from ....wire.messages import SPARE, VOTER, ServerInfo
 from ....wording import listed, plural
 from ..cluster_identity import keys

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 from ....applications import PLAIN, PROFILES, Application, by_name, by_transport
-from ....system.shell_command import remote_command, shell_command, writer
+from ....shell_command import remote_command, shell_command, writer
 from ....wording import listed
 
 

@@ -19,7 +19,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ....errors import Error, NoLeader, Unavailable
-from ....system.shell_command import remote_command, shell_command
+from ....shell_command import remote_command, shell_command
 from ....wire.messages import SPARE, ServerInfo
 from ....wording import listed, plural
 from ...transport.via import Via

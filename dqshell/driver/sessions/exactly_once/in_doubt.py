@@ -27,10 +27,10 @@ from ....errors import (
     Refused,
     how_to_find_out,
 )
+from ....shell_command import shell_command
 from ....system import clock
 from ....system.deadline import Deadline
 from ....system.log import Logger
-from ....system.shell_command import shell_command
 from ....wire.messages import VOTER, ServerInfo
 from ...node.connection import Connection
 from ...routing.cluster_identity import another_cluster, keys, same_cluster

@@ -14,8 +14,8 @@ from time import localtime, time
 from typing import Any
 
 from ....errors import ConfigurationError, Error, reason_of
+from ....shell_command import shell_command
 from ....system import directories, small_files, state_file
-from ....system.shell_command import shell_command
 from .token import CommitToken
 
 _SUFFIX = ".json"

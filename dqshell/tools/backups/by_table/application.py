@@ -19,9 +19,9 @@ from collections.abc import Iterator, Sequence
 from .... import applications
 from ....applications.facts import ListedMember
 from ....driver import Session
+from ....shell_command import shell_command
 from ....sqltext.quoting import quoted
 from ....sqltext.schema import Query, SchemaReader
-from ....system.shell_command import shell_command
 from ....wording import listed
 from ..roster import read_roster
 from ..sqlite_file import SqliteFile

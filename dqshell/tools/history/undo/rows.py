@@ -18,7 +18,7 @@ from dataclasses import dataclass, field
 
 from ....driver.sessions.exactly_once.token import TABLE as SESSIONS
 from ....errors import InterfaceError
-from ....system.shell_command import shell_command
+from ....shell_command import shell_command
 from ..changes import SCHEMA, UNKNOWN, UNREADABLE, Change, Fields, Key, changed_columns, rows_at
 from ..history import HistoryEntry, history
 from ..log import Log

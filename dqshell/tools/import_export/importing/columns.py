@@ -24,8 +24,8 @@ from ....driver import Listener
 from ....errors import DataError, InterfaceError
 from ....output.console import Console
 from ....output.progress import ProgressLine
+from ....shell_command import shell_command
 from ....sqltext.quoting import fold
-from ....system.shell_command import shell_command
 from ..marks import EXACT, HEADERLESS, has_mark
 from .delimited import OpenFields
 from .first_record import field_texts

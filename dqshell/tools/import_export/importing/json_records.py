@@ -24,8 +24,8 @@ from typing import Any
 from ....driver import Listener, Value
 from ....driver.bulk.batch import DEFAULT
 from ....errors import DataError, InterfaceError
+from ....shell_command import shell_command
 from ....sqltext.quoting import fold
-from ....system.shell_command import shell_command
 from ....wording import counted
 from .records import MAX_RECORD_BYTES, Record, Records, RecordsInLines, text_of
 from .text import DecodedText

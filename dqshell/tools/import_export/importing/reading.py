@@ -18,8 +18,8 @@ from typing import Any
 
 from ....driver import Listener
 from ....errors import InterfaceError
+from ....shell_command import shell_command
 from ....sqltext.quoting import fold
-from ....system.shell_command import shell_command
 from ..exporting import format_of
 from . import dialect
 from .backslashes import is_like_csv, open_delimited

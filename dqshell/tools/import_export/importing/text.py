@@ -18,9 +18,9 @@ from zipfile import BadZipFile, ZipFile
 
 from ....driver import Listener
 from ....errors import InterfaceError, reason_of
+from ....shell_command import shell_command
 from ....sql.script_file import wide_encoding
 from ....system import compression
-from ....system.shell_command import shell_command
 from .records import Readable
 from .source import ImportSource
 

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ....system.shell_command import shell_command
+from ....shell_command import shell_command
 from ....wording import listed, plural
 from ..protobuf import Object
 from ..resources import DEFINITIONS, SERVICES, ObjectKey, split

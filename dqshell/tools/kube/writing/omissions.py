@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from ....system.shell_command import shell_command
+from ....shell_command import shell_command
 from ..clock import RevisionClock
 from ..kine import Kine, NewestRow
 from .declared import CLAIMS, ObjectState, is_derived

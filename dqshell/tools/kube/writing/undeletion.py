@@ -22,7 +22,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from ....errors import Error, Refused
-from ....system.shell_command import shell_command
+from ....shell_command import shell_command
 from ....wording import listed
 from ..kine import Kine, NewestRow, Row
 from ..resources import DEFINITIONS, NAMESPACES, ROOT, ObjectKey, split

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.commands.framework.words import quoted, split_words
-from dqshell.system.shell_command import shell_command
+from dqshell.shell_command import shell_command
 from tests.cli.program import within
 from tests.data_directory.build import Home, RaftConfiguration, StoredMember, flip
 
