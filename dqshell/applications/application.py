@@ -80,7 +80,7 @@ class Application:
     identities: ClassVar[IdentityColumns | None] = None  # None if a restore cannot put other members into a backup
     local_list: ClassVar[str] = ""  # the name of the file or folder that `local_members` reads
     manages: ClassVar[bool] = False  # if another program changes dqlite's members, it reverts that, or breaks
-    takes_in_again: ClassVar[bool] = False  # if a member of its own list is missing in dqlite, it adds it again
+    re_adds_members: ClassVar[bool] = False  # if a member of its own list is missing in dqlite, it adds it again
     keeps_role: ClassVar[bool] = False  # each member has a copy of its dqlite role, which only the application updates
     default_failure_domain: ClassVar[int] = 0  # that of a node for which nobody has set one
     has_heartbeats: ClassVar[bool] = False  # `member` fills in `ListedMember.silence`

@@ -118,7 +118,7 @@ class _Family(Application):
     has_heartbeats = True
     has_roles = True
     has_member_states = True
-    takes_in_again = True
+    re_adds_members = True
     removal_effect = "Removing a member deletes the records of its instances and volumes."
     in_memory = "keeps its present settings and trusted clients in memory, and may write those settings back"
     has_one_time_patches = True

@@ -12,7 +12,7 @@ from ..cluster.leadership.transfer_guards import report_choice_of_database
 from ..cluster.planning import drain_records
 from ..cluster.planning.approval import Approval
 from ..cluster.planning.plan import Plan, TransferStep
-from ..cluster.planning.second_look import under_approval
+from ..cluster.planning.recheck import under_approval
 from ..cluster.status.kept_connections import reusing_connections
 from ..cluster.status.node import View
 from ..cluster.status.quorum_check_result import QuorumCheckResult

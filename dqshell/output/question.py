@@ -17,7 +17,7 @@ from contextlib import nullcontext
 
 from ..cluster.planning.approval import Approval, check_same_cluster
 from ..cluster.planning.policy import Policy
-from ..cluster.planning.second_look import noticing_a_rebuild, probe_after_answer
+from ..cluster.planning.recheck import noticing_a_rebuild, probe_after_answer
 from ..cluster.status.lookup import probe_answering_nodes
 from ..cluster.status.node import View
 from ..cluster.status.target import Target

@@ -9,7 +9,7 @@ Input that is already waiting must not run after a failure. Suppose that the use
     DELETE FROM jobs;
 
 `_stop_paste` then drops the second line, and says so. If all input seems to be a script that was fed to the terminal,
-as by `ssh -tt` (`console.is_fed`), the run also ends with a failure.
+as by `ssh -tt` (`console.input_is_script`), the run also ends with a failure.
 
 Leaving must not lose work unnoticed. So `_may_leave` asks what to do with an open transaction, and the user may stay.
 """
@@ -114,7 +114,7 @@ class Prompt:
 
     def _run_until_left(self) -> None:
         self._greet()
-        self._console.is_fed = self._console.environment.keyboard.has_input
+        self._console.input_is_script = self._console.environment.keyboard.has_input
         try:
             for notice in self._console.preferences.notices:
                 self._console.notice(notice)
@@ -136,8 +136,8 @@ class Prompt:
                 goes_on = False
             if not goes_on:
                 goes_on = not self._may_leave()
-        if self._has_script_failed and not self._interpreter.left_with:
-            self._interpreter.left_with = ExitCode.FAILED
+        if self._has_script_failed and not self._interpreter.chosen_exit_code:
+            self._interpreter.chosen_exit_code = ExitCode.FAILED
 
     def _greet(self) -> None:
         session, console = self._interpreter.session, self._console
@@ -179,8 +179,8 @@ class Prompt:
         """Deal with an open transaction, and with a query that still runs. Returns False if the user stays."""
         if self._end_transaction() and self._wait_for_query():
             return True
-        self._interpreter.left_with = None  # the exit code given to .exit
-        self._console.is_fed = self._has_script_failed = False
+        self._interpreter.chosen_exit_code = None  # the exit code given to .exit
+        self._console.input_is_script = self._has_script_failed = False
         self._runner.must_stop = True
         return False
 
@@ -212,7 +212,9 @@ class Prompt:
         can_ask = environment.interactive and not environment.is_ending
         if not (interpreter.session.transaction.is_open and can_ask):
             return True
-        if self._has_script_failed and self._console.is_fed:  # nobody would answer, and the write lock would stay
+        if (
+            self._has_script_failed and self._console.input_is_script
+        ):  # nobody would answer, and the write lock would stay
             return True
         question = "A transaction is open. Commit it, roll it back, or stay? [c/r/S] "
         try:
@@ -245,7 +247,7 @@ class Prompt:
             self._runner.must_stop = isinstance(interrupt, Cancelled)
             return True
         if not (was_waiting or leaves(text)):  # the end of a script may come late, as script(1) sends it
-            self._console.is_fed = False
+            self._console.input_is_script = False
         self._is_private = text.startswith(" ")
         if self._console.environment.keyboard.has_cut_line:
             self._refuse_cut_line()
@@ -283,11 +285,11 @@ class Prompt:
         rest = drop_rest(keyboard)
         size = len(items) + rest.size
         if size and rest.leaves:
-            self._console.is_fed = True
-        if self._console.is_fed and (size or self._interpreter.session.transaction.is_open):
+            self._console.input_is_script = True
+        if self._console.input_is_script and (size or self._interpreter.session.transaction.is_open):
             self._has_script_failed = True
         if self._interpreter.failures.interrupted:  # somebody is there to press Ctrl-C
-            self._console.is_fed = False
+            self._console.input_is_script = False
         if not size:
             return
         text = f"{as_text(items)}\n{rest.text}".strip("\n")

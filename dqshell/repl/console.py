@@ -54,14 +54,14 @@ class PromptConsole(Console):
     news     messages to show above the input line
     changed  a descriptor that `refresh` makes readable, as in eventfd(2)
 
-    `is_fed` tells that the input seems to be a script, as from `ssh -tt`: all of it so far was sent before the prompt
+    `input_is_script` is a guess, for input as from `ssh -tt`: all of it so far was sent before the prompt
     asked for it, or its `.quit` waits behind statements that were dropped.
     """
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
         self.view: View | None = None
-        self.is_fed = False
+        self.input_is_script = False
         self.waits = ""
         self.news: list[str] = []
         self.changed = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
@@ -145,7 +145,7 @@ class PromptConsole(Console):
         No more input would come, and the transaction would stay open. So only an answer that is waiting counts.
         """
         keyboard = self.environment.keyboard
-        if self.is_fed and self._session is not None and self._session.transaction.is_open:
+        if self.input_is_script and self._session is not None and self._session.transaction.is_open:
             keyboard.collect(patiently=True)
             if has_end(bytes(keyboard.waiting)):
                 answer = keyboard.take_answer(answers)

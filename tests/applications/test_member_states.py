@@ -97,7 +97,7 @@ def test_a_machine_may_reboot_only_after_a_new_heartbeat_of_each_other_member(lx
     network.application = applications.by_name("lxd")
     admin = ClusterAdmin(Target(lxd.addresses, network, wait=0.0), Listener(), Policy())
     _, [node, *_] = admin.members()
-    admin.weigh(node, DRAINED_WEIGHT)
+    admin.set_weight(node, DRAINED_WEIGHT)
     later = "UPDATE nodes SET heartbeat = datetime('now', '+1 minute') WHERE name = ?"
     try:
         admin.probe_with_leader()
@@ -109,7 +109,7 @@ def test_a_machine_may_reboot_only_after_a_new_heartbeat_of_each_other_member(lx
         lxd.run(later, "m3")
         reboot_gate.check_once_marked(admin, node)
     finally:
-        admin.weigh(node, 0)
+        admin.set_weight(node, 0)
 
 
 def test_the_configured_threshold_decides_who_is_offline(lxd):

@@ -119,7 +119,7 @@ def test_a_dead_connection_leaves_no_change_in_doubt(cluster, target, wires):
     _, (node, *_) = admin.members()
     for weight in 7, 0:
         die_unnoticed(wires)
-        admin.weigh(node, weight)
+        admin.set_weight(node, weight)
         assert weight_of(node.address, cluster.network) == weight
     assert told.notices == []
     planned = plan(wait_for_confirmed_leader(target, Listener()), None)

@@ -138,14 +138,14 @@ def test_a_strict_drain_notices_a_spare_that_goes_down_after_its_first_look(
     fresh_cluster, monkeypatch, number, objection
 ):
     cluster = fresh_cluster(1, spares=2)
-    weigh = ClusterAdmin.weigh
+    weigh = ClusterAdmin.set_weight
 
     def late(admin, node, weight):
         if weight:
             cluster.kill(number)
         weigh(admin, node, weight)
 
-    monkeypatch.setattr(ClusterAdmin, "weigh", late)
+    monkeypatch.setattr(ClusterAdmin, "set_weight", late)
     done = within("-s", cluster.addresses[0], "drain", "--strict", "--yes", cluster.addresses[1])
     assert (done.code, done.stderr) == (7, Facts(objection))
     assert weights(set(cluster.addresses) - {cluster.addresses[number - 1]}) == [0, 0]

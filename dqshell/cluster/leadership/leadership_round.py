@@ -27,7 +27,7 @@ from ...wording import listed
 from ..planning.approval import ApprovalLapsed
 from ..planning.choice import leader_class
 from ..planning.policy import FORMER_LEADER, Policy
-from ..planning.second_look import probe_again
+from ..planning.recheck import probe_again
 from ..status.kept_connections import borrow
 from ..status.node import View
 from ..status.quorum import Member

@@ -35,7 +35,7 @@ from ..planning.choice import best_leader
 from ..planning.known_databases import known_databases
 from ..planning.plan import Plan, TransferStep
 from ..planning.policy import Policy
-from ..planning.second_look import probe_again
+from ..planning.recheck import probe_again
 from ..status.node import Node, View
 from ..status.quorum import QuorumState
 from ..status.quorum_check_result import IF_CUT_OFF

@@ -62,7 +62,7 @@ def drain(
     def take_back() -> None:
         _log.info("the drain of %s has failed; restoring its weight and the record of drains", node.address)
         if node.marker is None and admin.marker_of(node) in (marker, None):
-            admin.weigh(node, node.weight or 0)
+            admin.set_weight(node, node.weight or 0)
         record.replace_with(earlier_record)
 
     with drain_records.one_at_a_time():
@@ -111,7 +111,7 @@ def _mark(admin: ClusterAdmin, node: Member, marker: DrainMarker) -> None:
     """
     present = admin.marker_of(node)
     if present is None:
-        admin.weigh(node, marker.weight)
+        admin.set_weight(node, marker.weight)
     elif marker.is_rolling and present != marker:
         raise Refused(f"not done: {node.address} was {present}", advice="Wait until that maintenance has ended.")
 

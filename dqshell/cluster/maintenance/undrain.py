@@ -156,7 +156,7 @@ class Undrain:
             admin.perform(self.plan)
         except Error as error:
             if self.marker is not None and error.exit_code in NOTHING_CHANGED:
-                admin.weigh(self.node, self.marker.weight)
+                admin.set_weight(self.node, self.marker.weight)
             raise
 
     def _restore_weight(self, admin: ClusterAdmin) -> None:
@@ -167,7 +167,7 @@ class Undrain:
             self._remove_marker(admin, weight)
         elif weight and not self.node.weight:
             # A restarted node has the weight 0. Any other was set since, by its program or a person, and stays.
-            admin.weigh(self.node, weight)
+            admin.set_weight(self.node, weight)
 
     def _remove_marker(self, admin: ClusterAdmin, weight: int) -> None:
         """A node that is catching up may miss the request. With the marker, it would hold up all other maintenance."""

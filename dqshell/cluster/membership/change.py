@@ -31,7 +31,7 @@ from ..planning.approval import TRY_AGAIN, Approval, ApprovalLapsed
 from ..planning.choice import best_leader
 from ..planning.plan import AddStep, AssignStep, Plan, TransferStep
 from ..planning.policy import Policy
-from ..planning.second_look import probe_again, under_approval
+from ..planning.recheck import probe_again, under_approval
 from ..readiness.write_probe import check_writes_without
 from ..status.node import View
 from ..status.poller import ClusterPoller

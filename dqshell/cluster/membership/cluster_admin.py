@@ -176,7 +176,7 @@ class ClusterAdmin:
             self.is_proven = False
         self.done += self.taken[first:]
 
-    def weigh(self, node: Member, weight: int) -> None:
+    def set_weight(self, node: Member, weight: int) -> None:
         """Set a node's weight, or its drain marker. A node that does not answer needs none: it counts as down."""
         if not node.answers:
             return

@@ -4,7 +4,7 @@ plan.py             makes the steps for a request such as `remove`, and finds th
 choice.py           chooses the next leader or voter, with the user's preferences from policy.py
 summary.py          puts a plan into sentences, and remedy.py finds the advice for one that is refused
 approval.py         decides whether an approved plan still holds, from the changes that differences.py finds
-second_look.py      probes the nodes again for that decision
+recheck.py          probes the nodes again for that decision
 drain_records.py    stores what a drain has changed, for `undrain`
 known_databases.py  finds the databases that a change may open without creating them
 """

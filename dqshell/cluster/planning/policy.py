@@ -40,7 +40,7 @@ class Policy:
     awaited         the addresses of nodes that get the whole --timeout to answer, whatever their role
     former_leaders  the addresses of nodes on dqlite 1.18.2 that this command has taken the leadership from
     restarted       the seconds that each node which this command has restarted may take to catch up, by address
-    approval        that of the plan which is being carried out; see second_look.py
+    approval        that of the plan which is being carried out; see recheck.py
     """
 
     preferred: Sequence[str] = ()

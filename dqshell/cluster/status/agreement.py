@@ -58,7 +58,7 @@ def about_several_clusters(view: View) -> list[Finding]:
     return [conflict(several, "Neither gets the writes of the other, so stop the programs that write.")]
 
 
-def doubt_about_leader(view: View) -> str:
+def caveat_about_leader(view: View) -> str:
     """A caveat if the leader is a first node that lists only itself, as it would after losing its data; or ""."""
     if view.leader is None or distinctive(keys(view.leader.members)):
         return ""
@@ -145,10 +145,10 @@ def _why_it_is_no_member(node: Node, authority: Node, view: View) -> Finding | N
     if not view.leader_is_confirmed or several_clusters(view):
         return None  # its list may be the right one
     text, step = "thinks it is a member, but was removed", "stop it, and move its data aside"
-    if caveat := doubt_about_leader(view):
+    if caveat := caveat_about_leader(view):
         text = f"thinks it is a member, but {authority.address} does not list it"
         step = f"Perhaps it was removed. {caveat} Otherwise, stop {node.address}, and move its data aside"
-    if view.application is not None and view.application.takes_in_again:
+    if view.application is not None and view.application.re_adds_members:
         remove = view.application.how_to_remove(view.names().get(node.address, ""), node.address, is_lost=False)
         text = f"was removed, but {view.application.title} will add it again"
         step = f"To remove it permanently, {remove}"

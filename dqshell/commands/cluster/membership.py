@@ -247,7 +247,7 @@ def remove(call: Call, node: str, *, no_proof: bool) -> CommandResult:
 def _forget_drain(admin: InteractiveAdmin, node: Member) -> None:
     """Forget that the node was drained, so that it counts normally if it is added again."""
     if node.weight == DRAINED_WEIGHT:
-        admin.weigh(node, 0)
+        admin.set_weight(node, 0)
     drain_records.forget(node)
 
 

@@ -20,7 +20,7 @@ from ...cluster.leadership.handover import TransferPlan
 from ...cluster.leadership.transfer_guards import report_choice_of_database
 from ...cluster.planning.approval import TRY_AGAIN
 from ...cluster.planning.plan import Plan, TransferStep
-from ...cluster.planning.second_look import under_approval
+from ...cluster.planning.recheck import under_approval
 from ...driver import VOTER
 from ...errors import Refused
 from ..framework.call import Call

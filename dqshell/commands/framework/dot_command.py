@@ -46,7 +46,7 @@ class Shell(Protocol):
     chosen: ChosenSettings
     console: Console
     is_on_files: bool
-    left_with: int | None
+    chosen_exit_code: int | None
     failures: Failures
     position: InputPosition
     options: RunOptions

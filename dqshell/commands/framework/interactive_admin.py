@@ -424,7 +424,7 @@ class InteractiveAdmin(ClusterAdmin):
         if found.members and listed is None:
             return  # only dqlite knows it
         why = f"does not learn of this, and keeps {node.address} in its own list"
-        if application.takes_in_again:
+        if application.re_adds_members:
             why = f"would take {node.address} in again within seconds"
         elif application.manages:
             why = f"would keep {node.address} in its own list, and may then refuse new members"

@@ -201,7 +201,7 @@ def _archive(call: Call, directory: str, to: str, keep: float | None, every: int
                 console.warning(lack)
         assert store.last
         copied.is_left_behind = _warn_if_left_behind(console, place)
-        if copied.stands_still:  # keep the old time of the last run, so that monitoring raises an alert
+        if copied.is_stalled:  # keep the old time of the last run, so that monitoring raises an alert
             stack.callback(note_run, to, store.last_run)
         if why := why_too_seldom(place.files, every, store.last.entry, previous_last):
             console.tell("warning", why, shown=not copied.lacks)
@@ -211,7 +211,7 @@ def _archive(call: Call, directory: str, to: str, keep: float | None, every: int
                 for note in remove_old(store, oldest, keep):
                     console.notice(note)
         _keep_member(console, LiveMember(place.path, call.application), to, call.values["with_keys"])
-    if not copied.stands_still:
+    if not copied.is_stalled:
         note_run(to)
     return copied
 
@@ -290,7 +290,7 @@ def _describe(console: Console, to: str, form: str | None, copied: ArchiveRun | 
         is_too_long = console.on_terminal and len(f"{to}: {summary}") >= console.environment.width
         for line in [f"{to}:", summary] if is_too_long else [f"{to}: {summary}"]:
             console.paragraph(line)
-    if unaccepted or (copied and (copied.lacks or copied.stands_still)):
+    if unaccepted or (copied and (copied.lacks or copied.is_stalled)):
         return ExitCode.FAILED
     return ExitCode.OK
 

@@ -222,8 +222,8 @@ def _report(call: Call, kine: Kine, written: WriteResult, retained: list[Retaine
     with _after_the_controllers(console, written, "checking that Kubernetes has kept the changes"):
         reaction = second_look.second_look(kine, written.done)
         advice = policy_advice(kine, retained) if retained else []
-    if reaction.standing:
-        call.tell(_tally(reaction.standing, is_done=True))
+    if reaction.in_effect:
+        call.tell(_tally(reaction.in_effect, is_done=True))
     for remark in reaction.remarks:
         console.warning(remark)
     _advise(call, advice)

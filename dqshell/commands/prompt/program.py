@@ -58,7 +58,7 @@ def _quit(shell: Shell, code: str | None = None) -> None:
     if code is not None:
         if not code.isdecimal() or int(code) > 255:
             raise InterfaceError(f"{code!r} is not an exit code")
-        shell.left_with = int(code)
+        shell.chosen_exit_code = int(code)
     raise Quit
 
 
@@ -144,7 +144,7 @@ def _read(shell: Shell, path: str) -> bool:
     try:
         return _run_script(shell, path)
     except Quit:
-        if shell.left_with is None:
+        if shell.chosen_exit_code is None:
             shell.console.caveat(f"{path} ends the whole run; sqlite3 and psql would leave only that file")
         raise
 

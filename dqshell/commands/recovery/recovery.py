@@ -4,8 +4,8 @@ If a majority of the voters is lost for good, no leader can be elected, and so t
 usual way. `dqshell recover DIR --keep 10.0.0.1:9001` writes a new list of members into a data directory instead.
 tools/recovery/ plans and writes that. This module leads the user through it:
 
-    1. Read each directory into a `Home`: its data, and the node that it belongs to.
-    2. Plan the `Recovery`. Its `source` is the Home whose data is used, and its `target` the one that is replaced.
+    1. Read each directory into a `NodeDirectory`: its data, and the node that it belongs to.
+    2. Plan the `Recovery`. Its `source` is the directory whose data is used, and its `target` the one to replace.
     3. Ask the members whether the cluster still runs, because a recovery would then split it in two.
     4. Show the plan and the possible losses, refuse it if it is dangerous, and ask.
     5. Replace the directory, keep the old one as DIR.before-TIME for --undo, and print the next steps.
@@ -35,11 +35,19 @@ from ...system.atomic_file import explained
 from ...tools.recovery import recover_directory
 from ...tools.recovery.data_owner import application_of
 from ...tools.recovery.data_places import DataPlace, find_data
-from ...tools.recovery.inspect import age
+from ...tools.recovery.inspect import election_rank
 from ...tools.recovery.losses import NOTHING_LOST
 from ...tools.recovery.other_members import MemberAnswers, ask_members
 from ...tools.recovery.placing import copy_data, folder_for_replaced
-from ...tools.recovery.recovery import Home, Recovery, as_before_its_recovery, carry_out, plan, read_home, running
+from ...tools.recovery.recovery import (
+    NodeDirectory,
+    Recovery,
+    as_before_its_recovery,
+    carry_out,
+    plan,
+    read_home,
+    running,
+)
 from ...tools.recovery.recovery_steps import next_steps
 from ...tools.recovery.unchanged import unchanged
 from ...wording import joined, on_one_line
@@ -152,7 +160,7 @@ def _ask_all(call: Call, recovery: Recovery) -> MemberAnswers:
     return _ask(call, recovery.target, [*recovery.before, *recovery.after])
 
 
-def _ask(call: Call, home: Home, members: Sequence[Any]) -> MemberAnswers:
+def _ask(call: Call, home: NodeDirectory, members: Sequence[Any]) -> MemberAnswers:
     call.console.flush()  # or earlier lines would follow the progress on its line
     call.console.progress("asking the other members")
     application = application_of(home.owner, home.directory, home.shown, call.application)
@@ -227,12 +235,12 @@ def _parse_move(text: str) -> tuple[str, str]:
     return node, address
 
 
-def _read_home(console: Console, place: DataPlace) -> Home:
+def _read_home(console: Console, place: DataPlace) -> NodeDirectory:
     console.progress(f"reading {place.shown}")
     return read_home(place, console.progress)
 
 
-def _read_settled_home(console: Console, place: DataPlace, dry_run: bool) -> Home:
+def _read_settled_home(console: Console, place: DataPlace, dry_run: bool) -> NodeDirectory:
     """Read a directory, but first finish an interrupted undo of it, or take back an interrupted recovery.
 
     A second recovery on top of the first one would know neither the lost members nor the losses.
@@ -390,12 +398,12 @@ def _nothing_to_undo(directory: str) -> InterfaceError:
     return InterfaceError(f"{directory} was not recovered here: there is no {os.path.realpath(directory)}.before-...")
 
 
-def _put_old_back(console: Console, now: Home, before: str) -> str:
+def _put_old_back(console: Console, now: NodeDirectory, before: str) -> str:
     """Restore the directory and the application's files. Returns and raises as `recover_directory.undo` does."""
 
     def restore_application_files() -> None:
         try:
-            now.owner.family.restore_files(now.path, recover_directory.mark_of(before))
+            now.owner.family.restore_files(now.path, recover_directory.suffix_of(before))
         except OSError as error:
             console.notice(f"the members in the application's own files could not be restored: {reason_of(error)}")
 
@@ -459,9 +467,9 @@ def _how_to_find_out(answers: MemberAnswers) -> str:
     )
 
 
-def _check_application(homes: Sequence[Home], cluster: str | None, force: bool) -> None:
+def _check_application(homes: Sequence[NodeDirectory], cluster: str | None, force: bool) -> None:
     """Raise Refused for an application that keeps its members elsewhere, too."""
-    newest = max(homes, key=lambda home: age(home.directory))
+    newest = max(homes, key=lambda home: election_rank(home.directory))
     application = application_of(newest.owner, newest.directory, newest.shown, cluster)
     problem = f"{newest.shown} belongs to an application that also keeps its own list of members"
     if not newest.archived and (command := application.recover_command(newest.path)):  # that cannot read an archive

@@ -102,7 +102,7 @@ class Interpreter:
         self.position = InputPosition(first)
         self.resuming = ResumeTracker(self, is_on=in_script or first > 1, skips_transactions=one_transaction)
         self.failures = Failures(self._executor, console, self.position, self.resuming, in_script)
-        self.left_with: int | None = None  # the exit code that the user has given to .quit
+        self.chosen_exit_code: int | None = None  # the exit code that the user has given to .quit
         self.left_out: list[Item] = []  # typed input behind a failure; the prompt reports and clears it
         self._commands = commands
         self.is_on_files = False  # the database was opened from files, and not on a cluster
@@ -568,8 +568,8 @@ class Interpreter:
             self.session.close()
         except Cancelled:
             pass  # everything is done
-        if self.left_with is not None and self.failures.count == earlier_failures:
-            return self.left_with
+        if self.chosen_exit_code is not None and self.failures.count == earlier_failures:
+            return self.chosen_exit_code
         return self.failures.exit_code
 
     def _finish_output(self) -> None:
@@ -593,7 +593,7 @@ class Interpreter:
         if transaction is None or transaction.is_committed:
             return
         try:
-            transaction.finish(self.failures.exit_code is ExitCode.OK and not self.left_with)
+            transaction.finish(self.failures.exit_code is ExitCode.OK and not self.chosen_exit_code)
         except Error as error:
             if error.outcome is not Outcome.APPLIED:  # otherwise the interrupt came too late
                 self._report_failure(error, transaction.failed_at)

@@ -31,14 +31,14 @@ from ...system.next_step import NextStep
 from ...tools.backups.compressed import check_head, is_sqlite_file
 from ...tools.history.lines import lines_of
 from ...tools.history.log import Log, open_newest
-from ...tools.history.log_writer import Amendment
+from ...tools.history.log_writer import OfflineTransaction
 from ...tools.history.opened import FileNode, open_file, open_moment
 from ...tools.history.selection import during, entry_of, estimate_notice
 from ...tools.recovery.data_owner import application_of, is_of_this_machine, why_running
 from ...tools.recovery.data_places import find_data
 from ...tools.recovery.other_members import ask_members
 from ...tools.recovery.packed import PackedFolder
-from ...tools.recovery.recovery import Home
+from ...tools.recovery.recovery import NodeDirectory
 from ...tools.recovery.unknown_schema import cannot_read
 from ...wording import listed
 from ..framework.dot_command import DotCommandSpec, Shell
@@ -167,12 +167,12 @@ class OfflineDatabase:
     def write_changes(self, console: Console, cluster: str | None, *, unsafe: bool) -> None:
         """If the database was changed, add that to the node's log as a transaction. Show it and ask first.
 
-        `cluster`: its name, if the user gave one. Raises Refused, and otherwise as Amendment.write does.
+        `cluster`: its name, if the user gave one. Raises Refused, and otherwise as OfflineTransaction.write does.
         """
         log = self.log
         if log is None or self.readonly or not self.node.has_changed():
             return
-        amendment = Amendment(log, self.database, self.node.file)
+        amendment = OfflineTransaction(log, self.database, self.node.file)
         if not amendment.pages:
             return
         directory = log.place.shown
@@ -194,7 +194,7 @@ class OfflineDatabase:
         console.notice(f"the directory as it was before: {backup}")
 
 
-def _ask_the_others(console: Console, cluster: str | None, unsafe: bool, home: Home) -> None:
+def _ask_the_others(console: Console, cluster: str | None, unsafe: bool, home: NodeDirectory) -> None:
     """Raise Refused if the cluster runs on other machines. The changed log could replace their newer data."""
     members = home.directory.members
     application = application_of(home.owner, home.directory, home.shown, cluster)

@@ -67,7 +67,7 @@ class ArchiveRun:
     is_left_behind: bool = False  # the node gets no changes, as a spare
 
     @property
-    def stands_still(self) -> bool:
+    def is_stalled(self) -> bool:
         """Whether nothing was new, although the cluster may have gone on."""
         return self.is_left_behind and not self.new
 

@@ -253,7 +253,7 @@ def extract(
     """
     # A backup from a node needs none of these, which take as long to import as 20 MB take to copy.
     from ...data_directory.directory import read_directory
-    from ..recovery.data_owner import owner_of, steady
+    from ..recovery.data_owner import owner_of, stable_files
     from ..recovery.inspect import own_member
 
     _log.debug("backing up %s from a data directory", database)
@@ -264,9 +264,9 @@ def extract(
         with explained("copy", place.shown):
             if isinstance(place.files, PackedFolder):
                 place.files.check_base()
-            with steady(place.files) as (files, why_running):
+            with stable_files(place.files) as (files, why_running):
                 directory = read_directory(files, pages)
-            directory.files = place.files  # those of `steady` are closed now
+            directory.files = place.files  # those of `stable_files` are closed now
             if database in pages.bytes and not pages.bytes[database]:
                 problem = f"{place.shown} has nothing in the database {database!r}: it was deleted, or never used"
                 raise ProgrammingError(problem)

@@ -209,13 +209,13 @@ def _not_leading(connection: Connection, reason: str) -> NotLeader:
 class DumpUnsafe(EndangersServer):
     """DUMP may crash the node, so it was not sent."""
 
-    is_passing = False  # whether the danger is temporary, and limited to this node
+    is_temporary = False  # whether the danger is temporary, and limited to this node
 
 
 class DumpUnsafeNow(DumpUnsafe):
     """Another node may be safe to ask, or this one later."""
 
-    is_passing = True
+    is_temporary = True
 
 
 class FollowerMayLag(DumpUnsafeNow):

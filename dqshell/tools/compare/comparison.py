@@ -235,7 +235,7 @@ class NodeComparison:
                     try:
                         node.take(connection, self._database, self._progress, options=self._options)
                     except DumpUnsafe as error:
-                        if has_leader or not error.is_passing:
+                        if has_leader or not error.is_temporary:
                             raise
 
             if leader is None:
@@ -310,6 +310,6 @@ def _errors_of_node() -> Iterator[None]:
     except FollowerMayLag:
         raise _Behind("it lacks recent transactions") from None
     except Error as error:
-        if not may_ask_another(error) or (isinstance(error, DumpUnsafe) and not error.is_passing):
+        if not may_ask_another(error) or (isinstance(error, DumpUnsafe) and not error.is_temporary):
             raise  # it holds for all nodes
         raise _NotCopied(error.message) from None

@@ -36,7 +36,7 @@ from ...errors import ConfigurationError, InterfaceError
 from ...shell_command import shell_command
 from ...system.atomic_file import explained
 from ...system.interrupts import raise_if_interrupted
-from ..recovery.data_owner import owner_of, steady
+from ..recovery.data_owner import owner_of, stable_files
 from ..recovery.data_places import DataPlace
 from ..recovery.file_times import plausible
 from ..recovery.packed import PackedFolder
@@ -302,7 +302,7 @@ def open_log(place: DataPlace, is_lazy: bool = False) -> Iterator[Log]:
     """
     with ExitStack() as stack:
         with explained("read", place.shown, sudo=True):
-            files, _ = stack.enter_context(steady(place.files))
+            files, _ = stack.enter_context(stable_files(place.files))
             log = Log(place, files, is_lazy)
         yield log
 
@@ -338,7 +338,7 @@ def _rivals_of(newest: DataPlace, places: Sequence[DataPlace]) -> Iterator[str]:
 
 
 def _describe(place: DataPlace) -> DataDirectory:
-    with explained("read", place.shown, sudo=True), steady(place.files) as (files, _):
+    with explained("read", place.shown, sudo=True), stable_files(place.files) as (files, _):
         return read_directory(files)
 
 

@@ -24,7 +24,7 @@ from ...system.atomic_file import scratch_file
 from ..recovery.data_owner import owner_of, why_running
 from ..recovery.data_places import DataPlace
 from ..recovery.recover_directory import replace
-from ..recovery.recovery import Home
+from ..recovery.recovery import NodeDirectory
 from .changes import Change, rows_at
 from .log import Log
 from .moment import Moment
@@ -35,7 +35,7 @@ _PIECE_BYTES = 1 << 20  # a multiple of each page size
 _MAX_ENTRY_BYTES = 1 << 28  # nodes pass an entry on in one message
 
 
-class Amendment:
+class OfflineTransaction:
     """The transaction that turns a database into its changed copy in `file`, which must not have a journal."""
 
     def __init__(self, log: Log, database: str, file: BinaryIO) -> None:
@@ -80,7 +80,7 @@ class Amendment:
         with closing(moment), closing(rows_at(moment, self._database)) as rows:
             return rows.take(dict(self.pages))
 
-    def write(self, place: DataPlace, check: Callable[[Home], None]) -> tuple[str, int]:
+    def write(self, place: DataPlace, check: Callable[[NodeDirectory], None]) -> tuple[str, int]:
         """Add the transaction to the log in a stopped node's directory. `check` may raise Refused to prevent it.
 
         Returns the path of the old directory, and the number of voters. Raises Refused if the node runs or its data is
@@ -96,7 +96,7 @@ class Amendment:
             reason = directory.damage[0].what if directory.damage else "its log changed in the meantime"
             advice = f"To see what can be done, run:\n  {shell_command('dqshell', 'inspect', place.shown)}"
             raise Refused(f"{place.shown} was not changed: {reason}", advice=advice)
-        check(Home(place.path, place.shown, directory, owner_of(place.files), 0))
+        check(NodeDirectory(place.path, place.shown, directory, owner_of(place.files), 0))
         log = recover_log(directory, members, encode_frames(self._database, self.pages))
         voters = sum(member.role == VOTER for member in members)
         return replace(place.path, place.files, log, {}), voters

@@ -21,7 +21,7 @@ from dataclasses import replace
 from time import gmtime, strftime
 
 from ...applications import PLAIN, Application
-from ...cluster.status.agreement import doubt_about_leader
+from ...cluster.status.agreement import caveat_about_leader
 from ...cluster.status.node import View
 from ...data_directory.damage import DELETED
 from ...data_directory.description import NOTHING
@@ -75,7 +75,7 @@ def causes(
     if address and is_removed:
         join = _ending_with(application.add_command())
         step = f"Do not start it with this data. Move that aside, and let it join as a new member{join}"
-        step = f"{doubt_about_leader(view)} {step}".lstrip()
+        step = f"{caveat_about_leader(view)} {step}".lstrip()
         yield Finding(f"{subject} is not a member any more", step, address, Fact.WRONGLY_LISTED)
         return
     faults = [

@@ -162,7 +162,7 @@ def why_running(directory: str, addresses: Iterable[str]) -> str:
 
 
 @contextmanager
-def steady(files: Folder) -> Iterator[tuple[Folder, str]]:
+def stable_files(files: Folder) -> Iterator[tuple[Folder, str]]:
     """Give access to files that do not change while they are read, even if their node runs. Raises OSError.
 
     Also yields why the node seems to be running, or "".

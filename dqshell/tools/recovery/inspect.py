@@ -34,7 +34,7 @@ from ...driver.quirks.releases import ABORTS_ON_WAL, READS_ONE_COMPRESSION, Rele
 from ...system.progress import ReportProgress, ignore
 from ...wording import readable_size
 from .app_files import check_app_files, check_both_missing, unknown_files
-from .data_owner import Owner, application_of, owner_of, steady, why_running
+from .data_owner import Owner, application_of, owner_of, stable_files, why_running
 from .data_places import DataPlace
 from .database_copies import DatabaseCopies
 from .deleted_databases import check_deletions
@@ -84,7 +84,7 @@ def inspect(
     Raises OSError if the directory cannot be read.
     """
     owner = owner_of(place.files)
-    with steady(place.files) as (files, reason), closing(DatabaseCopies()) as copies:
+    with stable_files(place.files) as (files, reason), closing(DatabaseCopies()) as copies:
         # The databases of a running node are not copied for SQLite, because that could slow it.
         sizes: SizeCollector = copies
         if reason:
@@ -100,7 +100,7 @@ def inspect(
         diagnostician = Diagnostician(directory, member, place.shown, application)
         damage = diagnostician.diagnose_all()
         start = diagnostician.start
-    directory.files = place.files  # those of `steady` are closed now
+    directory.files = place.files  # those of `stable_files` are closed now
     damage += check_app_files(directory, member, place.shown, application)
     damage += _check_start(application, place.files)
     notes = [explain_note(finding, directory) for finding in [*directory.notes, *unknown_files(directory)]]
@@ -245,10 +245,10 @@ def _compare_sides(inspection: Inspection, inspections: Sequence[Inspection]) ->
     """Note whether a log has parted from another at a recovery, and whether it is the newest of its own side."""
     directory = inspection.directory
     inspection.newest = True
-    for other in sorted(inspections, key=lambda other: age(other.directory), reverse=True):
+    for other in sorted(inspections, key=lambda other: election_rank(other.directory), reverse=True):
         parting = find_parting(directory, other.directory)
         if not (parting and parting.is_certain):
-            inspection.newest &= age(directory) >= age(other.directory)
+            inspection.newest &= election_rank(directory) >= election_rank(other.directory)
         if parting and not inspection.parting:
             inspection.parting = parting
             inspection.own_part = f"what {other.place.shown} lacks: {describe_own_part(directory, parting)}"
@@ -258,10 +258,10 @@ def _compare_sides(inspection: Inspection, inspections: Sequence[Inspection]) ->
 
 def newest_of(inspections: Sequence[Inspection]) -> Inspection:
     """The first one with the newest log."""
-    return max(inspections, key=lambda inspection: age(inspection.directory))
+    return max(inspections, key=lambda inspection: election_rank(inspection.directory))
 
 
-def age(directory: DataDirectory) -> LogPosition:
+def election_rank(directory: DataDirectory) -> LogPosition:
     """The position that nodes compare in an election. The greater one is the newer log: by term, then by index.
 
     dqlite's own recovery (raft_recover) ends the log with an entry of term 1. Then the terms before it count.

@@ -23,7 +23,7 @@ from ...driver import SPARE, VOTER
 from ...shell_command import shell_command
 from .app_files import unknown_files
 from .diagnosis import ODD_ENTRY, UNCHECKED, WRONG_PAGES
-from .inspect import age, only_in
+from .inspect import election_rank, only_in
 from .parting import Parting, describe_own_part, find_parting
 
 _MAX_LINES_PER_KIND = 5
@@ -50,7 +50,7 @@ def describe_losses(
         if parting := find_parting(other, used):
             lost.append(_lost_side(shown, other, source, parting))
         elif alone := only_in(other, used):
-            if age(other) > age(used):  # a newer log is passed over only if it is damaged
+            if election_rank(other) > election_rank(used):  # a newer log is passed over only if it is damaged
                 lost.append(f"lost: {entries(*alone)} of {shown}, whose data is damaged")
             else:
                 dropped.append(f"dropped: entries {alone[0]} to {alone[1]} of {shown}, which were not committed")

@@ -153,7 +153,7 @@ def undo(directory: str, before: str, restore_others: Callable[[], None] = lambd
     place. Raises Error: then the directory is unchanged, unless the error's outcome says that it was applied.
     """
     directory = os.path.realpath(directory)
-    marker = UNDOING + mark_of(before)
+    marker = UNDOING + suffix_of(before)
     with _locked(directory):
         undone = _unused_name(directory, UNDONE)
         try:
@@ -191,7 +191,7 @@ def _remove_marker(directory: str, marker: str) -> None:
 
 def _is_undone(before: str) -> bool:
     """Whether the directory with the name of an old one is in fact the recovered one."""
-    return os.path.exists(os.path.join(before, UNDOING + mark_of(before)))
+    return os.path.exists(os.path.join(before, UNDOING + suffix_of(before)))
 
 
 def interrupted_undo(directory: str) -> str | None:
@@ -254,7 +254,7 @@ def _locked(directory: str) -> Iterator[None]:
         yield
 
 
-def mark_of(before: str) -> str:
+def suffix_of(before: str) -> str:
     """The end of an old directory's name, from BEFORE on."""
     return before[before.rindex(BEFORE) :]
 

@@ -8,7 +8,7 @@ their directories:
     target     the directory that is replaced: the source if possible, or else that of another kept node
     after      node2 as the only voter, so that it leads at once, and node1 as a stand-by, which gets the data from it
 
-A Home is one of the directories that were read, with its node. `plan` returns a Recovery, from which the command shows
+A NodeDirectory is a directory that was read, with its node. `plan` returns a Recovery, from which the command shows
 the losses (losses.py), the `dangers` that make it refuse, and the `doubts`, which are only warnings. `carry_out` then
 writes the target (recover_directory.py).
 
@@ -47,12 +47,12 @@ from .data_places import DataPlace
 from .database_copies import DatabaseCopies
 from .deleted_databases import check_deletions
 from .diagnosis import ODD_ENTRY, WRONG_PAGES
-from .inspect import age, check_format, find_odd_entries, own_member, read_and_check
+from .inspect import check_format, election_rank, find_odd_entries, own_member, read_and_check
 from .losses import describe_losses
 from .new_machine import NewMachine
 from .other_members import MemberAnswers
 from .packed import PackedFolder, is_packed
-from .recover_directory import UNREPORTED, mark_of
+from .recover_directory import UNREPORTED, suffix_of
 from .saved_member import MEMBER, SavedFolder, SavedMember, UnusableMember, application_in, read_member
 from .spares import why_left_behind
 
@@ -60,7 +60,7 @@ _log = Logger(__name__)
 
 
 @dataclass
-class Home:
+class NodeDirectory:
     """A data directory that takes part in a recovery, and the node that it belongs to."""
 
     path: str  # "" if it is in an archive
@@ -107,9 +107,9 @@ class Recovery:
     """
 
     application: Application
-    homes: list[Home]  # all directories that were read
-    source: Home  # the one whose log is used
-    target: Home  # the one that is replaced
+    homes: list[NodeDirectory]  # all directories that were read
+    source: NodeDirectory  # the one whose log is used
+    target: NodeDirectory  # the one that is replaced
     before: tuple[StoredMember, ...]  # the present members
     after: tuple[StoredMember, ...]  # those of the new cluster, the voter first
     losses: list[str] = field(default_factory=list)  # data that is or may be lost
@@ -325,7 +325,7 @@ class Recovery:
             return new_app_files(target.directory.files, self.after)
 
 
-def read_home(place: DataPlace, progress: ReportProgress = ignore) -> Home:
+def read_home(place: DataPlace, progress: ReportProgress = ignore) -> NodeDirectory:
     """Read a data directory. Raises Error."""
     owner = owner_of(place.files)
     with explained("read", place.shown, sudo=True), closing(DatabaseCopies()) as copies:
@@ -343,7 +343,7 @@ def read_home(place: DataPlace, progress: ReportProgress = ignore) -> Home:
     last = directory.last
     damage = [finding.kind for finding in directory.damage]
     _log.debug("read %s: node %x, last entry %d of term %d, damage: %s", shown, id, last.index, last.term, damage)
-    home = Home(place.path, shown, directory, owner, id, names, tables, by_tables, archived)
+    home = NodeDirectory(place.path, shown, directory, owner, id, names, tables, by_tables, archived)
     if archived:
         try:
             with explained("read", shown, sudo=True):
@@ -355,7 +355,7 @@ def read_home(place: DataPlace, progress: ReportProgress = ignore) -> Home:
     return home
 
 
-def as_before_its_recovery(home: Home, progress: ReportProgress = ignore) -> Home:
+def as_before_its_recovery(home: NodeDirectory, progress: ReportProgress = ignore) -> NodeDirectory:
     """The archive that a directory was recovered from, if nothing has changed since; otherwise the directory itself.
 
     Only the archive knows the lost members, so only a plan that begins with it has the same steps again. Raises Error.
@@ -395,7 +395,7 @@ def _application_tables(
 
 
 def plan(
-    homes: Sequence[Home],
+    homes: Sequence[NodeDirectory],
     keep: Sequence[str],
     moves: Mapping[str, str],
     cluster: str | None = None,
@@ -439,7 +439,7 @@ def plan(
     return recovery
 
 
-def _choose_source(homes: Sequence[Home]) -> Home:
+def _choose_source(homes: Sequence[NodeDirectory]) -> NodeDirectory:
     """The directory whose log is used. Adds contradictions between the logs to their damage. Raises Error."""
     for home, odd in zip(homes, find_odd_entries([home.directory for home in homes]), strict=True):
         if odd:
@@ -458,14 +458,14 @@ def _choose_source(homes: Sequence[Home]) -> Home:
     return source
 
 
-def _merit(home: Home) -> tuple[bool, bool, LogPosition, bool]:
+def _merit(home: NodeDirectory) -> tuple[bool, bool, LogPosition, bool]:
     """The sort key that makes a directory the better source, with the most important criterion first.
 
     Sound data comes before new data: no node starts from a damaged snapshot, and wrong pages would spread to all.
     """
     directory = home.directory
     has_deleted_pages = any(snapshot.half_deleted for snapshot in directory.snapshots)
-    return directory.has_all_pages, home.has_sound_databases, age(directory), not has_deleted_pages
+    return directory.has_all_pages, home.has_sound_databases, election_rank(directory), not has_deleted_pages
 
 
 def _new_members(kept: Sequence[StoredMember], moving: Mapping[int, str], voter: int) -> tuple[StoredMember, ...]:
@@ -486,7 +486,9 @@ def _check_addresses(members: Sequence[StoredMember]) -> None:
             raise InterfaceError(f"two members would have the address {address}", advice=advice)
 
 
-def _assign_owners(homes: Sequence[Home], kept: Sequence[StoredMember], before: Sequence[StoredMember]) -> None:
+def _assign_owners(
+    homes: Sequence[NodeDirectory], kept: Sequence[StoredMember], before: Sequence[StoredMember]
+) -> None:
     """Assign directories to nodes by their order. Programs that use libdqlite directly do not record the owner, and
     info.yaml may be wrong."""
     if len(homes) == 1 and homes[0].owner.kind == APP:
@@ -505,7 +507,9 @@ def _assign_owners(homes: Sequence[Home], kept: Sequence[StoredMember], before: 
         home.id = member.id
 
 
-def _choose_target(homes: Sequence[Home], source: Home, kept: Sequence[StoredMember]) -> Home:
+def _choose_target(
+    homes: Sequence[NodeDirectory], source: NodeDirectory, kept: Sequence[StoredMember]
+) -> NodeDirectory:
     """The directory of a node that is kept, preferably the newest."""
     ids = {member.id for member in kept}
     for home in sorted(homes, key=lambda home: home is not source):
@@ -539,7 +543,7 @@ def _obstacles(recovery: Recovery, library: Callable[[], str]) -> list[str]:
     return obstacles
 
 
-def running(homes: Sequence[Home], but: Collection[str] = ()) -> list[str]:
+def running(homes: Sequence[NodeDirectory], but: Collection[str] = ()) -> list[str]:
     """Reasons to believe that a node of these directories, or another member on this machine, is running. `but`: the
     addresses at which something else is known to listen."""
     members = [member for home in homes for member in home.directory.members]
@@ -565,6 +569,6 @@ def carry_out(recovery: Recovery) -> str:
         texts[MEMBER] = recovery.machine.corrected(recovery.for_the_application)
     before = recover_directory.replace(target.path, recovery.source.directory.files, log, texts)
     with suppress(OSError):  # then the next steps say how to do it
-        recovery.corrected = recovery.application.correct_files(recovery.for_the_application, mark_of(before))
+        recovery.corrected = recovery.application.correct_files(recovery.for_the_application, suffix_of(before))
         _log.info("corrected the application's files: %s", recovery.corrected)
     return before

@@ -11,11 +11,11 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
 from ...errors import Refused
-from .recovery import Home
+from .recovery import NodeDirectory
 
 
 @contextmanager
-def unchanged(homes: Sequence[Home]) -> Iterator[None]:
+def unchanged(homes: Sequence[NodeDirectory]) -> Iterator[None]:
     """Put this around a question. Raises Refused at its end if the files of one of these directories have changed."""
     before = [(home, _files_of(home.path)) for home in homes if home.path]
     yield

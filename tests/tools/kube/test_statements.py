@@ -339,7 +339,7 @@ STANDS, REMARK, UNDONE = (1, 0, 0), (1, 1, 0), (0, 0, 1)  # the numbers of stand
 
 
 def counts(look):
-    return len(look.standing), len(look.remarks), len(look.undone)
+    return len(look.in_effect), len(look.remarks), len(look.undone)
 
 
 @pytest.mark.parametrize(
@@ -386,7 +386,7 @@ def test_the_second_look_sees_what_was_written_between_our_statements():
     table.delete(A)
     table.carry_out(table.plan(create=[B]), written)
     look = second_look(table.kine, written.done)
-    assert ([step.name for step in look.standing], look.undone) == (keys(B), [Facts("shop/a")])
+    assert ([step.name for step in look.in_effect], look.undone) == (keys(B), [Facts("shop/a")])
 
 
 def test_only_the_last_step_of_a_key_counts_and_its_protection():
@@ -395,7 +395,7 @@ def test_only_the_last_step_of_a_key_counts_and_its_protection():
     table.delete(A)
     table.carry_out(table.plan(create=[A]), written)
     look = second_look(table.kine, written.done)
-    assert (sorted(step.action.value for step in look.standing), look.undone) == (
+    assert (sorted(step.action.value for step in look.in_effect), look.undone) == (
         ["create", "delete", "retain"],
         [],
     )

@@ -12,7 +12,7 @@ from dqshell.errors import Error, ExitCode
 from dqshell.tools.recovery import recovery
 from dqshell.tools.recovery.data_owner import APP, BARE, Owner
 from dqshell.tools.recovery.data_places import DataPlace
-from dqshell.tools.recovery.recovery import Home
+from dqshell.tools.recovery.recovery import NodeDirectory
 from dqshell.tools.recovery.recovery_steps import next_steps
 from dqshell.tools.recovery.saved_member import MEMBER
 from tests.data_directory import build
@@ -38,7 +38,7 @@ def listening(monkeypatch):
 
 def home(id, directory=None, *, shown=None, is_packed=False, kind=BARE):
     shown = shown or f"dir{id}"
-    return Home("" if is_packed else f"/{shown}", shown, directory or log(10), Owner(kind, id), id)
+    return NodeDirectory("" if is_packed else f"/{shown}", shown, directory or log(10), Owner(kind, id), id)
 
 
 def plan(*homes, keep=(1,), moves=None, application=None, library=""):

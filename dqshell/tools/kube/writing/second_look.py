@@ -4,7 +4,7 @@
 undo a step at once. For example, the garbage collector deletes an undeleted pod again if its owner is gone. So the
 command waits for REACTION_WAIT_SECONDS, and then reads each key that has got a newer row than its own.
 
-A step is then either undone, or standing, which means still in effect. A standing step gets a remark if its object
+A step is then either undone, or still in effect. In that case it gets a remark if its object
 differs from what was written, as when a controller has created a deleted object anew.
 """
 
@@ -31,7 +31,7 @@ REACTION_WAIT_SECONDS = 3.0
 class SecondLook:
     """What has become of the steps that were written."""
 
-    standing: list[WriteStep] = field(default_factory=list)
+    in_effect: list[WriteStep] = field(default_factory=list)
     undone: list[str] = field(default_factory=list)  # a sentence for each of the other steps
     remarks: list[str] = field(default_factory=list)  # about steps that are still in effect
 
@@ -42,19 +42,19 @@ def second_look(kine: Kine, done: Sequence[WrittenStep]) -> SecondLook:
     rows = kine.outline(after=min(one.revision for one in done))
     rewritten = {name for id, name, _ in rows if name in last_steps and id > last_steps[name].revision}
     protections = [one for one in done if one.step.action is WriteAction.RETAIN]
-    look = SecondLook(standing=[one.step for one in protections if one != last_steps[one.step.name]])
+    look = SecondLook(in_effect=[one.step for one in protections if one != last_steps[one.step.name]])
     for name, one in last_steps.items():
         if name not in rewritten:
-            look.standing.append(one.step)
+            look.in_effect.append(one.step)
             continue
         present = ObjectState.of(kine.latest(name))
         if reversal := _reversal(one, present):
             look.undone.append(f"{one.step.key} {reversal}")
             continue
-        look.standing.append(one.step)
+        look.in_effect.append(one.step)
         if present and (remark := _remark(kine, one, present)):
             look.remarks.append(f"{one.step.key} {remark}")
-    _log.info("%d steps are still in effect, and Kubernetes has undone %d", len(look.standing), len(look.undone))
+    _log.info("%d steps are still in effect, and Kubernetes has undone %d", len(look.in_effect), len(look.undone))
     return look
 
 
