@@ -111,6 +111,14 @@ def test_ci_goes_on_after_a_failed_part_and_can_repeat_it_alone(tmp_path):
     assert calls(".ci/run") - calls(".ci/run others") == {"test", "try"}
 
 
+def test_ci_runs_the_quick_tests_first(tmp_path):
+    shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
+    (tmp_path / "dev").write_text('#!/bin/sh\n[ "$1" != test ] || echo "$*" >>calls\n')
+    (tmp_path / "dev").chmod(0o755)
+    subprocess.run([tmp_path / ".ci/run"], capture_output=True, check=True)
+    assert (tmp_path / "calls").read_text().splitlines()[:2] == ["test --quick", "test"]
+
+
 def test_ci_and_its_rest_together_run_each_test_once_on_each_server_that_matters(tmp_path):
     shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
     (tmp_path / "dev").write_text('#!/bin/sh\nIFS="|"\necho "$*" >>calls\n')

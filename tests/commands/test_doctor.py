@@ -16,6 +16,8 @@ if TYPE_CHECKING:
 
     from dqshell.sandbox.local import Sandbox
 
+pytestmark = pytest.mark.usefixtures("launcher")  # doctor starts a node, to try the sandbox
+
 
 def findings(**variables: str) -> tuple[dict[str, tuple[str, str]], str, int]:
     """By the name of each check its state and what was found; then stderr and the exit code."""

@@ -67,6 +67,7 @@ def test_the_report_names_a_release_that_reports_none(without_version: str) -> N
     assert done.stdout == Facts("libdqlite on this machine is a release before 1.8.0"), done
 
 
+@pytest.mark.usefixtures("launcher")  # doctor tries to start a node
 def test_doctor_warns_only_about_the_sandbox(without_version: str, tmp_path: Path) -> None:
     done = dqshell("doctor", XDG_STATE_HOME=str(tmp_path), DQSHELL_LIBDQLITE=without_version)
     assert (done.code, done.stdout) == (0, Facts("before 1.8.0", "needs 1.9.0 or later")), done
