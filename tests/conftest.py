@@ -2,8 +2,7 @@
 
 DQSHELL_TEST_LAUNCHER runs the nodes on another libdqlite: it is put before their interpreter, as in
 "/other/ld-linux-x86-64.so.2 --library-path /other". A test that holds for some versions only has a mark:
-@pytest.mark.servers(before="1.12", since="1.18.2"). One that chooses the releases of its nodes itself
-(tests/twin/releases.py) has @pytest.mark.mixed, and runs only once: with the tests on the newest libdqlite.
+@pytest.mark.servers(before="1.12", since="1.18.2").
 """
 
 from __future__ import annotations
@@ -64,7 +63,6 @@ def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(summary)
     config.pluginmanager.register(sampling)
-    config.addinivalue_line("markers", "mixed: chooses the releases of its nodes itself")
     # A deprecation in a later Python or library is work for the maintainers, and must not fail a newcomer's first run.
     if os.environ.get("DQSHELL_TEST_DEPRECATIONS") != "error":
         for category in "DeprecationWarning", "PendingDeprecationWarning", "FutureWarning":
@@ -217,8 +215,6 @@ def server_version() -> Version:
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
     """Skip a test that is marked for other servers than this one: those `before` a version, or `since` one, or both."""
-    if item.get_closest_marker("mixed"):
-        item.add_marker(pytest.mark.servers(since="1.18.3"))
     for mark in item.iter_markers("servers"):
         before, since = mark.kwargs.get("before"), mark.kwargs.get("since")
         if (before and server_version() < _version(before)) or (since and server_version() >= _version(since)):

@@ -21,7 +21,7 @@ COSTLY = Path(__file__).with_name("costly.txt")
 FOLDERS_WITH_NODES = {"aftermath", "partitions", "peers", "soak", "twin"}
 
 _FIXTURES_FOR_NODES = {"launcher", "free_port"}  # all fixtures for clusters use one of these
-_MARKS_FOR_NODES = {"peers", "servers", "mixed"}
+_MARKS_FOR_NODES = {"peers", "servers"}
 
 # Every command on real nodes, the scenes of the README, and the rules that any change can break.
 _NEVER_COSTLY = ("tests/cli/test_contract.py", "tests/test_readme.py", "tests/test_layout.py", "tests/test_style.py")

@@ -1,4 +1,4 @@
-"""Choose the tests of `./dev test --quick`: those that need no nodes, and are marked neither slow nor thorough."""
+"""Choose the tests of `./dev test --quick`: those of `./dev test` that need no nodes."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from dqshell.sandbox import node
 from dqshell.sandbox.local import LAUNCHER_VARIABLE, Sandbox
 from tests.costs import FOLDERS_WITH_NODES, needs_nodes
 
-_MARKS = {"slow", "thorough"}
+_MARKS = {"slow", "costly"}
 _PROGRAMS_WITH_NODES = {"dqlite-demo", "lxd", "incusd", "k8s-dqlite"}
 _LAUNCHER = 'case "$*" in *node.py*) : > "$0"; exit 1 ;; esac; exec "$@"'  # it still tells the version of libdqlite
 _NO_NODES = "--quick starts no node. If the test needs one, give it the fixture `launcher` or `free_port`."

@@ -13,8 +13,6 @@ import pytest
 from tests import costs
 from tests.cli.program import ROOT, surroundings
 
-pytestmark = pytest.mark.thorough
-
 SUITE = """
 import pytest
 

@@ -67,7 +67,6 @@ def can_be_hidden(node: ast.AST) -> bool:
     return name_of(node.func) in HIDDEN or any(getattr(one, "attr", "") in HIDDEN for one in node.args[:1])
 
 
-@pytest.mark.thorough
 def test_no_text_about_harm_can_be_hidden() -> None:
     trees = {str(path.relative_to(PACKAGE)): ast.parse(path.read_text("utf-8")) for path in PACKAGE.rglob("*.py")}
     of_all = definitions(node for tree in trees.values() for node in tree.body)

@@ -43,7 +43,6 @@ def texts(node):
             yield from texts(child)
 
 
-@pytest.mark.thorough
 def test_no_text_of_the_program_advises_a_deletion():
     program = ROOT / "dqshell"
     found = {

@@ -19,8 +19,6 @@ import pytest
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-pytestmark = pytest.mark.thorough
-
 ROOT = Path(__file__).parent.parent
 PACKAGE = "dqshell"
 

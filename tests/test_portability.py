@@ -42,7 +42,6 @@ def test_the_check_finds_a_missing_name(source):
     assert missing_names(source)
 
 
-@pytest.mark.thorough
 def test_no_code_uses_what_portable_builds_lack():
     files = [file for top in ("dqshell", "docs", "man", "packages", "tests") for file in (ROOT / top).rglob("*.py")]
     assert files

@@ -95,7 +95,6 @@ def test_a_port_that_speaks_something_else_is_found_out(answer: bytes) -> None:
     assert len(done.stderr.splitlines()) <= 4
 
 
-@pytest.mark.thorough
 def test_a_port_that_takes_connections_and_stays_silent_costs_one_time_limit() -> None:
     with server(b"") as address:
         begun = monotonic()

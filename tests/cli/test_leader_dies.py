@@ -135,7 +135,6 @@ def check_each_request(doomed, kind, words, of_the_user, has_worked, stdin=""):
     assert not failures, "\n".join(failures)
 
 
-@pytest.mark.thorough
 @pytest.mark.parametrize("kind", KINDS, ids=str)
 @pytest.mark.parametrize("command", COMMANDS)
 def test_a_command(doomed, command, kind):
@@ -143,7 +142,6 @@ def test_a_command(doomed, command, kind):
     check_each_request(doomed, kind, *COMMANDS[command], stdin)
 
 
-@pytest.mark.thorough
 @pytest.mark.parametrize(("options", "of_the_user"), [([], ["BEGIN"]), (["--table", "t"], [])], ids=["whole", "table"])
 def test_a_restore(doomed, options, of_the_user):
     """Only the restore of a table has commit tokens, and so repeats its transaction."""

@@ -82,7 +82,7 @@ def test_only_a_leader_with_other_voters_is_told_to_hand_over_before_its_restart
     assert ("transfer" in problem) is (count > 1)
 
 
-@pytest.mark.mixed
+@pytest.mark.servers(since="1.18.3")  # once is enough: it chooses its releases itself
 def test_a_mix_of_releases_is_shown_until_all_are_upgraded(monkeypatch):
     old, new = "1.12.0 to 1.18.1", "from 1.18.3 on"
     with mixed_cluster("forky", "forky", "trixie") as cluster:

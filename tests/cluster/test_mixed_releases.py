@@ -11,7 +11,7 @@ from tests.driver.nodes import leader_of
 from tests.facts import Facts
 from tests.twin.releases import mixed_cluster, upgrade
 
-pytestmark = pytest.mark.mixed
+pytestmark = pytest.mark.servers(since="1.18.3")  # once is enough: it chooses its releases itself
 
 
 @pytest.fixture

@@ -151,7 +151,7 @@ def test_a_strict_drain_notices_a_spare_that_goes_down_after_its_first_look(
     assert weights(set(cluster.addresses) - {cluster.addresses[number - 1]}) == [0, 0]
 
 
-@pytest.mark.mixed
+@pytest.mark.servers(since="1.18.3")  # once is enough: it chooses its releases itself
 @pytest.mark.timeout(180)
 def test_an_upgrade_leaves_a_sound_cluster_on_the_new_release(tmp_path):
     [upgrade] = recipes("Upgrade node by node")

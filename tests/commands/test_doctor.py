@@ -54,7 +54,6 @@ def test_a_state_directory_that_cannot_be_is_bad() -> None:
     assert code == 6
 
 
-@pytest.mark.thorough
 def test_a_configuration_with_a_mistake_is_bad_and_its_line_is_told(tmp_path: Path) -> None:
     config = tmp_path / "config.toml"
     where = {"XDG_STATE_HOME": str(tmp_path), "DQSHELL_CONFIG": str(config)}

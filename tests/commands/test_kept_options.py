@@ -65,7 +65,6 @@ def _mistakes(node: ast.AST, is_in_function: bool = False) -> Iterator[str]:
         yield from _mistakes(child, is_in_function or isinstance(node, (ast.FunctionDef, ast.Lambda)))
 
 
-@pytest.mark.thorough
 def test_every_command_in_a_message_is_made_by_shell_command() -> None:
     wrong = []
     for path in sorted(PACKAGE.rglob("*.py")):
@@ -85,7 +84,6 @@ def test_the_search_finds_such_commands(source: str) -> None:
     assert len(list(_mistakes(ast.parse(source)))) == 1
 
 
-@pytest.mark.thorough
 def test_no_command_is_made_while_a_module_is_imported() -> None:
     """Making one imports the module of that command, which may be the half-imported one."""
     program = """

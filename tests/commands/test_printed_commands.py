@@ -88,7 +88,6 @@ def _mistakes(node: ast.AST, is_in_function: bool = False) -> Iterator[tuple[str
         yield from _mistakes(child, is_in_function or isinstance(node, (ast.FunctionDef, ast.Lambda)))
 
 
-@pytest.mark.thorough
 def test_no_command_in_a_message_bypasses_the_rules() -> None:
     wrong = []
     for path in sorted(PACKAGE.rglob("*.py")):
@@ -113,7 +112,6 @@ def test_the_search_finds_such_commands(source: str) -> None:
     assert len(list(_mistakes(ast.parse(source)))) == 1
 
 
-@pytest.mark.thorough
 def test_every_command_is_in_backticks_or_on_an_indented_line() -> None:
     wrong = [
         f"{file}:{line}: {text}"

@@ -15,7 +15,8 @@ _LEFT_OUT = re.compile(
     r"|.*/test_(imports|package|pyz|units)\.py"  # how the release was built
 )
 _INCIDENTAL = re.compile(
-    r"from dqshell\.(?!driver|errors|sqlalchemy)|import pytest$|@pytest\.mark\.(slow|sampled|thorough|timing)"
+    r"from dqshell\.(?!driver|errors|sqlalchemy)|import pytest$"
+    r"|(@|pytestmark = )pytest\.mark\.(slow|sampled|thorough|timing)"  # releases up to 1.0.0 have `thorough`
 )
 _PROGRAM = {"tests.cli.program.command", "tests.cli.program.within"}
 _UNFIT = "replaces a part of the program, or waits for the words of a message"

@@ -51,7 +51,6 @@ def find(addresses: list[str], timeout: float = 100.0, wait: float = 100.0) -> s
         return connection.address
 
 
-@pytest.mark.thorough
 def test_a_search_ends_in_time_though_answers_come_just_before_it_wakes_up(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Search, "_next_wakeup", lambda *_: 1e-6)  # once, a search waited forever after such an answer
     network = Network(dial_=Mock(side_effect=NodeUnreachable("gone")))
@@ -147,7 +146,6 @@ def test_strangers_among_the_addresses_cost_nothing(three_nodes: Sandbox, closed
         assert time.monotonic() - begun < AT_ONCE
 
 
-@pytest.mark.thorough
 def test_when_nobody_answers_each_address_has_its_own_cause(closed_port: str) -> None:
     with listener(b"HTTP/1.1 400 Bad Request\r\n\r\n") as web, listener(None) as silent, listener(b"") as mute:
         addresses = [silent, web, mute, closed_port, "no-such-host.invalid:9001"]

@@ -55,7 +55,6 @@ def test_an_old_answer_is_in_doubt_though_its_node_leads_again(session: Session,
     assert session.doubt() == ""
 
 
-@pytest.mark.thorough
 def test_a_transaction_that_may_hide_rows_leaves_them_in_doubt(session: Session, nodes: list[Pretender]) -> None:
     nodes[0].is_locked = True
     session.run("SELECT n FROM t").fetchall()

@@ -8,11 +8,7 @@ has taken an example away from the tests on separate hosts.
 import ast
 import re
 
-import pytest
-
 from tests.hosts import pages
-
-pytestmark = pytest.mark.thorough
 
 FILES = [pages.ROOT / "README.md", *sorted(pages.ROOT.glob("docs/guides/*.md"))]
 

@@ -155,7 +155,6 @@ def test_only_formats_for_pipelines_have_forms_and_no_terminal_gets_one() -> Non
 @given(
     mode=st.sampled_from(FAST), page=st.lists(st.tuples(I64, TEXT, st.binary(max_size=9)), min_size=1), data=st.data()
 )
-@pytest.mark.thorough
 def test_a_damaged_response_is_refused_by_both(mode: str, page: list[Row], data: st.DataObject) -> None:
     names = ["a", "b", "c"]
     body = bytearray(naive.encode(names, page, naive.PART))
@@ -181,7 +180,6 @@ REAL = (
 
 @settings(max_examples=6 * settings().max_examples)
 @given(mode=st.sampled_from(FAST), reals=st.lists(REAL, min_size=1, max_size=30))
-@pytest.mark.thorough
 def test_reals_have_the_same_digits(mode: str, reals: list[float]) -> None:
     bodies = responses(["x"], [[(real,) for real in reals]])
     assert shown(Settings(mode), ["x"], bodies)[0] == shown(Settings(mode), ["x"], bodies, plainly=True)[0]

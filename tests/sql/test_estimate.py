@@ -212,7 +212,6 @@ def test_gaps_in_the_ids_do_not_inflate_a_large_table(rowid):
         assert table_rows(lambda *request: local.execute(*request).fetchall(), "t") == pytest.approx(120_000, 0.01)
 
 
-@pytest.mark.thorough
 def test_a_large_table_is_not_read_and_a_join_by_its_key_is_not_huge():
     with closing(sqlite3.connect(":memory:")) as local:
         local.executescript(f"CREATE TABLE t (id INTEGER PRIMARY KEY, x); {filling('t', 2_000_000, 'i, i')}")
@@ -273,7 +272,6 @@ def test_filters_still_count_beside_large_values(local, length, test, is_huge):
     assert bool(huge_in(local, f"SELECT count(*) FROM t CROSS JOIN u WHERE {test}")) == is_huge
 
 
-@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("rowid", "name"),
     [

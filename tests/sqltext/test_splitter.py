@@ -201,7 +201,6 @@ HEADS = st.sampled_from(
 
 @settings(max_examples=4 * settings().max_examples)
 @given(st.lists(st.tuples(HEADS, BODIES, st.sampled_from([";END;", "; END\n;", ";END", ""]))), st.integers(1, 300))
-@pytest.mark.thorough
 def test_triggers_end_where_sqlite_says(triggers: list[tuple[str, str, str]], cut: int) -> None:
     text = "".join(map("".join, triggers))
     statements = [statement[code_begins(statement) :] for statement in expected(text)]

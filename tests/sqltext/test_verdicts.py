@@ -163,7 +163,6 @@ def verdicts(sql):
 
 
 @pytest.mark.sampled(5)
-@pytest.mark.thorough
 @pytest.mark.parametrize("template", STATEMENTS)
 def test_verdicts_on_a_statement(template):
     check(verdicts, template)

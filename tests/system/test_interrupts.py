@@ -54,7 +54,6 @@ def test_who_looks_hears_of_it_once() -> None:
 
 @pytest.mark.parametrize("seconds", [None, LIMIT])
 @pytest.mark.parametrize("after", [0.0, 0.1])
-@pytest.mark.thorough
 def test_every_wait_ends_within_a_tenth_of_a_second(pipe: tuple[int, int], seconds: float | None, after: float) -> None:
     waits: list[Callable[[], object]] = [
         lambda: interrupts.wait(pipe[0], POLLIN, seconds),

@@ -60,7 +60,6 @@ def test_two_dashes_are_there_only_if_they_matter() -> None:
     assert shell_command("dqshell", "sql", "--", "--yes") == "dqshell sql -- --yes"
 
 
-@pytest.mark.thorough
 def test_every_command_with_a_name_in_it_is_made_there() -> None:
     """Look for texts like f"dqshell import {name}"."""
     program = r"(?:dqshell|sqlite3|truncate|lxc|lxd|incus|microk8s|snap|systemctl|ssh) +[-a-z][^:;.,]*\{"

@@ -51,7 +51,6 @@ def stranger(request: pytest.FixtureRequest, tmp_path: Path) -> str:
 
 @pytest.mark.timing
 @pytest.mark.sampled(2)
-@pytest.mark.thorough
 @pytest.mark.parametrize(
     "arguments",
     [

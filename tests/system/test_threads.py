@@ -36,7 +36,6 @@ def test_however_short_the_time_is_it_ends() -> None:
     assert time.monotonic() - begun < 60.0
 
 
-@pytest.mark.thorough
 def test_a_long_wait_is_cut_and_lasts_as_long_all_the_same() -> None:
     begun = time.monotonic()
     inbox = Inbox()

@@ -6,6 +6,8 @@
 A release is "system" (1.11.1 on Debian 12), "trixie" (1.18.1), "forky" (1.18.7), or a launcher such as
 "env LD_LIBRARY_PATH=/opt/dqlite/lib". A node keeps its release, whoever restarts it. The nodes take their snapshots
 when libdqlite wants to, also on the releases for which a sandbox postpones them.
+
+Such a test does not depend on DQSHELL_TEST_LAUNCHER. Mark it `servers(since="1.18.3")`, so that CI runs it only once.
 """
 
 from __future__ import annotations

@@ -13,7 +13,7 @@ from tests.aftermath import check
 
 from .releases import mixed_cluster, upgrade
 
-pytestmark = pytest.mark.mixed
+pytestmark = pytest.mark.servers(since="1.18.3")  # once is enough: it chooses its releases itself
 
 
 def loaded_releases(cluster: Sandbox) -> list[str]:

@@ -12,7 +12,10 @@ from .campaign import all_scenes
 from .harm import Harm
 from .scene import SOUND, Scene, judge
 
-pytestmark = [pytest.mark.mixed, pytest.mark.timing]  # the leadership moves beside a writer
+pytestmark = [
+    pytest.mark.servers(since="1.18.3"),  # once is enough: it chooses its releases itself
+    pytest.mark.timing,  # the leadership moves beside a writer
+]
 
 
 @pytest.mark.slow

@@ -16,7 +16,7 @@ from .scene import BOTH_FAIL, MISBEHAVED, SOUND, WORSE, Dqshell, Report, Scene
 
 
 @pytest.mark.slow
-@pytest.mark.mixed
+@pytest.mark.servers(since="1.18.3")  # once is enough: it chooses its releases itself
 def test_a_deleted_database_beside_an_old_node_is_noticed() -> None:
     with mixed_cluster("forky", "trixie") as cluster:
         application = Application(cluster, 1)
@@ -81,7 +81,7 @@ def test_a_campaign_counts_the_lost_voters_of_each_release(monkeypatch, capsys) 
 
 
 @pytest.mark.slow
-@pytest.mark.mixed
+@pytest.mark.servers(since="1.18.3")  # once is enough: it chooses its releases itself
 def test_a_silent_voter_and_a_missing_write_count_but_a_drained_voter_does_not() -> None:
     with mixed_cluster("forky", "forky", "forky") as cluster:
         application = Application(cluster, 1)
@@ -94,7 +94,7 @@ def test_a_silent_voter_and_a_missing_write_count_but_a_drained_voter_does_not()
     assert "1 of 1 confirmed" in harm.text
 
 
-@pytest.mark.mixed
+@pytest.mark.servers(since="1.18.3")  # once is enough: it chooses its releases itself
 def test_a_voter_that_was_stopped_in_an_orderly_way_is_not_lost() -> None:
     with mixed_cluster("forky", "forky", "forky") as cluster:
         cluster.stop(2)

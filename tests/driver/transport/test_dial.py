@@ -90,7 +90,6 @@ def test_a_name_is_resolved_and_all_its_addresses_are_tried() -> None:
         assert connection.leader().id == 7
 
 
-@pytest.mark.thorough
 def test_a_silent_address_of_a_name_leaves_time_for_the_next(monkeypatch: pytest.MonkeyPatch) -> None:
     with listener(answers(LEADS)) as address, full() as silent:
         endpoints = [(host, int(port)) for host, _, port in (silent.rpartition(":"), address.rpartition(":"))]

@@ -319,7 +319,6 @@ def test_tls_to_a_port_that_answers_in_the_clear(shared: Pair) -> None:
     assert "--transport tcp" in error.advice
 
 
-@pytest.mark.thorough
 @pytest.mark.parametrize("time_left", [1.0, 0.998])  # a busy machine dials a little later
 def test_a_port_that_accepts_and_says_nothing(shared: Pair, time_left: float) -> None:
     with listener(stays_silent) as address:
@@ -338,7 +337,6 @@ def test_plain_to_a_tls_port(shared: Pair) -> None:
     assert "--cert" in caught.value.advice
 
 
-@pytest.mark.thorough
 def test_tls_without_upgrade_to_an_https_port_stays_silent(shared: Pair) -> None:
     with listener(over_tls(shared, stays_silent)) as address:
         error = failure(address, Tls(*shared), limit=2.0)

@@ -148,7 +148,6 @@ def test_an_answer_that_is_no_upgrade(said: bytes, message: str, advice: str, sh
     assert re.search(advice, error.advice)
 
 
-@pytest.mark.thorough
 def test_a_server_that_does_not_answer_the_upgrade(shared: Pair) -> None:
     with listener(over_tls(shared, stays_silent)) as address:
         error = failure(address, Tls(*shared), "lxd", limit=1.0)
@@ -169,7 +168,6 @@ def endless_body(connection: socket.socket) -> None:
 
 
 @pytest.mark.parametrize(("behave", "message"), [(drips, "HTTP: no answer"), (endless_body, "HTTP: 500 Oh: xxx")])
-@pytest.mark.thorough
 def test_a_server_that_never_ends_its_answer(behave: Behaviour, message: str, shared: Pair) -> None:
     with listener(over_tls(shared, behave)) as address:
         begun = time.monotonic()

@@ -27,8 +27,6 @@ from tests.facts import Facts
 from tests.limits import LIMIT
 from tests.tools.archive.recorded_node import RecordedNode, rows_at
 
-pytestmark = pytest.mark.thorough
-
 
 @pytest.fixture
 def node(tmp_path: Path) -> RecordedNode:

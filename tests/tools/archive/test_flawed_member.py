@@ -26,8 +26,6 @@ from tests.config.machines import cluster_yaml, write
 from tests.facts import Facts
 from tests.tools.archive.test_member import ADDRESSES, ONE, TWO, Machine, pem_pair, sound_content, write_pair
 
-pytestmark = pytest.mark.thorough
-
 NAMES = ["shop", "lxd", "microk8s", "k8s", "microceph", "juju"]  # one for each list of files
 
 ACCIDENTS: dict[str, Callable[[bytes], bytes]] = {

@@ -91,7 +91,6 @@ def flip_all(path: Path, step: int) -> Counter[str]:
     return ends
 
 
-@pytest.mark.thorough
 def test_verify_notices_damage_in_each_file(tmp_path: Path) -> None:
     ends = flip_all(tmp_path, 251)
     assert (ends["noticed in .packed"] > 20, ends["harmless in .packed"]) == (True, 0)
@@ -124,7 +123,6 @@ def test_format_1_opens_and_verifies(old: Path) -> None:
     assert (done.code, done.stdout) == (0, Facts("entries 1 to 1036"))
 
 
-@pytest.mark.thorough
 def test_format_1_goes_on_unchanged(old: Path, its_node: Path) -> None:
     before = {path: path.read_bytes() for path in old.glob("*.packed")}
     done = within("archive", str(its_node), str(old))

@@ -30,8 +30,6 @@ from tests.data_directory.build import Database, Home, segment
 from tests.facts import Facts
 from tests.tools.archive.recorded_node import THREE
 
-pytestmark = pytest.mark.thorough
-
 ONE, TWO, _ = ADDRESSES = [member.address for member in THREE.members]
 KEYS = ["cluster.key", "server.key"]
 PROMISE = "leads within seconds"

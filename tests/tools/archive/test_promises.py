@@ -20,8 +20,6 @@ from tests.facts import Facts
 from tests.tools.archive.recorded_node import RecordedNode, rows_at
 from tests.tools.archive.test_archive import check, copy, node, to  # noqa: F401
 
-pytestmark = pytest.mark.thorough
-
 # ruff: noqa: F811
 
 HOUR, DAY = 3600, 86400

@@ -80,7 +80,6 @@ def test_every_changed_row_is_as_sqlite_has_it(tmp_path: Path, seed: int) -> Non
     assert len(steps) == ENTRIES
 
 
-@pytest.mark.thorough
 def test_a_snapshot_gives_the_same_as_the_whole_log(tmp_path: Path) -> None:
     home, states = make(tmp_path, 3, snapshots=(25, 50))
     for first in 26, 40, 65:

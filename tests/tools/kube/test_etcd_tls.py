@@ -14,7 +14,6 @@ from tests.certificates import make
 from tests.limits import LIMIT
 
 
-@pytest.mark.thorough
 @pytest.mark.parametrize("trusted", ["root", "intermediate", "other"])
 def test_an_authority_needs_no_key_usage_and_need_not_be_a_root(tmp_path, trusted):
     root = make(tmp_path, "root", authority=True)

@@ -86,7 +86,6 @@ def test_what_is_beyond_the_limits_is_refused(value: bytes, why: str) -> None:
         decode(value)
 
 
-@pytest.mark.thorough
 def test_any_damage_is_an_error_of_ours_or_an_object_that_can_be_shown() -> None:
     random = Random(45)
     sound = [encode(POD), encode(terminating(WIDGET)), CBOR, HEAD + b'"\\ud800"}']

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
     from dqshell.sandbox.local import Sandbox
 
-pytestmark = pytest.mark.mixed
+pytestmark = pytest.mark.servers(since="1.18.3")  # once is enough: it chooses its releases itself
 
 SNAPSHOT_AFTER = 30
 KIND = "deleted-database"

@@ -111,7 +111,6 @@ def test_what_only_a_damaged_directory_has_is_announced(tmp_path: Path) -> None:
 
 
 @pytest.mark.sampled(1)
-@pytest.mark.thorough
 @pytest.mark.parametrize("file", [f"{5:016}-{6:016}", "snapshot-1-4-77", "metadata1", "info.yaml"])
 def test_a_file_that_may_not_be_read_is_not_lost(home: Path, file: str) -> None:
     as_a_user = ["setpriv", "--bounding-set", "-dac_override,-dac_read_search"] * (os.geteuid() == 0)

@@ -27,8 +27,6 @@ from tests.tools.archive.test_member import ONE, TWO, Machine
 if TYPE_CHECKING:
     from tests.conftest import ClusterFactory
 
-pytestmark = pytest.mark.thorough
-
 _CLONE_FS, _CLONE_NEWNS = 0x200, 0x20000
 LAYOUTS = ["directory", "absent", "mount", "bind mount", "link", "broken link"]
 

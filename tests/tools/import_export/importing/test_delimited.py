@@ -93,7 +93,6 @@ PIECES = ["a", '"', ",", "\n", "\r", "\r\n", "b c", '""', '","', '"\n"', "\u00e9
 
 @given(st.lists(st.sampled_from(PIECES), max_size=30).map("".join), st.integers(1, 40))
 @settings(max_examples=6 * settings().max_examples)
-@pytest.mark.thorough
 def test_whatever_is_malformed_is_read_as_by_python(text: str, at_once: int) -> None:
     expected = [fields for fields in csv.reader(TextIOWrapper(BytesIO(text.encode()), "utf-8", newline="")) if fields]
     with pytest.MonkeyPatch.context() as patch:

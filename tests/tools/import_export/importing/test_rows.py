@@ -5,7 +5,6 @@ from __future__ import annotations
 from io import BytesIO
 from typing import TYPE_CHECKING, Any
 
-import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -48,7 +47,6 @@ def cell(value: object, quotes: bool) -> str:
     st.booleans(),
 )
 @settings(max_examples=6 * settings().max_examples)
-@pytest.mark.thorough
 def test_values_are_sent_exactly_as_they_are(rows: list[tuple[Any, ...]], most: int, quotes: bool) -> None:
     source = RowMaker(records(rows, quotes), COLUMNS, "csv", None)
     found: list[tuple[Any, ...]] = []
