@@ -60,7 +60,7 @@ _DELETE_MAP = "kube delete configmap map1 -n default --yes"
 
 USES = {
     **{
-        example.name.replace(" ", "-"): Use(example.line("{follower}", DATABASE) + (" --yes" if example.asks else ""))
+        example.slug: Use(example.line("{follower}", DATABASE) + (" --yes" if example.asks else ""))
         for example in EXAMPLES
         if example.takes("--servers")
     },

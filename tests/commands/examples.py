@@ -1,7 +1,10 @@
 """The examples that all tests which walk the catalog share. A new command needs one line here.
 
 These tests check the JSON, the settings, read-only mode, the footprint, the aftermath, the question, the abbreviations,
-and resumed scripts. A command that needs files or a prepared cluster has a line of its own in each of them instead.
+and resumed scripts. A command with an example also gets its screen from it (screens/test_screens.py), and its plain
+lines in the guides are run (guides/test_examples.py).
+
+A command that needs files or a prepared cluster has a line of its own in each of these tests instead.
 """
 
 from __future__ import annotations
@@ -26,6 +29,11 @@ class Example:
     promised: str = ""
     changes: bool = False
     asks: bool = False
+
+    @property
+    def slug(self) -> str:
+        """The name as one word, for files and the ids of tests."""
+        return self.name.replace(" ", "-")
 
     def line(self, node: str, database: str = "d") -> str:
         return f"{self.name} {self.arguments}".format(node=node, database=database).strip()

@@ -9,6 +9,8 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from tests.cli.program import Finished
+from tests.commands.examples import EXAMPLES
+from tests.hosts import pages
 from tests.limits import LIMIT
 from tests.on_path import with_dqshell
 from tests.screen import Screen
@@ -16,6 +18,17 @@ from tests.screen import Screen
 _NODE = re.compile(r"10\.0\.0\.(\d):\d+")
 _STRICT_SHELL = ["bash", "--norc", "-e", "-o", "pipefail", "-c"]
 _WAITING = re.compile(r"(?P<question>.*\[y/N\] )|(?P<prompt>\w+@[\d.:]+> )|exit code (?P<code>\d+)\.")
+
+
+def plain_lines() -> list[tuple[str, str]]:
+    """The lines of the guides that need no test of their own, each with its page.
+
+    Such a line has a command of examples.py, and no option or pipe, as in `dqshell describe 10.0.0.4:9001  # comment`.
+    """
+    names = "|".join(example.name for example in EXAMPLES)
+    plain = re.compile(rf"^dqshell (?:{names})(?: \w[\w.:-]*)*(?: +#.*)?$", re.MULTILINE)
+    guides = sorted(file.stem for file in pages.ROOT.glob("docs/guides/*.md"))
+    return [(page, line) for page in guides for script in pages.scripts(page) for line in plain.findall(script)]
 
 
 class Reader:

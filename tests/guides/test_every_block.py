@@ -8,6 +8,7 @@ has taken an example away from the tests on separate hosts.
 import ast
 import re
 
+from tests.guides.reader import plain_lines
 from tests.hosts import pages
 
 FILES = [pages.ROOT / "README.md", *sorted(pages.ROOT.glob("docs/guides/*.md"))]
@@ -58,6 +59,7 @@ def test_each_command_is_either_run_or_listed():
         for look_up, page, text in look_ups(source)
         for command in commands(look_up(page, text))
     }
+    run.update(plain_lines())  # test_examples.py runs them all
     shown = {(file.stem, command) for file in FILES for command in commands("".join(pages.scripts(file.stem)))}
     listed = {(page, pages.line(page, text)) for page, text in NOT_RUN}
     assert shown - run - listed == set(), "run these in a test, such as test_examples.py, or add them to NOT_RUN"

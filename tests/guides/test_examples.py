@@ -17,7 +17,7 @@ from tests.config import machines
 from tests.conftest import STEADY_LATENCY_MS, running_sandbox
 from tests.driver.proxy import Proxy
 from tests.facts import Facts
-from tests.guides.reader import Reader
+from tests.guides.reader import Reader, plain_lines
 from tests.hosts.pages import block, line
 from tests.tools.kube.table import Table, key_of, lease, thing
 
@@ -43,6 +43,14 @@ def reader(fresh_cluster, tmp_path):
     reader = Reader(tmp_path, addresses, DQSHELL_SERVERS=addresses[0])
     sql(reader, LIBRARY)
     return reader
+
+
+@pytest.mark.parametrize("command", [command.partition("#")[0].strip() for _, command in plain_lines()])
+def test_a_plain_line_succeeds(command, fresh_cluster, tmp_path):
+    addresses = fresh_cluster(latency_ms=STEADY_LATENCY_MS).addresses
+    reader = Reader(tmp_path, addresses, DQSHELL_SERVERS=",".join(addresses))
+    sql(reader, LIBRARY)
+    reader.type(command)
 
 
 def test_backup_and_restore(reader):

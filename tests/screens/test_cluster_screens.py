@@ -19,7 +19,6 @@ OF_THIS_MACHINE = [
 def test_a_healthy_cluster(desk):
     desk.check("health-green", "dqshell health", most_words=25)
     desk.check("nodes", "dqshell nodes")
-    desk.check("leader", "dqshell leader")
     desk.check("compare", "dqshell compare")
     desk.check("plan", f"dqshell plan remove {C}")
     desk.check("report", "dqshell report", varying=OF_THIS_MACHINE)

@@ -10,11 +10,16 @@ import pytest
 
 from dqshell.commands.framework.catalog import COMMANDS, split
 from dqshell.wording import on_one_line
+from tests.commands.examples import EXAMPLES
 from tests.hosts.on_call import to_start
 from tests.screens import desk as desks
 from tests.screens.commands import command_in, unsafe_in
 
 SCREENS = {file.stem: file.read_text("utf-8") for file in sorted(desks.HERE.glob("*.txt"))}
+
+_SCENES = "".join(file.read_text("utf-8") for file in desks.HERE.glob("test_*_screens.py"))
+FROM_SCENES = set(re.findall(r'\bcheck\(\s*"([^"]+)"', _SCENES))
+FROM_EXAMPLES = {example.slug: example for example in EXAMPLES if example.slug not in FROM_SCENES}
 
 
 def commands_at_work(screen):
@@ -32,12 +37,20 @@ def with_names(text):
 
 def test_every_command_has_a_screen():
     shown = {command for screen in SCREENS.values() for command in commands_at_work(screen)}
-    assert not [command for command in COMMANDS if command not in shown]
+    assert not [command for command in COMMANDS if command not in shown], "write it with DQSHELL_TEST_SCREENS=write"
+
+
+@pytest.mark.timing  # a plan prefers the nodes that answer quickly
+@pytest.mark.parametrize("name", FROM_EXAMPLES)
+def test_a_command_without_a_scene_shows_its_example(name, desk):
+    example = FROM_EXAMPLES[name]
+    answers = ["y"] if example.asks else []
+    desk.prepare("dqshell shop 'CREATE TABLE t (a)'")
+    desk.check(name, f"dqshell {example.line(desks.C, 'shop')}", *answers)
 
 
 def test_every_screen_is_named_by_a_test():
-    tests = "".join(file.read_text("utf-8") for file in desks.HERE.glob("test_*_screens.py"))
-    assert set(SCREENS) == set(re.findall(r'\bcheck\(\s*"([^"]+)"', tests))
+    assert set(SCREENS) == {*FROM_SCENES, *FROM_EXAMPLES}
 
 
 def test_every_command_on_a_screen_is_marked():
