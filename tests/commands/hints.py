@@ -24,7 +24,7 @@ _NAMES = "|".join(sorted(COMMANDS, key=len, reverse=True))
 # "dqshell backup", "backup --directory", "add ADDRESS --id"; and without a command's name, dqshell runs SQL.
 _COMMAND = re.compile(rf"\bdqshell ({_NAMES})\b|(?<![\w-])({_NAMES}) (?=(?:[A-Z]+ )*--)|\bdqshell (?=--|DATABASE)")
 _FOREIGN = re.compile(r"\b(kubectl|etcd\w*|API server|psql|mysql\w*|sqlite3|systemctl|journalctl|snap) [^,]*$")
-_DECLARING = re.compile(r"click\.\w+|_setting|dot_option|Key")  # their texts are help, and no hints
+_DECLARING = re.compile(r"click\.\w+|_setting|dot_option|SettingKey")  # their texts are help, and no hints
 _IMPORTED = "imported "  # marks a name that a function imports, which hides that of its module
 _COMMAND_MAKERS = {"shell_command": "", "remote_command": "", "_kube": "kube "}
 
