@@ -20,7 +20,8 @@ class Example:
 
     arguments  may have {node}, which is a voter, and {database}, which has a table t
     promised   its abbreviations at the prompt, as in test_abbreviations.py. Never take one away
-    changes    it changes something, and finds nothing to do if it is repeated
+    changes    it changes something, and finds nothing to do if it is repeated. These examples run in turn on the same
+               node, so each must change something that those before it have not
     asks       it asks for the approval of a plan
     """
 
