@@ -1,7 +1,10 @@
 """The examples that all tests which walk the catalog share. A new command needs one line here.
 
 These tests check the JSON, the settings, read-only mode, the footprint, the aftermath, the question, the abbreviations,
-and resumed scripts. A command that needs files or a prepared cluster has a line of its own in each of them instead.
+and resumed scripts. A command with an example also gets its screen from it (screens/test_screens.py), and its plain
+lines in the guides are run (guides/test_examples.py).
+
+A command that needs files or a prepared cluster has a line of its own in each of these tests instead.
 """
 
 from __future__ import annotations
@@ -17,7 +20,8 @@ class Example:
 
     arguments  may have {node}, which is a voter, and {database}, which has a table t
     promised   its abbreviations at the prompt, as in test_abbreviations.py. Never take one away
-    changes    it changes something, and finds nothing to do if it is repeated
+    changes    it changes something, and finds nothing to do if it is repeated. These examples run in turn on the same
+               node, so each must change something that those before it have not
     asks       it asks for the approval of a plan
     """
 
@@ -26,6 +30,11 @@ class Example:
     promised: str = ""
     changes: bool = False
     asks: bool = False
+
+    @property
+    def slug(self) -> str:
+        """The name as one word, for files and the ids of tests."""
+        return self.name.replace(" ", "-")
 
     def line(self, node: str, database: str = "d") -> str:
         return f"{self.name} {self.arguments}".format(node=node, database=database).strip()

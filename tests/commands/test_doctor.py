@@ -16,6 +16,8 @@ if TYPE_CHECKING:
 
     from dqshell.sandbox.local import Sandbox
 
+pytestmark = pytest.mark.usefixtures("launcher")  # doctor starts a node, to try the sandbox
+
 
 def findings(**variables: str) -> tuple[dict[str, tuple[str, str]], str, int]:
     """By the name of each check its state and what was found; then stderr and the exit code."""
@@ -52,7 +54,6 @@ def test_a_state_directory_that_cannot_be_is_bad() -> None:
     assert code == 6
 
 
-@pytest.mark.thorough
 def test_a_configuration_with_a_mistake_is_bad_and_its_line_is_told(tmp_path: Path) -> None:
     config = tmp_path / "config.toml"
     where = {"XDG_STATE_HOME": str(tmp_path), "DQSHELL_CONFIG": str(config)}
