@@ -63,8 +63,7 @@ class ConfigFile:
             return
         check = shell_command("dqshell", "config", "check")
         raise ConfigurationError(
-            self.messages()[0],
-            advice=f"An empty DQSHELL_CONFIG ignores the file; `{check}` shows all mistakes.",
+            self.messages()[0], advice=f"An empty DQSHELL_CONFIG ignores the file; `{check}` shows all mistakes."
         )
 
     def messages(self) -> list[str]:

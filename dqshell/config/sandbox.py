@@ -105,8 +105,7 @@ def read(directory: str | Path) -> SandboxRecord:
         return SandboxRecord(home, nodes, state["latency_ms"], state["launcher"], state["tls"])
     except (FileNotFoundError, NotADirectoryError):
         raise SandboxError(
-            f"there is no sandbox in {home}",
-            advice=f"To start one:\n  {sandbox_command('up', home)}",
+            f"there is no sandbox in {home}", advice=f"To start one:\n  {sandbox_command('up', home)}"
         ) from None
     except PermissionError as error:
         advice = directories.how_to_mend(error) or "Try sudo."

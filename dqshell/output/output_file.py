@@ -65,8 +65,7 @@ class OutputFile:
             file: IO[bytes] = BufferedWriter(self._writer, _BUFFER_BYTES)
         elif kind_of(path)[1] == "xlsx" and settings is None:
             raise InterfaceError(
-                f"this would write text to {path}, not a spreadsheet",
-                advice=f".excel {path} writes one.",
+                f"this would write text to {path}, not a spreadsheet", advice=f".excel {path} writes one."
             )
         else:
             try:

@@ -38,14 +38,7 @@ from .appearance import prompt
 from .catalog import matching
 from .editor import Editor, PlainEditor
 from .ending import orderly_ends
-from .input import (
-    as_text,
-    interruption,
-    is_complete,
-    is_quit,
-    items_of,
-    leaves,
-)
+from .input import as_text, interruption, is_complete, is_quit, items_of, leaves
 from .paste import drop_rest
 from .runner import Runner
 from .startup import HOW_TO_GO_ON, WITHOUT_CLUSTER, run_startup, state_of_cluster

@@ -282,8 +282,7 @@ class Sandbox(SandboxRecord):
             self._janitor = None
         if not gone:
             raise SandboxError(
-                f"a part of the sandbox in {self.directory} is left",
-                advice="Remove the directory manually.",
+                f"a part of the sandbox in {self.directory} is left", advice="Remove the directory manually."
             )
 
     def _claim(self) -> None:

@@ -131,11 +131,7 @@ def _has_ended(pid: int, start_time: int) -> bool:
 
 
 def send(
-    pid: int,
-    home: str,
-    *signals: signal.Signals,
-    wait: float = 0.0,
-    sleep: Callable[[float], None] = time.sleep,
+    pid: int, home: str, *signals: signal.Signals, wait: float = 0.0, sleep: Callable[[float], None] = time.sleep
 ) -> bool:
     """Send signals to the node in `home`, whose pid `find` returned. Wait up to `wait` seconds for its end.
 

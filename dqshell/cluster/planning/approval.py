@@ -77,12 +77,7 @@ class Approval:
     """
 
     def __init__(
-        self,
-        plan: Plan,
-        *,
-        force: bool = False,
-        was_asked: bool = False,
-        scope: Assumptions | None = None,
+        self, plan: Plan, *, force: bool = False, was_asked: bool = False, scope: Assumptions | None = None
     ) -> None:
         self.plan = plan
         self.lapsed_by: list[MemberDifference] = []

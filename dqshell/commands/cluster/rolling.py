@@ -39,12 +39,7 @@ from ...output.wrapping import wrapped
 from ...wording import counted, listed, plural
 from ..framework.call import Call
 from ..framework.interactive_admin import CHECK_SUCCEEDS, InteractiveAdmin, member, no_proof_option
-from ..framework.options import (
-    connection_options,
-    dry_run_option,
-    format_option,
-    yes_option,
-)
+from ..framework.options import connection_options, dry_run_option, format_option, yes_option
 from ..framework.parsing import Command, ValueKind
 from ..framework.result import CommandResult
 

@@ -19,14 +19,7 @@ from ..framework.call import Call
 from ..framework.options import busy_timeout_option, dry_run_option, exactly_once_option, show_options, yes_option
 from ..framework.parsing import DATABASE_OR_NEXT, DIRECTORY, FILE_OR_STREAM, Command, ValueKind
 from ..framework.result import CommandResult
-from .arguments import (
-    are_swapped,
-    chosen_database,
-    is_database,
-    is_node_address,
-    typed_options,
-    wrong_order,
-)
+from .arguments import are_swapped, chosen_database, is_database, is_node_address, typed_options, wrong_order
 from .fetching import dump_files
 
 

@@ -69,10 +69,7 @@ def _show_sizes(console: Console, sizes: DatabaseSizes) -> None:
 def _measure_copy(session: Session, console: Console, pages: int, free: int) -> DatabaseSizes:
     """Measure a copy, because the server cannot measure itself. `pages` and `free` are the server's own numbers."""
     target, database = Target.of(session), session.database
-    with (
-        scratch_folder() as directory,
-        target.network.connect(session.node or session.addresses[0]) as leader,
-    ):
+    with scratch_folder() as directory, target.network.connect(session.node or session.addresses[0]) as leader:
         options = CopyOptions(console, session.readonly)
         leader.open(database)  # it exists, so the copy need not look for it
         try:

@@ -125,9 +125,7 @@ _WITH_HEADER = ("csv", "tsv", "tabs", "list", "xlsx")  # the modes that have a h
     help="if a row with the record's key exists, update it, or skip the record",
 )
 @click.option(
-    "--on-error",
-    type=one_of("stop|skip"),
-    help="what to do at a bad record  [default: skip with --reject, else stop]",
+    "--on-error", type=one_of("stop|skip"), help="what to do at a bad record  [default: skip with --reject, else stop]"
 )
 @click.option(
     "--reject",
@@ -204,13 +202,7 @@ def import_(
             advice = f"Type:\n  {_import_command(database, file, 'TABLE', options)}"
             raise InterfaceError("--table is missing", advice=advice)
     form = form_of(
-        file,
-        format or "",
-        delimiter=delimiter,
-        quote=quote,
-        encoding=encoding,
-        skip_lines=skip_lines,
-        sheet=sheet,
+        file, format or "", delimiter=delimiter, quote=quote, encoding=encoding, skip_lines=skip_lines, sheet=sheet
     )
     if on_error is None:
         on_error = "skip" if reject else "stop"

@@ -197,8 +197,7 @@ exactly_once_option = _setting_option("--exactly-once")
 # Groups that many commands share.
 _MODES = "ascii box column csv html json line list markdown quote table tabs".split()
 output_options = together(
-    format_option,
-    click.option("-H", "--headers", is_flag=True, help="show column names, even in formats such as csv"),
+    format_option, click.option("-H", "--headers", is_flag=True, help="show column names, even in formats such as csv")
 )
 # Every command with -c or -s needs all of these, or click reads -csv as "-c sv".
 sqlite3_options = together(

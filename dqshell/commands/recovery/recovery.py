@@ -52,14 +52,7 @@ from ...tools.recovery.recovery_steps import next_steps
 from ...tools.recovery.unchanged import unchanged
 from ...wording import joined, on_one_line
 from ..framework.call import Call, remembered_clusters
-from ..framework.options import (
-    data_options,
-    dry_run_option,
-    force_option,
-    output_options,
-    readonly_options,
-    yes_option,
-)
+from ..framework.options import data_options, dry_run_option, force_option, output_options, readonly_options, yes_option
 from ..framework.parsing import DIRECTORY, Command, ValueKind
 from ..framework.result import CommandResult, Row
 from .inspection import member_fields

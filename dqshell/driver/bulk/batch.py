@@ -19,13 +19,7 @@ from dataclasses import dataclass
 from itertools import groupby
 from typing import Any
 
-from ...errors import (
-    DataError,
-    Error,
-    IntegrityError,
-    LocalProtocolError,
-    ProgrammingError,
-)
+from ...errors import DataError, Error, IntegrityError, LocalProtocolError, ProgrammingError
 from ...sqltext.statement import Statement
 from ...wire.messages import Result
 from ...wire.values import Value
@@ -82,11 +76,7 @@ class InsertStatement(BulkWork):
     """The INSERT statement for any number of rows, up to `most`. For the arguments, see Bulk in insert.py."""
 
     def __init__(
-        self,
-        around: tuple[str, str],
-        width: int,
-        meanwhile: Callable[[], bool] | None,
-        defaults: Mapping[int, str],
+        self, around: tuple[str, str], width: int, meanwhile: Callable[[], bool] | None, defaults: Mapping[int, str]
     ) -> None:
         self._meanwhile = meanwhile
         self._to_encode: deque[Pack] = deque()  # while the server works

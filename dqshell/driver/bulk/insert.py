@@ -18,15 +18,7 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from itertools import chain
 
-from ...errors import (
-    Effect,
-    Error,
-    IntegrityError,
-    OutcomeUnknown,
-    ProgrammingError,
-    ReadCutOff,
-    TransactionLost,
-)
+from ...errors import Effect, Error, IntegrityError, OutcomeUnknown, ProgrammingError, ReadCutOff, TransactionLost
 from ...system.log import Logger
 from ..node.signals import came_after_commit, without_statement
 from ..sessions.retry_rule import Attempts

@@ -144,11 +144,7 @@ class Trees:
         return root_by_page
 
     def _reached_pages(
-        self,
-        written: Mapping[int, bytes],
-        inner: Mapping[int, set[int]],
-        roots: Collection[int],
-        new_roots: set[int],
+        self, written: Mapping[int, bytes], inner: Mapping[int, set[int]], roots: Collection[int], new_roots: set[int]
     ) -> set[int]:
         """The written pages that belong to a tree now, and the pages above them.
 
