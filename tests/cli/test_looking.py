@@ -7,13 +7,16 @@ import pytest
 from dqshell.cluster.status.events import ClusterWatch
 from dqshell.cluster.status.health import Health
 from dqshell.commands.framework.words import split_words
-from dqshell.commands.prompt import catalog
+from dqshell.commands.sql.interpreter import Interpreter
+from dqshell.driver import Session
 from dqshell.driver.routing.advice.absent import NotAwaited
 from dqshell.errors import NodeUnreachable
+from dqshell.repl.writer import PromptWriter
 from tests.cli.program import within
 from tests.cluster.views import voters
 from tests.conftest import STEADY_LATENCY_MS
 from tests.facts import Facts
+from tests.memory import console
 from tests.repl.terminal import ENTER, Terminal
 
 
@@ -63,10 +66,11 @@ def test_csv_has_the_released_columns_even_on_a_terminal(cluster, tmp_path):
 
 def test_a_dot_command_is_suggested_only_if_it_means_the_same():
     words = ["--exec", "ssh {host} 'echo a\\b'", "n1.invalid:1"]
-    line = catalog._as_dot_command(["rolling-restart", *words])
-    assert split_words(line, "") == [".rolling-restart", *words]
-    for needs_a_shell in ["health", "-s", "n1.invalid:1"], ["drain", "--help"], ["backup", "shop", "FILE"]:
-        assert catalog._as_dot_command(needs_a_shell) == ""
+    with Session(["n1.invalid:1"], "shop") as session:
+        writer = PromptWriter(Interpreter(session, console()))
+        assert split_words(writer.dqshell_command(("rolling-restart", *words)), "") == [".rolling-restart", *words]
+        for needs_a_shell in ("health", "-s", "n1.invalid:1"), ("drain", "--help"), ("backup", "shop", "FILE"):
+            assert writer.dqshell_command(needs_a_shell) == " ".join(["dqshell", *needs_a_shell])
 
 
 @pytest.mark.parametrize(("domain", "with_minor", "warns"), [(0, False, False), (0, True, True), (7, False, True)])
