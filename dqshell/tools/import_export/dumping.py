@@ -223,7 +223,7 @@ class SqlDump:
 
     def _rows(self, name: str) -> _Rows:
         columns = [column.name for column in self._schema.columns(name) if not column.is_generated]
-        if not columns:
+        if not columns and self._reader is self._session:  # on a copy, the query fails, and the server is asked instead
             advice = "A newer SQLite has written it, or it is damaged. To dump other tables, name them after .dump."
             raise Error(f"SQLite cannot read the definition of the table {name!r}", advice=advice)
         # Every message of a result repeats the names, so make them short.
