@@ -90,16 +90,6 @@ def _sqlite3_option(flag: str, name: str = "ignored", **more: Any) -> Decorator:
     )
 
 
-def _refused_option(flag: str, ours: str) -> Decorator:
-    """An option of another shell that is refused, with the advice to use `ours`."""
-
-    def refuse(ctx: click.Context, _: click.Parameter, is_given: bool) -> None:
-        if is_given and not ctx.resilient_parsing:
-            raise InterfaceError(f"{ctx.command_path.rstrip()} has no option {flag}", advice=f"Here it is `{ours}`.")
-
-    return _sqlite3_option(flag, f"sqlite3_{flag[1:]}", callback=refuse, is_eager=True)
-
-
 def parameter(text: str) -> tuple[str, str]:
     """The name and value of a parameter. The name may end with `:text` or `:null`."""
     name, equals, value = text.partition("=")
@@ -148,16 +138,26 @@ def is_address(word: str) -> bool:
     return has_host_and_port and not any(map(str.isspace, word)) and not is_to_be_run(f"{host} {port}")
 
 
+def is_for_other_shell(word: str) -> bool:
+    """Whether this is a command of psql or mysql, which is run like SQL."""
+    return word.startswith("\\") or word.upper().startswith(("SHOW ", "DESC ", "DESCRIBE "))
+
+
+def is_script(word: str) -> bool:
+    """Whether this value of -f names a script, as in psql, rather than a format."""
+    return word.endswith(".sql") or word == "-" or (("." in word or "/" in word) and os.path.exists(word))
+
+
 def _read_certificate(text: str) -> str:
     """Check the value of -c, which other shells use for a command to run. Raises ValueError."""
-    if is_to_be_run(text) and not os.path.exists(text):
+    if (is_to_be_run(text) or is_for_other_shell(text)) and not os.path.exists(text):
         raise ValueError("a certificate", 'Put SQL after the database, or use `-e "SQL"`.')
     return text
 
 
 def _read_mode(text: str) -> str:
     """Check the value of -f, which psql uses for a script. Raises ValueError."""
-    if text.endswith(".sql"):
+    if is_script(text):
         raise ValueError("a format", f"To run a script, use `{shell_command('--read', text)}`.")
     return text
 
@@ -205,10 +205,6 @@ sqlite3_options = together(
     _sqlite3_option("-header", "headers"),
     _sqlite3_option("-readonly", "readonly"),
     *map(_sqlite3_option, ("-noheader", "-batch", "-bail", "-nofollow")),  # the default here
-    _refused_option("-separator", "-e '.separator X'"),
-    _refused_option("-nullvalue", "-e '.nullvalue X'"),
-    _refused_option("-cmd", "-e"),
-    _refused_option("-init", "--read FILE"),
     _sqlite3_option("-1", "transaction"),  # of psql
 )
 message_options = together(

@@ -20,7 +20,7 @@ from itertools import pairwise
 
 from ...wording import mistyped
 from .catalog import COMMANDS, Action
-from .options import is_address, is_to_be_run
+from .options import is_address, is_for_other_shell, is_script, is_to_be_run
 from .unknown_words import FOREIGN_COMMANDS, probable_command
 
 DATABASE = "DATABASE"  # in a suggested line, the user has to put a name in its place
@@ -174,6 +174,17 @@ def our_phrase(words: Sequence[str]) -> list[str]:
     return []
 
 
+def with_single_letters(words: Sequence[str]) -> list[str]:
+    """The words with `-t -A -c` in place of psql's `-tAc`, so that each option can be replaced."""
+    separate: list[str] = []
+    for word in words:
+        if word not in FLAGS and re.fullmatch(r"-(?=.*[AXtx])[1AXqtx]+[cf]?", word):
+            separate += [f"-{letter}" for letter in word[1:]]
+        else:
+            separate.append(word)
+    return separate
+
+
 def with_servers(words: Sequence[str], known: Container[str]) -> list[str]:
     """The words with -s in place of the options for a host and a port. The command has the `known` flags itself."""
     words = [part for word in words for part in _without_equals(word)]
@@ -214,12 +225,14 @@ def with_our_meanings(words: Sequence[str]) -> list[str]:
     """The words without the uses of our own options that mean something else in other tools."""
     words = list(words)
     for place, (flag, value) in enumerate(pairwise(words)):
-        if flag == "-c" and is_to_be_run(value):
+        if flag == "-c" and (is_to_be_run(value) or is_for_other_shell(value)):
             words[place] = "-e"
-        elif flag == "-f" and value.endswith(".sql"):
+        elif flag == "-f" and is_script(value):
             words[place] = "--read"
         elif flag == "-F" and value == ",":
             words[place : place + 2] = ["-f", "csv"]
+        elif flag in ("-v", "--set", "--variable") and re.match(r"[a-z]\w*=", value):  # psql's own are in capitals
+            words[place] = "--param"
     if (stop_at := _place(words, ("-v", "--set"), r"ON_ERROR_STOP=(1|on)")) is not None:  # dqshell stops by default
         del words[stop_at : stop_at + 2]
     if words[-1:] == ["--cluster"]:  # for etcdctl, it means all members

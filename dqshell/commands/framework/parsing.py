@@ -250,6 +250,19 @@ def _options_in_order(
                 yield option, rest.popleft()
 
 
+def option_words(params: Sequence[click.Parameter], words: Sequence[str]) -> Iterator[tuple[str, str]]:
+    """Each word that click takes for options, with the next word if that is its value, or else with ""."""
+    by_flag = _by_flag(params)
+    rest = deque(words)
+    while rest and (word := rest.popleft()) != "--":
+        if _looks_like_option(word):
+            needs_value = any(
+                takes_value(option) and value is None and not _may_lack_value(option)
+                for option, value in _options_in(word, by_flag)
+            )
+            yield word, rest.popleft() if needs_value and rest else ""
+
+
 def _options_in(word: str, by_flag: Mapping[str, click.Option]) -> Iterator[tuple[click.Option, str | None]]:
     """The options in one word, such as --format=csv or -Hqfcsv, each with the value that is attached to it."""
     if not _looks_like_option(word):

@@ -25,7 +25,7 @@ from ...render.settings import MODE_NAMES
 from ...shell_command import exact_command, shell_command, writer
 from .catalog import COMMANDS, split, take_word
 from .options import VERBS, is_address, is_to_be_run, sql_options
-from .other_tools import DATABASE, FLAGS, our_command, our_phrase, with_our_meanings, with_servers
+from .other_tools import DATABASE, FLAGS, our_command, our_phrase, with_our_meanings, with_servers, with_single_letters
 from .parsing import Command, options_of, peek, takes_value
 from .unknown_words import FOREIGN_COMMANDS, is_no_sql, probable_command
 
@@ -65,7 +65,8 @@ def probable_words(typed: Sequence[str]) -> list[str] | None:
         return [DATABASE, ".databases"]
     name, _ = split(typed)
     flags = {flag for option in COMMANDS[name].load().options for flag in option.opts}
-    mended = _repaired(with_servers(typed, {"-h", "-H", *flags}))
+    words = with_single_letters(typed) if name == "sql" else typed
+    mended = _repaired(with_servers(words, {"-h", "-H", *flags}))
     if not mended or mended == list(typed) or _may_mean_something_else(typed, mended):
         return None
     return mended

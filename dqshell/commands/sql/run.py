@@ -16,8 +16,10 @@ A mistake must end with an error that says what to type, and must not create a d
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from itertools import pairwise
 from typing import TYPE_CHECKING
 
 import click
@@ -78,6 +80,7 @@ def sql(call: Call, *words: str) -> int:
       dqshell library --transaction --read authors.sql --read books.sql
       dqshell -C prod -e "SELECT count(*) FROM books"
     """
+    _check_for_a_variable(call, words)
     if _is_offline(call, words):
         return _run_offline(call, words)
     if words and not call.named and _is_server(call, words):
@@ -127,6 +130,27 @@ def _run_on_cluster(call: Call, database: str | None, statements: Sequence[str],
     return code
 
 
+def _check_for_a_variable(call: Call, words: Sequence[str]) -> None:
+    """Raise InterfaceError for psql's `-v NAME=VALUE`, which would be run as SQL, or create a database of that name."""
+    for flag, word in pairwise(call.values["typed"]):
+        if flag == "-v" and word in words and re.match(r"\w+=", word):
+            from ..framework.other_options import variable_error
+
+            may_be_database = word == words[0] and not any(map(is_no_sql, words[1:2]))
+            if not (may_be_database and (call.named or _is_offline(call, words) or _has_database(call, word))):
+                raise variable_error(word)
+
+
+def _has_database(call: Call, name: str) -> bool:
+    """Whether the cluster has this database. Raises Error."""
+    databases, target = call.known_databases(), call.target
+    search = Search(target.addresses, target.network, cluster=target.cluster)
+    with search.run(target.wait, at_most=target.patience) as leader:
+        if databases.has(name, search.members):
+            return True
+        return look_up(name, leader.address, search.members, target.network, databases, call.console) == name
+
+
 def _reads_file(call: Call) -> bool:
     """Whether stdin is a file. A job without input has /dev/null there, or an empty pipe."""
     try:
@@ -158,6 +182,10 @@ def _check_words(call: Call, database: str | None, words: Sequence[str]) -> None
         advice = _BEGIN
         if call.chosen["servers"]:
             advice = f"Name it as the first argument, or in DQSHELL_DATABASE. {call.which_databases()}"
+        if any(map(is_no_sql, call.values["execute"])):  # psql -e DATABASE
+            from ..framework.other_options import ECHO_OF_PSQL
+
+            advice = ECHO_OF_PSQL
         raise ConfigurationError("no database given", advice=advice)
     if database is not None and is_to_be_run(database):
         raise ConfigurationError(
