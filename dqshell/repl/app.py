@@ -38,7 +38,7 @@ from .appearance import prompt
 from .catalog import matching
 from .editor import Editor, PlainEditor
 from .ending import orderly_ends
-from .input import as_text, interruption, is_complete, is_quit, items_of, leaves
+from .input import as_text, command_in_statement, is_quit, items_of, leaves
 from .paste import drop_rest
 from .runner import Runner
 from .startup import HOW_TO_GO_ON, WITHOUT_CLUSTER, run_startup, state_of_cluster
@@ -246,7 +246,7 @@ class Prompt:
             self._refuse_cut_line()
             return True
         # A command that is typed in the middle of a statement is run, and the statement is offered again afterwards.
-        if not is_complete(text) and (parts := interruption(text, self._is_command)):
+        if parts := command_in_statement(text, self._is_command):
             statement, text = parts
             if text.split()[0] not in ("\\r", "\\reset"):  # which discards the statement in psql
                 self._unfinished = f"{statement}\n"

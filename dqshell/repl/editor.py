@@ -19,7 +19,7 @@ from prompt_toolkit import PromptSession
 from prompt_toolkit.application import run_in_terminal
 from prompt_toolkit.completion import Completer
 from prompt_toolkit.enums import EditingMode
-from prompt_toolkit.filters import Always
+from prompt_toolkit.filters import Always, Condition
 from prompt_toolkit.formatted_text import StyleAndTextTuples
 from prompt_toolkit.input import Input, create_input
 from prompt_toolkit.layout.processors import TabsProcessor
@@ -135,6 +135,7 @@ class Editor:
             multiline=True,
             key_bindings=key_bindings(reader, is_command, console.announce),
             history=history,
+            search_ignore_case=Condition(self._search_ignores_case),
             auto_suggest=GuardedSuggestions(ornaments, SuggestFromHistory()),
             prompt_continuation=ornaments.guarded(
                 "marking open quotes", continuation.prefix, lambda width, *_, **__: "...> ".rjust(width)
@@ -163,6 +164,11 @@ class Editor:
     @property
     def _columns(self) -> int:
         return self.app.output.get_size().columns
+
+    def _search_ignores_case(self) -> bool:
+        """A search in lower case finds both cases. One with a capital letter is exact."""
+        text = self._session.search_buffer.text or self.app.current_search_state.text  # the latter is repeated
+        return text == text.lower()
 
     def read(self, begun: str = "") -> str:
         """Read the next input. `begun` is already on the line.

@@ -102,8 +102,10 @@ class InputHistory(History):
         search = buffer.document_for_search
 
         def search_if_known(search_state: SearchState) -> Document:
-            is_known = search_state.ignore_case() or search_state.text in self._text or search_state.text in buffer.text
-            if is_known:
+            wanted, known = search_state.text, f"{self._text}\n{buffer.text}"
+            if search_state.ignore_case():
+                wanted, known = wanted.lower(), known.lower()
+            if wanted in known:
                 return search(search_state)
             return buffer.document
 

@@ -7,6 +7,7 @@ first word that is no SQL is answered at once, and a command works in the middle
     the input                          Enter
     SELECT 1                           begins another line
     SELECT 1;   or   SELECT 1 \\g       runs the statement
+    SELECT 1 \\gset                     hands it over, and the error says what to type instead
     quit   or   help                   acts as in other shells
     SELEC 1                            reports the unknown word at once, unless the line was pasted
     SELECT 1, and below it .tables     runs the command, unless it was pasted; the statement can be continued
@@ -24,7 +25,7 @@ from ..output.console import YES
 from ..sql.script import DotCommand, Item, Script
 from ..sql.script import is_complete as is_complete_sql
 from ..sqltext.splitter import SplitStatement, UnreadableScript
-from ..sqltext.tokens import tokens
+from ..sqltext.tokens import spans, tokens
 from .keywords import VERBS
 
 IsCommand = Callable[[str], bool]  # whether `.word` is a command, even inside a statement
@@ -50,7 +51,7 @@ class EnterRule:
         may_have_ended = above != self._unfinished or any(mark in line for mark in (";", "\\", "*/"))
         if may_have_ended and is_complete(text):
             return True
-        if not is_pasted and (unknown_word(text) or interruption(text, self._is_command)):
+        if not is_pasted and (unknown_word(text) or interruption(text, self._is_command) or _has_command_behind(text)):
             return True
         self._unfinished = text
         return False
@@ -107,6 +108,26 @@ def interruption(text: str, is_command: IsCommand) -> tuple[str, str] | None:
     if not (is_dot_command or line.startswith("\\")) or open_quote(before):
         return None
     return (before, line)
+
+
+def command_in_statement(text: str, is_command: IsCommand) -> tuple[str, str] | None:
+    """The `interruption` in input that Enter has handed over, if the statement is to be continued afterwards."""
+    parts = interruption(text, is_command)
+    if parts is None or not is_complete(text):
+        return parts
+    statement, command = parts
+    # `\g FILE` does not work as an ending, but the statement need not be lost for that.
+    is_kept = command.split()[0] in ("\\g", "\\gx", "\\watch") and backslash_ending(text) is None
+    return parts if is_kept and not is_complete(statement) else None
+
+
+def _has_command_behind(text: str) -> bool:
+    r"""Whether the last line has a command of psql behind SQL, as in `SELECT 1 \p`. No further line could mend that."""
+    if "\\" not in text.rpartition("\n")[2] or not (items := items_of(text)):
+        return False
+    sql = items[-1].text if isinstance(items[-1], SplitStatement) else ""
+    backslashes = (begin for begin, token, _ in spans(sql) if token == "\\")
+    return any(not sql[begin - 1 : begin].strip() and sql[begin + 1 : begin + 2].isalpha() for begin in backslashes)
 
 
 def open_quote(text: str) -> str:

@@ -30,7 +30,7 @@ from prompt_toolkit.key_binding.bindings.named_commands import get_by_name
 from prompt_toolkit.key_binding.vi_state import InputMode
 from prompt_toolkit.keys import Keys
 
-from .input import EnterRule, IsCommand, how_to_leave_statement, interruption, is_complete, open_quote
+from .input import EnterRule, IsCommand, command_in_statement, how_to_leave_statement, is_complete, open_quote
 
 if TYPE_CHECKING:
     from .key_reader import KeyReader
@@ -54,7 +54,7 @@ def key_bindings(reader: KeyReader, is_command: IsCommand, tell: Callable[[str],
             buffer.newline(copy_margin=False)
             if message and not reader.is_pasted:
                 tell(f"notice: {message}")
-        elif not is_complete(text) and (parts := interruption(text, is_command)):
+        elif parts := command_in_statement(text, is_command):
             _, command = parts
             buffer.history.append_string(command)  # without the statement, which comes back at the next prompt
             event.app.exit(result=text)

@@ -14,7 +14,8 @@ from typing import TYPE_CHECKING
 from ..commands.framework.dot_command import DotCommandSpec, named
 from ..commands.framework.unknown_words import unknown_at_prompt
 from ..commands.prompt.other_shells import from_mysql, is_of_mysql
-from ..errors import Cancelled, Error, ExitCode, Interrupted
+from ..errors import Cancelled, Error, ExitCode, InterfaceError, Interrupted
+from ..sql.habits import instead_of_show
 from ..sql.script import DotCommand, Item
 from ..sqltext.tokens import tokens
 from .input import BackslashEnding, as_text, asks_for_help, backslash_ending, is_yes, items_of, unknown_word
@@ -62,7 +63,10 @@ class Runner:
             self._work(items, lambda: interpreter.run_phrase(sql, from_mysql(interpreter, sql)))
         else:  # it cannot be SQL, and need not be sent to find out
             interpreter.recent.add_unsent(sql)
-            self._console.error(unknown_at_prompt(word, interpreter.commands))
+            error = unknown_at_prompt(word, interpreter.commands)
+            if sql != word and (advice := instead_of_show(sql)):  # the word alone may mean .show
+                error = InterfaceError("this SHOW statement is unknown here", advice=advice)
+            self._console.error(error)
             self.must_stop = not interpreter.options.keeps_going
 
     def _run_ended(self, ending: BackslashEnding) -> bool:

@@ -7,6 +7,7 @@ A server's message says what has failed, but not what the user probably meant. f
     a script for MySQL or another database     how to export its rows there, and import them here
     a dump whose child rows come first         put PRAGMA foreign_keys=OFF at its top
     a habit of another database, like now()    Write datetime('now'), which is in UTC.
+    a habit of another shell, like \\gset       what to type instead; see habits.py
     a typo, like SELECT * FROM boks            Did you mean books?
 
 Some hints need queries of the schema. If those fail, the error is reported without the hint.
@@ -30,6 +31,7 @@ from ..errors import (
     Interrupted,
     NoValue,
     ProgrammingError,
+    Refused,
 )
 from ..output.console import Console
 from ..sqltext.quoting import fold, folded_name
@@ -37,6 +39,7 @@ from ..sqltext.statement import Statement
 from ..sqltext.tokens import tokens
 from ..system.interrupts import note
 from ..wording import similar
+from .habits import instead_of_backslash, instead_of_function, instead_of_show
 from .other_dialects import advice_for
 from .reading import ask_aside
 from .schema import schema_if_readable
@@ -75,7 +78,8 @@ def with_advice(error: Error, session: Session, console: Console, script: str) -
     """
     # The most specific cause goes first.
     advice = _dialect_advice(error, script) or _foreign_key_advice(error, session, bool(script))
-    advice = advice or _habit_advice(error, session) or _name_advice(error, session, console)
+    advice = advice or _other_shell_advice(error, session) or _habit_advice(error, session)
+    advice = advice or _name_advice(error, session, console)
     if advice:
         error = error.amended(advice=advice)
     # USAGE means a wrong command line, such as a missing --param. Anything else in the input is a failure.
@@ -88,6 +92,19 @@ def _dialect_advice(error: Error, script: str) -> str:
     if not (script and (isinstance(error, ProgrammingError) or type(error) is InterfaceError)):
         return ""
     return advice_for(script) or ""
+
+
+def _other_shell_advice(error: Error, session: Session) -> str:
+    sql = error.statement or ""
+    if isinstance(error, Refused):  # a read-only session does not send what it does not know
+        return instead_of_show(sql)
+    if not isinstance(error, DatabaseError):
+        return ""
+    if error.reason == 'unrecognized token: "\\"':
+        return instead_of_backslash(sql)
+    if error.reason.lower() == 'near "show": syntax error':
+        return instead_of_show(sql)
+    return instead_of_function(error.reason, session.database)
 
 
 def _habit_advice(error: Error, session: Session) -> str:

@@ -1,7 +1,7 @@
 r"""Describe a table or view for people, as `\d` does: columns, indexes, constraints, triggers and references.
 
-`relations` finds the tables and views that the user has named. A `Description` collects the rows and the sections that
-commands/prompt/psql.py prints for one of them. SQLite's PRAGMAs do not show everything, so CHECK constraints,
+`relations` finds the objects that the user has named. A `Description` collects the rows and the sections that
+commands/prompt/psql.py prints for a table or view. SQLite's PRAGMAs do not show everything, so CHECK constraints,
 collations and the expressions of generated columns are taken from the tokens of the CREATE statement.
 """
 
@@ -27,22 +27,34 @@ _VERBS_IN_TRIGGERS = CHANGING_VERBS | {"SELECT", "VALUES", "WITH"}
 
 
 class Relation:
-    """A table or view that can be described."""
+    """A table, view, index or trigger that can be described."""
 
     def __init__(self, entry: SchemaObject) -> None:
         self.schema = entry.schema  # "main" or "temp"
         self.name = entry.name
+        self.table = entry.table  # that an index or a trigger belongs to
         self.sql = entry.sql
-        self.kind = "virtual table" if entry.is_virtual else entry.kind  # or "table", or "view"
+        self.kind = "virtual table" if entry.is_virtual else entry.kind  # or "table", "view", "index", "trigger"
+
+
+def definition_of(session: Session, relation: Relation) -> str:
+    """The CREATE statement of an index or a trigger, or the constraint for which SQLite has made the index."""
+    if relation.sql:
+        return relation.sql
+    for index in schema_of(session, relation.schema).indexes(relation.table):
+        if index.name == relation.name:
+            constraint = "PRIMARY KEY" if index.origin == "pk" else "UNIQUE"
+            return f"{constraint} {_name_list(str(name) for name, _ in index.columns)}"
+    return ""  # another client has just dropped it
 
 
 def relations(session: Session, pattern: str) -> list[Relation]:
     """The tables and views with this name, or whose names match it, if it contains `*` or `?`.
 
-    Raises ProgrammingError if there are none, with a similar name.
+    If there are none, the indexes and triggers. Raises ProgrammingError if there are none either, with a similar name.
     """
     where = MAIN_AND_TEMP if session.temporary.are_there else "main"
-    known = sorted(schema_of(session, where).objects("table", "view"), key=lambda entry: (entry.name, entry.schema))
+    known = sorted(schema_of(session, where).objects(), key=lambda entry: (entry.name, entry.schema))
     known.append(SchemaObject("table", "sqlite_schema", "sqlite_schema", 1, ""))  # it does not list itself
     if set("*?") & set(pattern):
         # A bracket stands for itself here, but fnmatch would take it for the beginning of a set.
@@ -51,7 +63,8 @@ def relations(session: Session, pattern: str) -> list[Relation]:
     else:
         matches = [entry for entry in known if fold(entry.name) == fold(pattern)]
     if matches:
-        return [Relation(entry) for entry in matches]
+        tables = [entry for entry in matches if entry.kind in ("table", "view")]
+        return [Relation(entry) for entry in tables or matches]
     names = {fold(entry.name): entry.name for entry in known}
     near = [names[name] for name in similar(fold(pattern), names)]
     raise ProgrammingError(f"no such table: {pattern}", advice=did_you_mean(near) or None)

@@ -40,6 +40,8 @@ FAILED_DUMP = "ROLLBACK /* the dump is incomplete */"
 
 _COMMAND_PREFIXES = (".", "\\", "#")
 _COMMAND_LINE = re.compile(r"\n[ \t]*[.\\#][^\n]*")
+# The backslash of what ends a statement in psql or mysql, in place of a semicolon.
+_OTHER_ENDING = r"\\(?=(?:[gG]|gx|gexec|gset|gdesc|crosstabview|watch)\b)"
 
 
 class DotCommand(NamedTuple):
@@ -131,6 +133,8 @@ class Script:
             if end == len(text) and len(command.encode()) > script_file.PIECE_BYTES - 4:
                 raise UnreadableScript(f"a dot-command of more than {script_file.PIECE_BYTES >> 20} MiB", line)
             command = command.strip()
+            if command.split()[:1] == ["\\if"]:  # a script that goes on after errors would run all branches
+                raise _conditional_error(line)
             if command[0] != "#":  # a line that begins with # is a comment, as in sqlite3
                 yield DotCommand(command_from_locale(command), line)
             begin = end
@@ -140,6 +144,22 @@ class Script:
         yield from self._split(text[begin:])
 
     def _split(self, text: str) -> Iterator[SplitStatement]:
+        r"""Split SQL. An ending like \gset stays in its statement, which fails, but does not swallow the next one."""
+        begin = 0
+        for ending in re.finditer(_OTHER_ENDING, text) if "\\" in text else ():
+            if ending.start() < begin:
+                continue
+            yield from self._split_at_semicolons(text[begin : ending.end()])
+            begin = ending.end()
+            if self._splitter.can_end:
+                rest_of_line = text[begin:].partition("\n")[0]
+                begin += len(rest_of_line)
+                for statement in self._split_at_semicolons(";"):
+                    statement.text += from_locale(rest_of_line).rstrip()
+                    yield statement
+        yield from self._split_at_semicolons(text[begin:])
+
+    def _split_at_semicolons(self, text: str) -> Iterator[SplitStatement]:
         was_begun, first_line = self._splitter.begun, self._splitter.line
         statements = self._splitter.feed(from_locale(text))
         if "ROLLBACK; --" in text:
@@ -194,6 +214,13 @@ class Script:
             return []
         statement.text = without_unistr(statement.text)
         return [statement]
+
+
+def _conditional_error(line: int) -> UnreadableScript:
+    from .habits import hint_for_psql
+
+    message = "\\if is unknown here, so nothing after it was run"
+    return UnreadableScript(message, line, hint_for_psql("if"))
 
 
 def _mark_failed_dumps(statements: Sequence[SplitStatement], text: str, first_line: int) -> None:

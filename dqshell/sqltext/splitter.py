@@ -171,6 +171,11 @@ class Splitter:
             return "trigger"
         return "statement"
 
+    @property
+    def can_end(self) -> bool:
+        """Whether a statement has begun, and lacks only its semicolon."""
+        return not self._closer and self.open == "statement"
+
     def feed(self, text: str) -> list[SplitStatement]:
         """The statements that this piece completes. Empty ones are left out."""
         if not (self.begun or self._closer or self._carry) and (lines := _one_a_line(text)):

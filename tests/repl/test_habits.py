@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.facts import Facts
-from tests.repl.terminal import Terminal
+from tests.repl.terminal import CTRL_C, CTRL_R, ENTER, Terminal
 
 CTRL_P = "\x10"
 
@@ -40,3 +40,55 @@ def test_timing_shows_the_time_once_in_every_format(prompt):
         # On a busy machine, the footer may only have the time until the first row.
         times = [line for line in shown if line.startswith(("Run Time", "1 row (")) and "the first" not in line]
         assert len(times) == 1, shown
+
+
+@pytest.mark.parametrize(
+    ("line", "hint"),
+    [
+        ("SELECT 6 * 7 \\gexec", ".read FILE"),
+        ("SELECT 6 * 7 AS n \\gset my_", ".parameter set"),
+        ("SELECT 6 * 7 \\gdesc", "CREATE TEMP VIEW"),
+        ("SELECT 6 * 7 \\crosstabview", "GROUP BY"),
+        ("SELECT 6 * 7 \\g out.txt", ".once FILE"),
+        ("SELECT 6 * 7 \\watch i=1", ".watch"),
+        ("SELECT (6 * 7 \\gset", ".parameter set"),
+        ("SELECT 6 * 7 \\p", "a line of its own"),
+        ("SELECT 1; \\dt", "a line of its own"),
+        ("SHOW PROCESSLIST", ".nodes"),
+        ("show full processlist\\G", ".nodes"),
+        ("\\dt+ nothing*", ".size"),
+        ("\\copy t(a, b) from t.csv csv", "--columns a,b"),
+        ("SELECT readfile('f');", "dqshell shared"),
+    ],
+)
+def test_a_habit_is_answered_at_once_with_what_to_type(line, hint, terminal):
+    shown = terminal.run(line)
+    assert " ".join(" ".join(shown).split()) == Facts(hint)
+    assert "42" not in shown
+    assert terminal.run("SELECT 'next';")[0] == "next"
+
+
+def test_a_pasted_ending_of_psql_stops_the_paste(terminal):
+    terminal.type("SELECT 1\r\\gexec\rSELECT 6 * 7;\r")
+    terminal.expect("1 statement after it was not run")
+    assert terminal.text == Facts(".read FILE")
+
+
+def test_an_index_and_a_trigger_are_described(prompt):
+    prompt.run("CREATE TABLE t (a); CREATE INDEX i ON t (a);")
+    prompt.run("CREATE TRIGGER g AFTER DELETE ON t BEGIN SELECT 1; END;")
+    assert prompt.run("\\d i") == ["index i on t", "Definition:", "  CREATE INDEX i ON t (a)"]
+    assert prompt.run("\\d g")[0] == "trigger g on t"
+
+
+def test_a_search_ignores_the_case_unless_it_has_a_capital(prompt):
+    for word in "a Join", "b JOIN", "other":
+        prompt.run(f"SELECT '{word}';")
+    for wanted, found in ("join", "b JOIN"), ("Join", "a Join"):
+        prompt.clear()
+        prompt.type(CTRL_R + wanted)
+        prompt.expect(f"SELECT '{found}';")
+        prompt.type(ENTER)
+        prompt.wait_for(lambda: "i-search" not in prompt.text, "the end of the search")
+        assert f"SELECT '{found}';" in prompt.text
+        prompt.type(CTRL_C)

@@ -52,7 +52,7 @@ _KEYS = {
     "Ctrl-D": "leave",
 }
 _BACKSLASH = {
-    r"\d [TABLE]": "describe a table, or list the tables",
+    r"\d [NAME]": "describe a table, view, index or trigger; list tables",
     r"\dt, \dv, \di, \l": "list tables, views, indexes or databases",
     r"\c DATABASE": "switch to another database",
     r"\conninfo": "show the connection",

@@ -69,7 +69,7 @@ def from_mysql(shell: Shell, sql: str) -> str:
     name = unquoted(words[-1])
     fits_a_line = "\n" not in name  # otherwise the rest of the name would be run as the next line
     if command in ("\\d", ".schema", ".indexes") and ask(shell.session, columns_query(name)) == []:
-        # Both fail for a missing table, as MySQL does.
+        # Both fail if nothing has this name, as MySQL does.
         return f"\\d {identifier(name)}" if fits_a_line else f"SELECT * FROM {identifier(name)};"
     if command == "\\d":
         if fits_a_line and shell.console.is_for_a_person:

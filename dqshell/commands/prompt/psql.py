@@ -17,7 +17,8 @@ from ...errors import InterfaceError
 from ...output.output_file import OutputFile
 from ...output.recent import RecentStatement
 from ...render.renderer import Page
-from ...sql.description import COLUMNS, Description, relations
+from ...sql.description import COLUMNS, Description, Relation, definition_of, relations
+from ...sql.habits import PSQL_HELP, hint_for_psql
 from ...sql.schema import in_columns, schema_of
 from ...sqltext.quoting import fold
 from ...sqltext.schema import MAIN_AND_TEMP
@@ -28,8 +29,19 @@ from .psql_words import path_of, plain, psql_words, schema_and_name
 from .sql_help import MANUAL
 from .watching import watch
 
-_HELP = ".help backslash lists psql's commands that work."
 _FORMATS = {"aligned": "table", "unaligned": "list", "wrapped": "auto", "latex-longtable": "latex_longtable"}
+
+# What psql adds to a list after a + or an S, and how to see it here. The other lists lack nothing.
+_SIZES = "the + adds no sizes here. `.size` shows the rows and the size of each table and index of the open database"
+_OWN_TABLES = "the S adds no tables here. `SELECT name FROM sqlite_schema;` also lists those that SQLite has made"
+_LEFT_OUT = {
+    "d": {"+": _SIZES, "S": _OWN_TABLES},
+    "dt": {"+": _SIZES, "S": _OWN_TABLES},
+    "di": {"+": _SIZES},
+    "dv": {"+": r"the + adds nothing here. `\d VIEW` shows the columns of a view"},
+    "l": {"+": _SIZES},
+    "list": {"+": _SIZES},
+}
 
 
 class PsqlCommand(DotCommandSpec):
@@ -42,7 +54,8 @@ class PsqlCommand(DotCommandSpec):
 
     def misused(self) -> InterfaceError:
         usage = f"{self.name} {self.arguments}".rstrip()
-        return InterfaceError(f"usage: {usage}", advice="Other forms that psql may have are not supported.")
+        advice = f"Other forms are not supported. {hint_for_psql(self.name[1:])}"
+        return InterfaceError(f"usage: {usage}", advice=advice)
 
 
 _COMMANDS: dict[str, PsqlCommand] = {}
@@ -51,9 +64,13 @@ _COMMANDS: dict[str, PsqlCommand] = {}
 def find_psql(line: str) -> tuple[DotCommandSpec, list[str]]:
     """Find the command in a line that begins with a backslash, and split its arguments. Raises InterfaceError."""
     name, *rest = line.split(maxsplit=1)
-    command = _COMMANDS.get(name[1:].rstrip(";+S"))  # + and S ask psql for more details, and for its own tables
+    bare = name[1:].rstrip(";+S")
+    command = _COMMANDS.get(bare)
     if command is None:
-        raise InterfaceError(f"{name} is unknown here", advice=_HELP)
+        raise InterfaceError(f"{name} is unknown here", advice=hint_for_psql(bare))
+    if notices := [notice for suffix, notice in _LEFT_OUT.get(bare, {}).items() if suffix in name]:
+        command = copy(command)
+        command.action = partial(command.action, notices=notices)
     return command, command.words("".join(rest))
 
 
@@ -70,14 +87,25 @@ def _dot(name: str, shell: Shell, *words: str) -> bool:
     return shell.commands[name].run(shell, words)
 
 
-_command("?", "[TOPIC]", offline=True)(partial(_dot, "help"))
 _command("!", "LINE", offline=True)(partial(_dot, "shell"))
 _command("conninfo", offline=True)(partial(_dot, "show"))
 _command("e edit")(partial(_dot, "edit"))
-_command("l list", offline=True)(partial(_dot, "databases"))
 _command("q quit", "[CODE]", offline=True)(partial(_dot, "quit"))
 _command("r reset", offline=True)(lambda shell: None)  # only the prompt can have an unfinished statement to discard
-_command("s", "[N]", offline=True)(partial(_dot, "last"))
+
+
+@_command("?", "[TOPIC]", offline=True)
+def _topics(shell: Shell, *topic: str) -> None:
+    if topic in (("commands",), ("options",), ("variables",)):  # those of psql
+        topic = ("backslash",)
+    _dot("help", shell, *topic)
+
+
+@_command("s", "[N]", offline=True)
+def _statements(shell: Shell, *number: str) -> None:
+    if number and not any(map(str.isdecimal, number[0])):
+        raise InterfaceError(r"\s takes no file", advice=r"Type `.once FILE`, and then `\s`.")
+    _dot("last", shell, *number)
 
 
 @_command("h help", "[WORD...]", offline=True)
@@ -116,9 +144,23 @@ def _names(shell: Shell, kind: str, pattern: str) -> list[str]:
     return sorted(found)
 
 
-def _list(kind: str, shell: Shell, pattern: str = "*") -> None:
-    for line in in_columns(_names(shell, kind, pattern)):
+def _say_what_is_left_out(shell: Shell, notices: Sequence[str]) -> None:
+    for notice in notices:
+        shell.console.notice(notice)
+
+
+@_command("l list", offline=True)
+def _databases(shell: Shell, *, notices: Sequence[str] = ()) -> None:
+    _dot("databases", shell)
+    _say_what_is_left_out(shell, notices)
+
+
+def _list(kind: str, shell: Shell, pattern: str = "*", *, notices: Sequence[str] = ()) -> None:
+    names = _names(shell, kind, pattern)
+    for line in in_columns(names):
         shell.console.line(line)
+    if names or not shell.reads_script:  # a script that prints nothing stays silent
+        _say_what_is_left_out(shell, notices)
 
 
 _command("dt", "[PATTERN]")(partial(_list, "table"))
@@ -126,8 +168,11 @@ _command("di", "[PATTERN]")(partial(_list, "index"))
 
 
 @_command("dv", "[PATTERN]")
-def _views(shell: Shell, pattern: str = "*") -> None:
-    _show(shell, ["name"], [(name,) for name in _names(shell, "view", pattern)])
+def _views(shell: Shell, pattern: str = "*", *, notices: Sequence[str] = ()) -> None:
+    names = _names(shell, "view", pattern)
+    _show(shell, ["name"], [(name,) for name in names])
+    if names:
+        _say_what_is_left_out(shell, notices)
 
 
 def _show(shell: Shell, columns: Sequence[str], rows: Page) -> None:
@@ -145,13 +190,17 @@ def _privileges(shell: Shell, pattern: str = "*") -> None:
 
 
 @_command("d", "[PATTERN]")
-def _describe(shell: Shell, pattern: str = "") -> None:
+def _describe(shell: Shell, pattern: str = "", *, notices: Sequence[str] = ()) -> None:
     """Show people what psql shows them. Programs get the columns and the names of the indexes."""
     if not pattern:
         _dot("tables", shell)
+        _say_what_is_left_out(shell, notices)
         return
     console = shell.console
     for relation in relations(shell.session, schema_and_name(pattern)[1]):
+        if relation.kind in ("index", "trigger"):
+            _describe_index_or_trigger(shell, relation)
+            continue
         if not console.is_for_a_person:
             result = shell.session.run(columns_query(relation.name))
             _show(shell, result.columns or [], result.fetchall())
@@ -165,6 +214,19 @@ def _describe(shell: Shell, pattern: str = "") -> None:
             console.line(f"{title}:")
             for line in lines:
                 console.line(f"  {line}")
+
+
+def _describe_index_or_trigger(shell: Shell, relation: Relation) -> None:
+    definition = definition_of(shell.session, relation)
+    if not shell.console.is_for_a_person:
+        _show(
+            shell, ["type", "name", "table", "definition"], [(relation.kind, relation.name, relation.table, definition)]
+        )
+        return
+    shell.console.line(f"{relation.kind} {relation.name} on {relation.table}")
+    shell.console.line("Definition:")
+    for line in definition.splitlines():
+        shell.console.line(f"  {line}")
 
 
 # Input and output.
@@ -334,4 +396,10 @@ def _pset(shell: Shell, *words: str) -> None:
         case ["expanded" | "x", *flags]:
             _expanded(shell, *flags)
         case _:
-            raise InterfaceError(f"\\pset {' '.join(words)} is unknown here", advice=_HELP)
+            raise InterfaceError(f"\\pset {' '.join(words)} is unknown here", advice=_instead_of_pset(words[0]))
+
+
+def _instead_of_pset(name: str) -> str:
+    if name in ("csv_fieldsep", "fieldsep", "recordsep", "title", "tuples_only"):
+        return hint_for_psql(name)
+    return f"`.help formats` shows how to change the look of results. {PSQL_HELP}"

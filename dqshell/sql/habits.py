@@ -1,0 +1,160 @@
+r"""Say what to type in place of a command, a statement or a function that only psql, MySQL or sqlite3's shell has.
+
+The server can only call such input an error, which gives the user no way on:
+
+    the input           the server's answer           our hint names
+    SELECT 1 \gset      unrecognized token: "\"       .parameter set
+    SHOW PROCESSLIST    near "SHOW": syntax error     .nodes
+    SELECT readfile(f)  no such function: readfile    a line for the shell
+
+Nothing here is ever run. advice.py adds these hints to errors, and commands/prompt/psql.py to unknown commands.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+
+from ..shell_command import shell_command
+from ..sqltext.tokens import spans, tokens
+
+PSQL_HELP = ".help backslash lists psql's commands that work."
+
+
+def _by_word(hints: Mapping[str, str]) -> dict[str, str]:
+    """Each hint under each of the words in its key."""
+    return {word: hint for words, hint in hints.items() for word in words.split()}
+
+
+_NO_USERS = "dqlite has no users or privileges. `.show` shows the connection."
+_FUNCTIONS = "SQLite has no stored functions. `SELECT name FROM pragma_function_list;` lists the built-in ones."
+_COLLATIONS = "`PRAGMA collation_list;` lists the collations."
+_ENCODING = "dqshell always sends and receives UTF-8. `PRAGMA encoding;` shows how the database stores texts."
+_TRIGGERS = "`SELECT name, tbl_name FROM sqlite_schema WHERE type = 'trigger';` lists the triggers."
+_WATCH = "`.watch SECONDS STATEMENT` repeats a statement."
+
+# For the commands that we lack, and for the forms that we lack of the others. Some are those of pgcli or mysql.
+_INSTEAD_OF_COMMAND = _by_word(
+    {
+        "gexec": "Let the query end each row with a semicolon. Type `.mode list` and `.once FILE` before it, and "
+        "`.read FILE` after it.",
+        "gset": 'To keep a value for later statements, type `.parameter set :NAME "(SELECT ...)"`.',
+        "gdesc": r"To see the columns of a query, run `CREATE TEMP VIEW NAME AS SELECT ...;` and then `\d NAME`.",
+        "crosstabview": "Use GROUP BY, and write each column as `sum(VALUE) FILTER (WHERE CONDITION)`.",
+        "g": "End the statement with a semicolon. To send its result to a file, type `.once FILE` before it.",
+        "gx G": r"Type `\x on` before the statement, and end it with a semicolon.",
+        "watch": _WATCH,
+        "bind bind_named parse prompt getenv": "`.parameter set NAME VALUE` gives a value to a parameter, such as :id.",
+        "if elif else endif": "Put the condition into a WHERE clause, or into a shell script that runs dqshell.",
+        "sv": "`.schema VIEW` shows the definition of a view.",
+        "ev": "`.schema VIEW` shows the definition. To change it, run DROP VIEW and CREATE VIEW.",
+        "df dfa dfn dfp dft dfw da sf ef": _FUNCTIONS,
+        "du dg drg drds ddp password": _NO_USERS,
+        "dn": "`PRAGMA database_list;` lists the schemas, and `.databases` the databases.",
+        "ds": r"SQLite has no sequences. An INTEGER PRIMARY KEY numbers the rows, and `\d TABLE` shows it.",
+        "dm": r"SQLite has no materialized views. `\dv` lists the ordinary ones.",
+        "dx": "`PRAGMA module_list;` lists the extensions that provide virtual tables.",
+        "dy": _TRIGGERS,
+        "dO": _COLLATIONS,
+        "dconfig": "`PRAGMA pragma_list;` lists SQLite's settings, and `.show` shows those of dqshell.",
+        "encoding": _ENCODING,
+        "l list": r"`\l` without a pattern lists the databases that are known here.",
+        "c connect u": "`.use DATABASE` opens another database, and `.connect ADDRESS` another cluster.",
+        "a": "`.mode list` turns the alignment off, and `.mode table` turns it on.",
+        "t tuples_only": "`.mode list` and `.headers off` show only the rows.",
+        "H": "`.mode html` writes HTML.",
+        "f fieldsep csv_fieldsep recordsep": "`.separator COLUMN ROW` sets the separators. ROW may be left out.",
+        "C title warn": r"`\echo TEXT` prints a text on standard output.",
+        "p print errverbose": "`.last` shows the last statements, and what became of them.",
+        "e edit": r"`\e` edits the last statement. For a file, type `\! $EDITOR FILE`, and run it with `\i FILE`.",
+        "w write ns fs": "`.save NAME` saves the last statement, and `.run NAME` runs it.",
+        "n np": "`.run` lists the saved queries, and `.run NAME` runs one.",
+        "nd fd": "Each saved query is a file. `.help save` says where they are.",
+        "cd setenv": r"Do that before you start dqshell. For one shell command, type `\! cd DIR && NAME=VALUE LINE`.",
+        ".": "`.read FILE` runs a script.",
+    }
+)
+_IN_STATEMENT = "SQL has a backslash only inside quotes. A command needs a line of its own, outside of any statement."
+_MISSING_ENDINGS = ("gexec", "gset", "gdesc", "crosstabview")
+
+# By the first word after SHOW that is listed here.
+_INSTEAD_OF_SHOW = _by_word(
+    {
+        "PROCESSLIST": "dqlite cannot list its clients or their statements. `.nodes` shows which nodes answer.",
+        "STATUS ENGINE ENGINES": "`.health` checks the cluster, and `.nodes` shows each node.",
+        "MASTER SLAVE REPLICA REPLICAS BINARY BINLOG": "`.nodes` shows the leader, and the role of each node.",
+        "VARIABLES ALL": _INSTEAD_OF_COMMAND["dconfig"],
+        "VERSION SERVER_VERSION": "`.nodes` shows the releases of dqlite, and `SELECT sqlite_version();` SQLite's.",
+        "GRANTS PRIVILEGES USER USERS": _NO_USERS,
+        "WARNINGS ERRORS": _INSTEAD_OF_COMMAND["errverbose"],
+        "TABLE": "`.size` shows the rows and the size of each table, and `.schema TABLE` its definition.",
+        "TABLES": "`.tables` lists the tables of the open database, and `.use DATABASE` opens another one.",
+        "DATABASE DATABASES SCHEMAS": "`.databases` lists the databases that are known here.",
+        "COLUMNS FIELDS INDEX INDEXES KEYS VIEW TRIGGER": r"`\d NAME` describes a table, view, index or trigger.",
+        "TRIGGERS": _TRIGGERS,
+        "FUNCTION PROCEDURE": _FUNCTIONS,
+        "COLLATION": _COLLATIONS,
+        "CHARACTER CHARSET": _ENCODING,
+        "PLUGINS": _INSTEAD_OF_COMMAND["dx"],
+    }
+)
+_ANY_SHOW = "SQLite has no SHOW. `.tables` lists the tables, `.nodes` the nodes, and `.show` the settings."
+
+# What sqlite3's shell adds to SQLite, by the server's text in lower case.
+_OF_SQLITE3 = (
+    r"no such function: (edit|sha1|sha3|sha3_agg|(sha1|sha3)_query|decimal(_\w+)?|ieee754(_\w+)?|base64|base85|"
+    r"lsmode|realpath|sqlar_\w+|zipfile|usleep)|no such (table|module): (fsdir|zipfile)|"
+    r"no such collation sequence: (uint|decimal)"
+)
+_INSTEAD_OF_FUNCTION = {
+    **dict.fromkeys(
+        ("no such function: regexp", "no such function: regexpi"),
+        "Only sqlite3's shell has regular expressions. Use LIKE or GLOB, as in `name GLOB '[A-Z]*'`.",
+    ),
+    "no such table: generate_series": "Only sqlite3's shell has it. For 1 to 10, begin the statement with "
+    "`WITH RECURSIVE series(value) AS (SELECT 1 UNION ALL SELECT value + 1 FROM series WHERE value < 10)`.",
+}
+
+
+def hint_for_psql(name: str) -> str:
+    """The hint for a command of psql, which is named without its backslash."""
+    if name.startswith("lo_") or name == "dl":
+        return "SQLite has no large objects. Keep the data in a BLOB column, and write it as `x'HEX'`."
+    return _INSTEAD_OF_COMMAND.get(name, PSQL_HELP)
+
+
+def instead_of_backslash(sql: str) -> str:
+    """The hint for a statement with a backslash outside of quotes and comments; "" if it has none."""
+    begin = next((begin for begin, text, _ in spans(sql) if text == "\\"), None)
+    if begin is None:
+        return ""
+    name = re.split(r"\W", sql[begin + 1 :], maxsplit=1)[0]
+    if name in _MISSING_ENDINGS:
+        return f"\\{name} is unknown here. {hint_for_psql(name)}"
+    if name in ("g", "gx", "G", "watch", "bind"):
+        return hint_for_psql(name)
+    return _IN_STATEMENT
+
+
+def instead_of_show(sql: str) -> str:
+    """The hint for a SHOW of MySQL or PostgreSQL; "" for any other statement."""
+    words = tokens(sql)
+    if next(words, "") != "SHOW":
+        return ""
+    return next((_INSTEAD_OF_SHOW[word] for word in words if word in _INSTEAD_OF_SHOW), _ANY_SHOW)
+
+
+def instead_of_function(reason: str, database: str) -> str:
+    """The hint if the server misses something that only sqlite3's shell has; "" for any other `reason`."""
+    reason = reason.lower()
+    if reason == "no such function: readfile":
+        insert = "INSERT INTO TABLE (COLUMN) VALUES (x'$hex');"
+        echo = f'hex=$(basenc --base16 -w0 FILE) && echo "{insert}"'
+        command = shell_command("dqshell", "--", database)
+        return f"A node cannot read your files. To store one, type this in a shell:\n  {echo} | {command}"
+    if reason == "no such function: writefile":
+        command = shell_command("dqshell", "-f", "list", "--", database, "SELECT hex(COLUMN) FROM TABLE WHERE ...")
+        return f"A node cannot write your files. Type this in a shell:\n  {command} | basenc --base16 -d > FILE"
+    if re.fullmatch(_OF_SQLITE3, reason):
+        return "Only sqlite3's shell has it. Copy the database with `.backup FILE`, and open that file in sqlite3."
+    return _INSTEAD_OF_FUNCTION.get(reason, "")
