@@ -63,7 +63,7 @@ class SuspendHandler:
             keepers = readers()
             for keeper in keepers:
                 locks.enter_context(keeper)
-                if keeper.is_reentered:
+                if keeper.is_reentered:  # the signal has interrupted a use of this connection
                     keeper.when_free = self._suspend
                     self._explain_delay()
                     return
@@ -85,7 +85,7 @@ class SuspendHandler:
             return "the rest of a result is still being discarded"
         try:
             for keeper in keepers:
-                while self._asked and not keeper.store_result():
+                while self._asked and not keeper.store_result():  # each call reads for a moment
                     if clock.monotonic() - self._asked > _NOTICE_AFTER_SECONDS:
                         self._explain_delay()
                 if self._asked and keeper.release_snapshot("dqshell was suspended"):

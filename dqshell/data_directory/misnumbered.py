@@ -30,7 +30,12 @@ from .segments import CONFIGURATION, FIRST_BATCH_OFFSET, Entry, read_batch
 
 
 def find_misnumbered(files: Folder, chosen: Chain, snapshot: Snapshot) -> list[FileFinding]:
-    """A finding for each segment that is named as if it came before the snapshot, but comes after it."""
+    """A finding for each segment that is named as if it came before the snapshot, but comes after it.
+
+    `chosen.used` are the segments of the log, and `chosen.older` those before a gap that the snapshot covers. A run is
+    a series of them without a gap. Usually only its segments that are named as before the snapshot's end are reported.
+    But if it has a false entry 1, and no page that is older than the snapshot, all its names are wrong.
+    """
     findings = []
     for run in runs([*chosen.older, *chosen.used]):
         # The usual case, in which nothing more is read.
@@ -57,7 +62,7 @@ def is_misnumbered(items: Sequence[ReadEntry | None], first: int, snapshot: Snap
 def chain_without(files: Folder, covered: int, misnumbered: Sequence[FileFinding]) -> Chain:
     """Choose the segments of the log among the others."""
     chosen = chain(files, covered, without={finding.file for finding in misnumbered})
-    if chosen.used or chosen.cut_off:
+    if chosen.used or chosen.cut_off:  # other closed segments remain, before or after a gap
         return chosen
     # The open segments follow the misnumbered ones, and not the snapshot.
     unplaced = [name for name in chosen.opened if read_contents(files, name).items]
@@ -82,6 +87,7 @@ def _has_false_start(items: Sequence[ReadEntry | None], first: int) -> bool:
 
 
 def _has_older_pages(items: Sequence[ReadEntry | None], snapshot: Snapshot) -> bool:
+    """Whether one of these entries writes a header that is older than that of its database in the snapshot."""
     return any(is_older(own, theirs) for own, theirs in _headers(items, snapshot))
 
 
@@ -91,6 +97,7 @@ def _headers(items: Sequence[ReadEntry | None], snapshot: Snapshot) -> list[tupl
 
 
 def _items_of(files: Folder, segment: ClosedSegment) -> list[ReadEntry | None]:
+    """The entries of a closed segment, or of the part of its file that it stands for; None for a damaged one."""
     return read_contents(files, segment.file).items[segment.skipped :][: segment.last + 1 - segment.first]
 
 

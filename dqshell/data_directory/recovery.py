@@ -91,7 +91,7 @@ def _closed_log(directory: DataDirectory) -> tuple[list[KeptFile], dict[str, byt
     last = directory.last.index
     # Go backwards, and stop at the first gap. `last` is the entry with which the next segment must end.
     for segment in reversed(directory.segments):
-        if segment.last < segment.first or segment.first > last:
+        if segment.last < segment.first or segment.first > last:  # it is empty, or begins after `last`
             continue
         if segment.last < last:
             break
@@ -123,7 +123,7 @@ def find_flaw(log: RecoveredLog, new: DataDirectory) -> str:
     "". Raises OSError."""
     old = log.old
     for finding in new.damage:
-        if "/" not in finding.file:  # subfolders are kept as they are, and the plan has named what they hold
+        if "/" not in finding.file:  # subfolders are kept as they are, so their damage is no flaw of the copy
             return f"{finding.file}: {finding.what}"
     if (new.last, new.members) != (log.last, log.members):
         return f"it ends with entry {new.last.index} instead of {log.last.index}"
@@ -137,7 +137,9 @@ def find_flaw(log: RecoveredLog, new: DataDirectory) -> str:
 def _unannounced_loss(old: DataDirectory, new: DataDirectory, covered: int) -> str:
     """Say which transactions of an old file the new log lacks, beyond the losses that the user was told of; or "".
 
-    Each old file is read by itself, so this check does not depend on how the segments of the log were chosen.
+    Each old file is read by itself, so this check does not depend on how the segments of the log were chosen. The user
+    was told of `old.left_out`, the transactions in files that are no part of the log, and of `old.lost`, those from the
+    first damaged entry on. `covered` is the last entry in the new directory's snapshot.
     """
     old_entries = {index: entry for index, entry in new.entries.items() if index <= old.last.index}
     old_entries |= {index: entry for index, entry in old.entries.items() if index <= covered}  # in the snapshot

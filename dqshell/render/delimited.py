@@ -48,6 +48,7 @@ class List(Renderer):
 
     @property
     def _has_one_column(self) -> bool:
+        """Whether a `lossless` file has only one column, so that a reader guesses its format from all rows."""
         return self._settings.lossless and len(self._names) == 1
 
     def rows(self, page: Page) -> None:
@@ -57,6 +58,11 @@ class List(Renderer):
         super().rows(page)
 
     def form(self) -> Form | None:
+        """The format for the C module, or None if that cannot write it.
+
+        Its parts are: the format's name, the text before each value and after the last one, the text between rows, that
+        for NULL, the separator that makes csv quote a text, and the function for blobs.
+        """
         settings = self._settings
         has_options = settings.blobs or settings.big_integers_as_text or settings.formulas_as_text
         if not self._format or settings.for_terminal or has_options:
@@ -127,8 +133,8 @@ class Csv(List):
         ]
 
 
-_HAS_ODD_CHARACTER = re.compile("[^!#-&(-~]").search
-_IN_NUMBERS = "0123456789abcdef+-.nul\\x"  # and in blobs
+_HAS_ODD_CHARACTER = re.compile("[^!#-&(-~]").search  # a blank, a quote, or what is not printable ASCII
+_IN_NUMBERS = "0123456789abcdef+-.nul\\x"  # the characters that may occur in numbers and blobs
 
 # Characters that begin a formula in a spreadsheet. Some spreadsheets ignore a tab or a line end before them.
 _BEGINS_FORMULA = ("=", "+", "-", "@", "\t", "\r", "\n", "\uff1d", "\uff0b", "\uff0d", "\uff20")

@@ -49,6 +49,11 @@ class Json(Renderer):
         self._row = "{" + ",".join([key.replace("%", "%%") + ":%s" for key in self._keys]) + self._end
 
     def form(self) -> Form | None:
+        """The format for the C module, or None if that cannot write it.
+
+        Its parts are: the format's name, the text before each value and after the last one, the text between rows, that
+        for NULL, the separator of csv (0 here), and the function for blobs.
+        """
         if self._settings.for_terminal or self._settings.big_integers_as_text:  # the compiled module does neither
             return None
         keys = [_without_surrogates(key).encode() + b":" for key in self._keys]
@@ -56,7 +61,7 @@ class Json(Renderer):
         return self._format, ends, self._between.encode(), b"null", 0, lambda blob: self._blobs([blob])[0]
 
     def finish(self) -> None:
-        # sqlite3 writes nothing for no rows. With `lossless`, the base class writes the brackets; jsonl has none.
+        # For no rows, `always_json` asks for []. With `lossless`, the base class writes that; jsonl has no `_last`.
         if self._settings.always_json and not (self._started or self._settings.lossless) and self._last:
             self._write("[]\n")
         super().finish()

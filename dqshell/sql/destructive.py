@@ -53,7 +53,7 @@ def ask_about(statement: Statement, session: Session, console: Console) -> None:
             question += sentence
     console.confirm(question)
     if console.will_ask:
-        session.foreign_keys.announced = reached
+        session.foreign_keys.announced = reached  # so that no notice names these tables again
 
 
 def _cascade(session: Session, table: StatementTarget) -> tuple[list[str], str]:
@@ -68,7 +68,7 @@ def _cascade(session: Session, table: StatementTarget) -> tuple[list[str], str]:
             return [], ""
         losing, changing = tables_reached(lambda sql: queries.run([sql])[0], table.name)
     except DatabaseError as error:
-        if not error.survives:
+        if not error.survives:  # the connection is lost
             raise
         return [], f". It was not checked whether foreign keys change other tables: {error.message}"
     effects = [

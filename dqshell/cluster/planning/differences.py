@@ -98,6 +98,11 @@ def _changes(then: Member | None, now: Member | None) -> Iterator[DifferenceKind
 
 
 def _changes_of_state(then: Member, now: Member) -> Iterator[DifferenceKind]:
+    """The changes of a member that has kept its id and its address.
+
+    A member `answers` if it is `online` or `cut_off`. Its `marker` tells who has drained it and when, so a different
+    marker means that it was drained anew.
+    """
     if now.role != then.role:
         yield DifferenceKind.ROLE
     if then.answers and not now.answers:
@@ -116,7 +121,8 @@ def _changes_of_state(then: Member, now: Member) -> Iterator[DifferenceKind]:
 def signs_of_another_cluster(then: Sequence[Member], now: Sequence[Member]) -> list[MemberDifference]:
     """The members that are gone, if this is not the same cluster; otherwise none.
 
-    Stand-bys and spares that were only removed do not count, because a script may remove many at once.
+    A member is gone if another id has its address, or if it was a voter and has left. Stand-bys and spares that were
+    only removed do not count, because a script may remove many at once.
     """
     found = [one for one in differences(then, now) if one.change in (DifferenceKind.LEFT, DifferenceKind.REPLACED)]
     gone = [one for one in found if one.was_voter or one.change is DifferenceKind.REPLACED]

@@ -38,7 +38,7 @@ class Nameable(Protocol):
     """What names are made of; see Node."""
 
     address: str
-    listed_as: str | None
+    listed_as: str | None  # its address in the list of members, if that differs
     id: int | None
 
 

@@ -108,7 +108,11 @@ class Member:
 
     @property
     def maintenance(self) -> str:
-        """A sentence about its drain marker. Only a rolling restart sets that again after the restart."""
+        """A sentence about its drain marker.
+
+        A node loses its marker when it restarts. But a rolling restart sets it again, so there it does not show whether
+        the node has restarted.
+        """
         assert self.marker is not None
         since = "is not back in service yet" if self.marker.is_rolling else "has not restarted since"
         return f"{self.address} was {self.marker}, and {since}"

@@ -67,10 +67,16 @@ def dump(call: Call, *words: str, leader: bool, output: str, unsafe: bool) -> Co
 
 
 def _with_databases(call: Call, advice: str) -> str:
+    """The advice, followed by the names of the known databases unless one is configured."""
     return advice if call.database else f"{advice}\n{call.which_databases()}"
 
 
 def _lacks_node(call: Call, words: Sequence[str]) -> bool:
+    """Whether the words of `dump` leave out the node.
+
+    A single word that is no address, as in `dump m2`, counts as a node only if a database is configured, and has
+    another name.
+    """
     if len(words) != 1:
         return not words
     return not is_node_address(words[0]) and (not call.database or words[0] == call.database)

@@ -56,7 +56,7 @@ def restore_file(call: Call, file: str, database: str, force: bool, dry_run: boo
         is_backup = _is_backup(source, file)
         members = MemberCheck(session, source, console.warning)
         if force:
-            members.reconcile()
+            members.reconcile()  # gives the file's copy the application's present members, or refuses
         _warn_of_kubernetes(console, session)
         plan = restore.plan(session, source, force, is_backup, console.progress)
         if save_first:
@@ -104,7 +104,7 @@ def restore_tables(
 
 
 def _is_backup(source: SqliteFile, file: str) -> bool:
-    """Whether to treat the file as one of our backups: it has a manifest, or it comes through a pipe.
+    """Whether to treat the file as one of our backups: it has a manifest, comes through a pipe, or is compressed.
 
     A pipe brings no manifest, and what `backup -` has written must come back as it was.
     """
@@ -117,7 +117,7 @@ def _announce(console: Console, plan: restore.Restore, replaced: str, dry_run: b
         console.warning(warning)
     for notice in plan.notices(will):
         console.caveat(notice)
-    if plan.in_batches and plan.replaces and not plan.no_swap:
+    if plan.in_batches and plan.replaces and not plan.no_swap:  # no_swap: the old content is dropped first
         console.notice(f"{replaced} {will} keep its old content until the end, and then lose all that programs wrote")
     for notice in plan.growth(will):
         console.notice(notice)
@@ -126,6 +126,10 @@ def _announce(console: Console, plan: restore.Restore, replaced: str, dry_run: b
 def _confirm(
     console: Console, session: Session, plan: restore.Restore, is_backup: bool, may_be_mistyped: bool = False
 ) -> None:
+    """Ask before content is replaced. If somebody can answer, also ask about lesser doubts.
+
+    These are a new database whose name may be mistyped, and `harmful` values: those on which a server may crash.
+    """
     # The values in a backup were in a cluster before; those of another file may be a new danger.
     is_doubtful = may_be_mistyped or (plan.contents.harmful and not is_backup)
     if plan.replaces or (is_doubtful and console.can_confirm):

@@ -59,7 +59,7 @@ def sessions(call: Call, named: str | None = None, *, expire: float | None, remo
     """
     where = _where_clause(expire, remove)
     if where:  # only removing is a change; listing is not
-        call.changes = "sessions"
+        call.changes = "sessions"  # so that read-only settings refuse it
     database = chosen_database(call, named, "sessions", "DATABASE", *typed_options(call, "expire", "remove"))
     console = call.console
     # This creates nothing, so a database without tables is no error, even with create = false.
@@ -149,7 +149,7 @@ def settle(call: Call) -> ExitCode:
                 problem = on_one_line(error.message)
                 worst = ExitCode.UNKNOWN  # the worst result: it may have been applied, or not
             else:
-                if fate is Fate.UNTOLD and not kept.has(doubt):
+                if fate is Fate.UNTOLD and not kept.has(doubt):  # UNTOLD: the row no longer tells
                     console.notice(f"settled by another program in the meantime: {describe(doubt)}")
                     continue
                 outcome = fate.value
@@ -171,7 +171,10 @@ def settle(call: Call) -> ExitCode:
 
 
 def _recorded_target(call: Call, doubt: Doubt, targets: dict[str, Target]) -> Target:
-    """Return the cluster of this transaction, reached as it was recorded. `targets` caches the results."""
+    """Return the cluster of this transaction, reached as it was recorded. `targets` caches the results.
+
+    `doubt.way` has the recorded settings. Under "left_out", it names those that were not recorded.
+    """
     key = repr((doubt.addresses, doubt.way))
     if key not in targets:
         given: dict[str, str] = {}

@@ -52,16 +52,23 @@ def resource_argument(required: bool) -> Callable[[Callable[..., object]], Calla
 
 @contextmanager
 def cluster_table(call: Call) -> Iterator[Kine]:
-    """The table of the running cluster. Raises Error."""
+    """The table of the running cluster. Raises Error.
+
+    `is_asked_for` lets the session open a configured database without first checking that it exists. Only the usual
+    name is trusted like that.
+    """
     database = call.database or DATABASE
     with call.session(database, is_asked_for=database == DATABASE) as session:
-        session.exactly_once = False  # its transactions would hold the lock, and our writes test their keys themselves
+        session.exactly_once = False  # it would hold the write lock, and our writes check their keys themselves
         yield Kine(session)
 
 
 @contextmanager
 def file_source(call: Call, path: str, past: HistoryLimits | None = None) -> Iterator[KineSource]:
-    """The table at a path, as of --at. See `open_source`."""
+    """The table at a path, as of --at. Its notices and warnings are shown.
+
+    With `past`, it also has the rows that Kubernetes' compaction has removed, within these limits (see `open_source`).
+    """
     console = call.console
     console.progress(f"reading {path}")
     database = call.values["database"] or call.environment.variables.get("DQSHELL_DATABASE") or DATABASE
@@ -89,7 +96,7 @@ def chosen_source(call: Call, past: HistoryLimits | None = None) -> Iterator[Kin
     try:
         with cluster_table(call) as kine:
             yield KineSource(kine, is_running=True)
-            check_reads(kine.session, call.console)
+            check_reads(kine.session, call.console)  # detects stale reads
     except NoLeader as error:
         advice = f"{error.advice} With --directory, it reads a node's data or a backup instead."
         raise error.amended(advice=advice.strip()) from None

@@ -23,7 +23,7 @@ from . import data, database, output, program, session  # noqa: F401  they decla
 # In the order of help.
 _GROUPS = ("Database", "Look", "Maintain", "Data", "Output", "Session", "Applications", "Program", "Also")
 
-# Settings of the session, and options for scripts. Only --wait is offered.
+# The options that a dot-command lacks: those for the connection and the output, apart from --wait.
 _LEFT_OUT = {option.name for option in options_of(together(connection_options, output_options))} - {"wait"}
 
 
@@ -55,6 +55,7 @@ class ClusterCommand(DotCommandSpec):
         return sorted(offered, key=lambda option: option.name == "yes")  # Tab must not begin with that one
 
     def run(self, shell: Shell, words: Sequence[str]) -> bool:
+        """Run the command. `.plan drain NODE` is run as `.drain --dry-run NODE`."""
         if self.name == "plan":
             name, rest = split(["plan", *words])
             if name != "plan":

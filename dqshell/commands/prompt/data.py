@@ -224,7 +224,11 @@ def destination(words: Sequence[str]) -> str:
 def send_results(
     shell: Shell, path: str, lasts: int | None = None, adds: bool = False, settings: Settings | None = None
 ) -> None:
-    """Close the present output, and open this one, or stdout for "". For the arguments, see OutputFile."""
+    """Close the present output, and open the file or |COMMAND in `path`, or stdout for "".
+
+    `lasts`: close it again after so many items of the input, which are statements and dot-commands. `adds`: append to
+    the file. `settings`: a format for this file alone.
+    """
     shell.console.send_to(None)
     if path:
         output = OutputFile(path, lasts, adds, settings)
@@ -286,7 +290,7 @@ def _changes(shell: Shell, flag: str) -> None:
     """Show how many rows each statement changed."""
     options = shell.options
     options.changes = on_off(flag)
-    if not (options.changes and options.is_behind):
+    if not (options.changes and options.is_behind):  # is_behind: our counts lack the changes of a batch
         return
     try:
         [(changed, total)] = shell.session.run("SELECT changes(), total_changes()").fetchall()

@@ -189,7 +189,10 @@ def _report(inspection: Inspection, reach: LogReach | None) -> Iterator[str]:
 
 
 def _damage_and_losses(inspection: Inspection) -> Iterator[str]:
-    """Yield the lines about damaged files, the entries that are lost, and how to save the rest."""
+    """Yield the lines about damaged files, the entries that are lost, and how to save the rest.
+
+    `choose` keeps only the advice that is to be followed next. If the logs have parted, it keeps none for the files.
+    """
     directory = inspection.directory
     by_file: dict[str, list[Diagnosis]] = {}
     for diagnosis in inspection.damage:
@@ -199,7 +202,7 @@ def _damage_and_losses(inspection: Inspection) -> Iterator[str]:
         Finding(first.finding.what, first.advice, inspection.place.shown, first.fact) for first, *_ in described
     ]
     if inspection.parting:
-        findings.append(Finding(str(inspection.parting), fact=Fact.CONFLICT))  # the comparison has its step
+        findings.append(Finding(str(inspection.parting), fact=Fact.CONFLICT))  # advised on in the comparison
     for (first, *more), chosen in zip(described, choose(findings), strict=False):
         yield ""
         yield from _describe_damage(first, len(more), chosen.step)
@@ -314,7 +317,11 @@ def _describe_differences(inspections: Sequence[Inspection], newest: Inspection)
 
 
 def _own_parts(inspections: Sequence[Inspection], newest: str) -> Iterator[str]:
-    """Yield what each directory has on its own. `newest`: how to call the one with the highest term."""
+    """Yield what each directory has on its own. `newest`: how to call the one with the highest term.
+
+    A directory has a `parting` if its log has parted from another at a recovery. It is `strange` if it has no member in
+    common with the newest one, and `alone` has the first and last entry that only it has.
+    """
     for inspection in inspections:
         shown = inspection.place.shown
         if inspection.parting:

@@ -78,7 +78,11 @@ class KubernetesGuard:
         self._has_warned_of_lock = False  # in this transaction
 
     def check(self, statement: Statement, session: Session, is_typed: bool, is_in_one_transaction: bool) -> bool:
-        """Warn of the dangers of a statement that may write. Returns whether the user was asked. Raises Error."""
+        """Warn of the dangers of a statement that may write. Returns whether the user was asked. Raises Error.
+
+        `is_typed`: it is not part of a script, so a warning is repeated. `is_in_one_transaction`: the script runs in
+        one transaction, which may not have begun yet.
+        """
         transaction = session.transaction
         if not transaction.is_open:
             self._has_warned_of_lock = False
@@ -117,10 +121,15 @@ class KubernetesGuard:
         return dangers
 
     def _ask_database(self, statement: Statement, session: Session) -> None:
+        """Record whether the database is Kubernetes'.
+
+        If the query fails, the statement is sent anyway, and meets the problem itself. But an error that the connection
+        does not survive is raised, unless it has only cut off our read.
+        """
         try:
             self._known = session, is_kubernetes(session)
         except Error as error:
-            if not (error.survives or isinstance(error, ReadCutOff)):  # otherwise, the statement finds out for itself
+            if not (error.survives or isinstance(error, ReadCutOff)):
                 raise error.amended(statement=statement.sql) from None
 
 

@@ -54,6 +54,15 @@ class ResumeTracker:
 
     later  the inputs of the command line that have not begun
     use    the command of the current item, if that was described; it need not be parsed again
+
+    `_first` is the N of --resume-from, or 1. The ledger and `shell.position` know items by their numbers:
+
+        ledger.number      the current item
+        ledger.began       the item that has begun the open transaction; 0 if there is none
+        position.began     the same, but the current item if there is none: a run can be resumed only at such an item
+        ledger.set_at      the last item that has only set something
+        ledger.changed_at  the last item that may have changed a database
+        ledger.rows_at     the last item whose statement returns rows
     """
 
     def __init__(self, shell: Shell, is_on: bool, skips_transactions: bool) -> None:
@@ -72,8 +81,8 @@ class ResumeTracker:
         self._withheld: dict[int, str] = {}  # numbers that a later run must refuse, each with the reason
         self._gone_past: dict[int, str] = {}  # numbers to withhold as soon as the input changes anything more
         self._has_failed = False
-        self._entered_at = 0  # the last item that is listed as running others
-        self._generators: dict[int, str] = {}  # the items that have run the SQL of an unknown command, and their places
+        self._entered_at = 0  # the last item that is known to run other items, as .read does
+        self._generators: dict[int, str] = {}  # the places of the items like `.read |COMMAND`, by number
 
     @property
     def is_in_file(self) -> bool:
@@ -117,7 +126,7 @@ class ResumeTracker:
         if place.number == self._first and not self._has_caught_up and not self._catch_up(item):
             return False
         if shell.position.began == place.number and place.number >= self._first:
-            ledger.needs.forget_uses()
+            ledger.needs.forget_uses()  # no run will be resumed before this item any more
             if ledger.output is not None or not self._point.is_blank:
                 self._point = _ResumePoint(ledger, shell.position.outputs)
         ledger.begin(place)
@@ -139,7 +148,7 @@ class ResumeTracker:
                 )
             return use.command.run(shell, use.words)
         if use is not None and use.command.name in _ERROR_SWITCHES and place.number in repeats:
-            return self._repeat(repeats.pop(place.number))  # a nested script that cannot be read is an error at once
+            return self._repeat(repeats.pop(place.number))  # now, because a .read among the skipped may fail
         return True
 
     def _begin_input(self, item: Item) -> bool:
@@ -175,7 +184,11 @@ class ResumeTracker:
             self._point.shell_command = self._point.shell_command or ledger.where()
 
     def went_on(self) -> None:
-        """The current item has failed because of the cluster, and the input goes on."""
+        """The current item has failed because of the cluster, and the input goes on.
+
+        To resume at this item or right after it would then repeat the later items. So these two numbers are withheld,
+        once a later item has changed something (see `end`).
+        """
         ledger = self._ledger
         if not self._is_on:
             return
@@ -216,7 +229,7 @@ class ResumeTracker:
             return self._refuse(reason)
         if not all(map(self._repeat, ledger.repeats.values())):
             return False
-        for name in ledger.computed.names:  # no earlier value may stand in for it
+        for name in ledger.computed.names:  # parameters whose values the skipped items have computed
             shell.parameters.unset(name)
         shell.session.counters.skipped(ledger.lost_counters)
         output = ledger.output
@@ -317,7 +330,11 @@ class _ResumePoint:
         return not (self._outputs or self.shell_command or self.imported or self.sent_twice)
 
     def written_twice(self) -> str:
-        """A file or command that would get results a second time; or ""."""
+        """A file or command that would get results a second time; or "".
+
+        An output that had results before this point (`_is_continued`) is appended to, so whatever it has got since
+        would be doubled. Any other file is written anew, so only a command can get its results twice.
+        """
         from ...sql.resuming.shell_lines import replaces_file
 
         for index, output in enumerate(self._outputs):
@@ -354,7 +371,10 @@ def _describe(shell: Shell, ledger: Ledger, item: Item, script: str) -> CommandU
 
 
 def _may_begin_rebuild(statement: Statement) -> bool:
-    """Whether the guard of foreign keys must know of it, to refuse a later DROP TABLE."""
+    """Whether the statement may begin the rebuild of a table: CREATE a new one, copy the rows, DROP the old one.
+
+    The session's guard of foreign keys must know of it even if it is skipped, to refuse a later DROP TABLE.
+    """
     if statement.verb == "CREATE":
         return True
     inserts = statement.verb in ("INSERT", "REPLACE")

@@ -104,9 +104,14 @@ class MergeStatement(InsertStatement):
         return samples
 
     def send(self, connection: Connection, statement: Statement, reply_timeout: Callable[[], Patience]) -> None:
+        """Send the rows in `_to_send`: by a plain INSERT as long as that works, and otherwise through the trigger.
+
+        They come in packs, each with the values for one statement. The value DEFAULT stands for a column that a row
+        leaves out.
+        """
         self._ambiguous = sorted(set(self._ambiguous).union(*(pack.lookalikes for pack in self._to_send)))
         if self._merge.may_try_insert and not self._ambiguous:
-            # That is faster as long as all rows are new. The trigger goes on with the first pack that has failed.
+            # A plain INSERT is faster while all rows are new. The trigger takes over at the first pack that fails.
             with suppress(IntegrityError, DataError):
                 super().send(connection, Statement(statement.sql.replace("INTO", "OR ABORT INTO", 1)), reply_timeout)
                 return
@@ -133,7 +138,10 @@ class MergeStatement(InsertStatement):
     def _send_literals(
         self, connection: Connection, sql: str, pack: Pack, reply_timeout: Callable[[], Patience]
     ) -> Result:
-        """Send values as literals. A second table takes them, or the server would compile the trigger for each pack."""
+        """Send a pack with its values written into the SQL, for a server that cannot take so many parameters.
+
+        They go into a second temporary table first, or the server would compile the trigger anew for each pack.
+        """
         name = self._incoming
         if not sql.startswith(f"INSERT INTO {name} "):
             return super()._send_literals(connection, sql, pack, reply_timeout)
@@ -155,6 +163,9 @@ class MergeStatement(InsertStatement):
             DELETE FROM {name}; DELETE FROM {_NOTES}"""
 
     def parts(self, statement: Statement) -> Sequence[tuple[str, int]]:
-        """An upsert that costs as much, because the next leader could not judge a trigger that it does not have."""
+        """The SQL by which retry_rule.py judges this work: an upsert that costs as much as the trigger.
+
+        The real statement cannot be judged on the next leader, which does not have the temporary trigger.
+        """
         update = f" ON CONFLICT DO UPDATE SET {self._assignments}" if self._assignments else ""
         return [(statement.sql + update, self.requests)]

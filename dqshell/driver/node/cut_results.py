@@ -65,6 +65,7 @@ class Cleanup:
 
     `is_deposed` tells whether another node leads, and `has_lock` whether the connection may hold the write lock.
     `goes_on_when_deposed`: the node does not stop queries when another takes over. `members` are for the advice.
+    Both functions default to `bool`, which returns False.
     """
 
     limits: Limits = field(default_factory=Limits)
@@ -73,9 +74,10 @@ class Cleanup:
     has_lock: Callable[[], bool] = bool
     goes_on_when_deposed: bool = False
     members: Sequence[ServerInfo] = ()
-    overdue: int = -1  # the number of a request whose result has already been skipped for the whole limit
+    overdue: int = -1  # the number of a request whose result has used up the time limit already (see background.py)
 
     def patience(self, silent: float) -> float:
+        """The seconds to wait for more data after so many `silent` ones. Raises NoAnswer to give the node up."""
         if silent > SILENCE or (silent > self.limits.step and self.is_deposed()):
             raise NoAnswer(f"no answer for {silent:.0f} s")
         return _MARKING_STEP_SECONDS
@@ -85,7 +87,11 @@ class Cleanup:
 
 
 class _Rest:
-    """The unread results of a closed connection, whose socket is still open. `failure`: why they cannot be read."""
+    """The unread results of a closed connection, whose socket is still open. `failure`: why they cannot be read.
+
+    The connection `is_streaming` once the first rows of a result have arrived, and more are to come. It `is_awaiting`
+    if somebody has asked for the next answer, and `has_sent_ahead` if it has sent further queries in advance.
+    """
 
     def __init__(self, cleanup: Cleanup, connection: Connection, failure: Error | None) -> None:
         self._cleanup = cleanup
@@ -126,14 +132,14 @@ class _Rest:
             if not has_thread:
                 self._close()
         if isinstance(postponed, Cancelled):
-            note()
+            note()  # the next check for an interrupt raises it
         elif postponed is not None:
             raise postponed
 
     def _clean_up(self) -> bool:
         """Discard the results, within the time limit. Returns whether a thread has taken that work over."""
         connection = self._connection
-        if is_constant(connection.query_sql) and not connection.has_sent_ahead:
+        if is_constant(connection.query_sql) and not connection.has_sent_ahead:  # like SELECT 1, which ends at once
             return False
         _log.debug("reading a result of %s to its end, because this server must not be cut off", connection.address)
         while not self._discard_some():
@@ -195,6 +201,7 @@ class _Rest:
     # In the background.
 
     def _start_thread(self) -> bool:
+        """Leave the work to a thread, if the user goes on at the prompt (`works_on`). Returns whether one has it."""
         if not self._listener.works_on or self._is_recalled.is_set():
             return False
         _in_background.add(self)
@@ -229,7 +236,7 @@ class _Rest:
                 _tell(self._listener.discarding, f"discarding a result of {node}: {size}, {self._spent:.0f} s")
 
     def _about_the_background(self, way_out: str) -> str:
-        if self._cleanup.goes_on_when_deposed and not self._is_flowing:  # that release also runs nothing else
+        if self._cleanup.goes_on_when_deposed and not self._is_flowing:  # such a node does only one thing at a time
             danger = "answers nothing meanwhile"
         elif self._has_lock:
             danger = "keeps the database locked"
@@ -280,6 +287,10 @@ class _Rest:
         _tell(self._listener.discarding, f"discarding rows: {progress}; a second Ctrl-C costs a node restart")
 
     def _after_failure(self, failure: Error) -> None:
+        """Warn if the query may stay open on the node, now that its result cannot be read.
+
+        A connection that `is_relayed` goes through a tunnel, so it may end although the node lives.
+        """
         connection = self._connection
         if failure.may_have_crashed and not connection.is_relayed:
             return  # the node has ended, and its queries with it

@@ -8,8 +8,9 @@ The buffer never shrinks, and no row starts after its first page. So one answer 
 connection safe; this is called "making room". We provoke a syntax error that quotes a long text, because an error
 message comes in one piece, and reads no data.
 
-A server does not tell the size of its pages, and the largest size costs several round trips. So that is assumed only
-for a result that is known to be wide. Most queries with `*` are narrow, and get the size of this machine's pages.
+A server does not tell the size of its memory pages, and making room for the largest size costs several round trips. So
+that is done only for a result that is known to be wide. Most queries with `*` are narrow, and get room for the size of
+this machine's pages.
 """
 
 from __future__ import annotations

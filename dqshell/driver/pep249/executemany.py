@@ -56,7 +56,8 @@ class ManyRows:
     Inside a transaction, an error leaves some rows behind, which the caller rolls back. Outside, rows are applied in
     batches, or one by one if it is no INSERT; an error leaves those before it, and says so.
 
-    `receive` is called before anything is sent, because the iterator of the rows may have left a result unread.
+    `receive` reads the rest of an open result. It is called before anything is sent, because the iterator of the rows
+    may have run a query on the same connection.
     """
 
     def __init__(self, session: Session, statement: Statement, receive: Callable[[], None]) -> None:
@@ -65,7 +66,7 @@ class ManyRows:
         self.statement = statement
         self._session = session
         self._receive = receive
-        self._is_part = False  # of a transaction
+        self._is_part = False  # whether the rows are part of a transaction that was begun before
         self._changed_singly = 0  # rows of the table that single statements changed
         self._bulk: Bulk | None = None
         self._width = 0  # values in a row
@@ -96,7 +97,7 @@ class ManyRows:
 
     def _load(self, rows: Iterable[Any]) -> None:
         """Apply the rows outside of a transaction, on whichever node leads."""
-        with self._session.load.running():
+        with self._session.load.running():  # a large load gets a warning, and pauses if its leader fails
             try:
                 self._run(rows, is_part=False)
             except Exception:
@@ -113,7 +114,7 @@ class ManyRows:
         if insert is None or insert.width > MAX_PARAMS:
             self._one_by_one(left)
             return
-        if is_part and self._session.transaction.lock is not Lock.WRITE:
+        if is_part and self._session.transaction.lock is not Lock.WRITE:  # get the lock before `_may_join` reads
             self._one_by_one(islice(left, 1))  # a transaction that reads first may be unable to write
         self._receive()
         self._width = insert.width
@@ -152,7 +153,11 @@ class ManyRows:
     # Rows stay in `_taken` until one more comes, because the last row of all must be sent alone (see `flush`).
 
     def _take_list(self, rows: Iterator[Any]) -> None:
-        """Convert the rows of a whole statement at a time, which is faster."""
+        """Convert the rows of a whole statement at a time, which is faster.
+
+        If that fails, `_take` converts the same rows one by one, so that those before the bad one are kept, and it
+        raises that row's error.
+        """
         while chunk := list(islice(rows, self._most)):
             self._send()
             try:

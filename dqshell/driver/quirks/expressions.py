@@ -69,12 +69,15 @@ class _Query:
 
 
 def as_expressions(sql: str, count: int) -> str:
-    """Rewrite the query `sql`, which has `count` columns, so that it returns expressions. See also `join_rows`."""
+    """Rewrite the query `sql`, which has `count` columns, so that it returns expressions.
+
+    A result can have only MAX_COLUMNS. Wider rows are sent in parts (see split_rows.py), which `join_rows` joins again.
+    """
     query = _Query(sql).as_sqlite_runs_it()
     if count > MAX_COLUMNS or (query.has("ORDER") and not query.has(*_COMPOUND_OPERATORS)):
         return _in_subquery(query.sql, count, has_limit=query.has("LIMIT"))
     begin = query.offset_of("SELECT", "VALUES") or 0  # after a WITH clause
-    # ORDER BY looks for its terms in the first part, and must not find them there. So that has no plain NULL.
+    # The new first part has +NULL, because an ORDER BY NULL of the query must not match one of its columns.
     return f"{sql[:begin]} SELECT {','.join(['+NULL'] * count)} WHERE 0 UNION ALL {sql[begin:]}"
 
 

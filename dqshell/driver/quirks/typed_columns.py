@@ -30,7 +30,7 @@ Ask = Callable[[str], Page]
 Column = tuple[str, str, bool]
 """The name of a typed column, its declared type in capitals, and whether it is generated."""
 
-_IS_STORED = "s.rootpage > 0"  # and not virtual
+_IS_STORED = "s.rootpage > 0"  # the table is not virtual
 
 
 def _columns_query(schema: str, condition: str = "1") -> str:
@@ -74,7 +74,7 @@ class TypedColumns:
         self.has_virtual_tables = self.has_side_effects = False
         self._columns: dict[str, set[str]] = {}  # folded names, by table
         self._tables_read: set[str] = set()  # by `read_tables`
-        self.wide = WideTables(schemas)  # they come with the views, which saves a request
+        self.wide = WideTables(schemas)  # the views, and the tables with very wide rows; one query finds both
 
     @property
     def are_none(self) -> bool:
@@ -114,7 +114,10 @@ class TypedColumns:
                 guarded.columns.append((str(column), str(kind), bool(is_generated)))
 
     def written_by(self, changes: Iterable[RowChange]) -> list[GuardedTable]:
-        """The guarded tables in which one of these changes may put a new value into a typed column."""
+        """The guarded tables in which one of these changes may put a new value into a typed column.
+
+        A change without a `column`, such as an INSERT, may write all columns.
+        """
         tables = set()
         for change in changes:
             table = self.guarded.get(change.table)

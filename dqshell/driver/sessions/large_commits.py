@@ -166,7 +166,11 @@ class LargeCommits:
             raise
 
     def begin_without_lock(self, connection: Connection, begin: str, limit: ReplyTimeout) -> Result:
-        """Send a plain BEGIN or a SAVEPOINT. The first check precedes it, or the transaction would get a snapshot."""
+        """Send a plain BEGIN or a SAVEPOINT.
+
+        The first check precedes it, because inside the transaction it would take SQLite's read snapshot too early.
+        `foresee` sends both requests at once, and each `exec` then only reads its answer.
+        """
         check = self._first_check()
         connection.foresee((ExecSql(0, check, ()), 0), (ExecSql(0, begin, ()), 0))
         requests, self._bytes_before = connection.requests, connection.bytes_sent
@@ -176,7 +180,7 @@ class LargeCommits:
             if connection.closed:
                 raise
             self._take_numbers(error)
-        if connection.requests != requests:  # it was repeated after a checkpoint, and the answer to `begin` is gone
+        if connection.requests != requests:  # a checkpoint made `exec` resend the check, and skip the answer to `begin`
             with suppress(ProgrammingError):
                 connection.exec(ROLLBACK, reply_timeout=limit)
         return connection.exec(begin, reply_timeout=limit)
@@ -256,7 +260,11 @@ class LargeCommits:
         return send()
 
     def _send(self, connection: Connection, send: Callable[[], _T]) -> _T:
-        """Send a large commit."""
+        """Send a large commit, and mark the node or warn if it fails.
+
+        If it has no answer, `settled` decides later. A connection that `is_relayed` goes through a tunnel, so its end
+        does not show a crash.
+        """
         node = connection.address
         _log.debug("the commit may be large")
         try:
@@ -268,7 +276,7 @@ class LargeCommits:
             self._mark(node)
             raise
         except OutcomeUnknown as error:
-            if connection.is_relayed or not error.may_have_crashed:  # a node that has ended keeps nothing
+            if connection.is_relayed or not error.may_have_crashed:  # a node that has crashed keeps nothing
                 self._unanswered = node, error
             raise
         except (TimedOut, KeyboardInterrupt, SystemExit):
@@ -278,7 +286,10 @@ class LargeCommits:
     # After a failure.
 
     def settled(self, outcome: Outcome) -> None:
-        """No more will be found out about the last commit. If the cluster has applied it, its node may keep it, too."""
+        """No more will be found out about the last commit: mark its node or warn, if it was large and had no answer.
+
+        If the cluster has applied the commit, it does no harm that the node keeps it.
+        """
         unanswered, self._unanswered = self._unanswered, None
         if unanswered is None or outcome is Outcome.APPLIED:
             return

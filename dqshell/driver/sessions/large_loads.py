@@ -110,6 +110,7 @@ class Load:
             self._link.listener.warning(warning)
 
     def connected(self) -> None:
+        """Call this for each new connection, whose count of bytes begins at 0."""
         self._bytes_sent = 0
 
     def lost(self, error: DatabaseError, was_idle: bool) -> None:

@@ -1,7 +1,8 @@
 """Estimate how much others write while a transaction of ours holds a snapshot.
 
 From dqlite 1.18.2 on, a node crashes if about 8,000 pages are written while a transaction keeps reading an older state
-(see releases.DIES_OF_READERS). idle_timeout.py ends our transaction before that, and asks here how near the danger is.
+(see releases.DIES_OF_READERS). That state is the transaction's snapshot, in SQLite's sense and not in Raft's.
+idle_timeout.py ends our transaction before the crash, and asks here how near the danger is.
 
 No request shows how many pages were written. So a second connection polls the size of the database, and whether anybody
 has committed since the last poll (or "look"). Growth by 7,000 pages counts as writing "much". Growth by 4,000 pages, or
@@ -76,7 +77,11 @@ class OtherWriters:
         _watches.add(self, _Place(node, link.database, ids, repr(link.network.via.routes)), link.network)
 
     def see(self, now: float, version: int, pages: int) -> None:
-        """Take note of a poll that began at the time `now`."""
+        """Take note of a poll that began at the time `now`, and found this PRAGMA data_version and so many `pages`.
+
+        The version changes with each commit of others. Each poll that finds a commit is assumed to stand for a rewrite
+        of all pages.
+        """
         then, old_version, old_pages = self._last_look or (now, version, pages)
         self._last_look = now, version, pages
         if version == old_version:

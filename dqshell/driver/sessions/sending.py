@@ -85,6 +85,16 @@ class Sender:
     was_sent_ahead  the statement is a query that was sent along with another, so the next attempt only reads
     unread_rows     the result of a query that has succeeded, if not all of its rows have arrived yet
     kept_rows       how many rows it had changed when it failed, if our COMMIT may have overwritten that count since
+
+    These parts of the session's `state` steer it:
+
+        link.is_bare           the connection has no open database yet, because that would create it (creation.py)
+        link.kind.may(FLAW)    the server may run a release with this flaw
+        commits.are_dangerous  the node may keep a commit that the cluster has lost (large_commits.py)
+        declared               works around the columns whose declared types crash servers, and knows the schema
+        unsafe                 the user allows statements that are known to crash servers
+
+    A statement `lasts` if it may change something that outlives the connection, unlike CREATE TEMP TABLE.
     """
 
     def __init__(
@@ -200,7 +210,7 @@ class Sender:
         if self._behind and needs_cleanup(state.link.kind):
             self._behind = safe_to_send_ahead(self._behind, state.transaction.is_open)
         with Unsent(connection):
-            self._keeper.idle.resume(connection, self.statement)
+            self._keeper.idle.resume(connection, self.statement)  # a reader that was idle takes its snapshot again
             try:
                 self._refuse_harm(connection)
                 return self._prepare_database(connection, params)
@@ -209,7 +219,10 @@ class Sender:
                 raise
 
     def _check_lost_leader(self, error: DatabaseError, connection: Connection) -> None:
-        """If a leader has died during the preparations, raise NotSent, which is retried. But not for a second one."""
+        """Raise NotSent, which is retried, if the leader has died during our own requests before the statement.
+
+        These are "routine": no node is known to die of them. But if a second leader dies, too, its error is raised.
+        """
         if isinstance(error, ConnectionLost) and not may_ask_another(error):
             error = suspected("a request that prepares the statement", error, is_routine=True)
         if isinstance(error, NotSent) or not died_in_routine(error):
@@ -255,10 +268,14 @@ class Sender:
     # What goes around the statement.
 
     def _send_wrapped(self, connection: Connection, params: Params | BulkWork) -> Result:
+        """Send the statement, in a transaction of its own or with a commit token if it needs that.
+
+        `commits_apart`: the COMMIT needs a request of its own (see `_commit`).
+        """
         state, statement = self._state, self.statement
         transaction = state.transaction
         would_commit = self._would_commit = transaction.would_commit(statement)
-        # What cannot commit may arrive late. The end of the connection then follows it, and releases the lock.
+        # A commit must not arrive late. Within a transaction, other requests may: our close follows them.
         connection.discard_at_end(would_commit or not transaction.is_open)
         if transaction.is_open and statement.changes_rows:
             return self._send(connection, params, Phase.HARMLESS)

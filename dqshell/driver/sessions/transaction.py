@@ -104,7 +104,7 @@ class Lock(IntEnum):
     """The most that the connection holds on the server."""
 
     NONE = 0
-    SNAPSHOT = 1
+    SNAPSHOT = 1  # SQLite's read snapshot: the state of the database that the transaction sees
     # A write was sent. But it takes no lock if it fails early, has nothing to do, or changes a temporary table.
     PERHAPS_WRITE = 2
     WRITE = 3
@@ -349,5 +349,9 @@ class Transaction:
 
 
 def _ends_with_rollback(statement: Statement) -> bool:
-    """Whether a rollback undoes what this statement does to its connection. Nearly all settings outlast one."""
+    """Whether a rollback undoes what this statement does to its connection.
+
+    A statement `is_local` if it sets or creates something for this connection only. A rollback undoes a temporary
+    table, but of the settings only defer_foreign_keys.
+    """
     return statement.is_local and (statement.pragma is None or statement.pragma[0] == "defer_foreign_keys")

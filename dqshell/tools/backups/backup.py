@@ -149,7 +149,8 @@ def back_up(
 ) -> Manifest:
     """Copy the node's database to the file `path`, and its description to PATH.json. Closes the connection.
 
-    At the end, both files exist, or neither; but see `check_copy`. `leader_of`: see `dump`.
+    At the end, both files exist, or neither; but see `check_copy`. `leader_of`: the cluster that the node must lead
+    when the copy begins, so that the copy has everything that was committed before.
     Raises Refused if a file exists, NotLeader, Error if the copy is damaged, and otherwise as `fetch` does.
     """
     _log.debug("backing up %s from %s (%s)", database, connection.address, role)
@@ -165,7 +166,7 @@ def back_up(
                 close(wal)
             connection.close()  # only then does the node free its own copy
             _merge_wal(main.partial, progress)
-            # A SELECT with a wrong database name leaves an empty file.
+            # The schema's version is 0 in a database that was only opened, as by a SELECT with a wrong name.
             if not any(os.pread(main.file.fileno(), 4, SCHEMA_VERSION_OFFSET)):
                 raise no_database(connection, database)
         finally:
@@ -263,7 +264,7 @@ def extract(
         progress(f"reading {place.shown}")
         with explained("copy", place.shown):
             if isinstance(place.files, PackedFolder):
-                place.files.check_base()
+                place.files.check_base()  # an archive needs a snapshot after its last gap
             with stable_files(place.files) as (files, why_running):
                 directory = read_directory(files, pages)
             directory.files = place.files  # those of `stable_files` are closed now

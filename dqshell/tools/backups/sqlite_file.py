@@ -68,7 +68,8 @@ class SqliteFile:
         settings   PRAGMAs that belong to the database, with their values
         unchecked  notices about what this machine's SQLite could not check
 
-    `piped_from`: the name of a pipe or a compressed file, if `path` is only a copy of what came out of it.
+    `piped_from`: the name of a pipe or a compressed file, if `path` is only a copy of what came out of it. In both
+    cases, the file `is_piped`.
 
     It is read as of one moment, and never written. Use it as a context manager. Raises Error.
     """

@@ -56,11 +56,14 @@ def is_incomplete(tables: Collection[str]) -> bool:
 
 
 def describe(query: Query, tables: Collection[str], database: str) -> str:
-    """What an operator must know about an unfinished restore; "" if there is none. Raises what `query` raises."""
+    """What an operator must know about an unfinished restore; "" if there is none. Raises what `query` raises.
+
+    The row of UNFINISHED has the file that is restored, and the one in which the old content was saved.
+    """
     notes = sorted(name for name in tables if is_marker(name) or name == UNFINISHED)
     if not notes:
         return ""
-    # UNFINISHED sorts last. dqshell 0.2.0 gave it only its first column.
+    # UNFINISHED sorts after the markers, so it is read if it exists. dqshell 0.2.0 gave it only its first column.
     file, *rest = next(iter(query(f"SELECT * FROM {notes[-1]}", [])), ["FILE"])
     text = f"{database} has an unfinished restore, which is still running or has stopped"
     if not is_incomplete(tables):

@@ -79,7 +79,11 @@ class Sieve:
         self._is_stored = not _NOT_STORED.search(self._text)
 
     def sift(self, rows: RowChanges, touched: TouchedRows, after: Read) -> list[Change] | None:
-        """Return the TIMES in the rows of a transaction, or None if these rows must be decoded."""
+        """Return the TIMES in the rows of a transaction, or None if these rows must be decoded.
+
+        The bytes are enough only if the transaction has left the schema alone (`old` is `new`), the earlier content of
+        each page is known, and so is its table. `after` reads a page as it is after the transaction.
+        """
         is_plain = touched.old is touched.new and not touched.unknown and not touched.has_unknown_table
         if not (is_plain and self._is_stored and rows.is_utf_8):
             return None
@@ -91,7 +95,7 @@ class Sieve:
                 new = self._sift_side(table, touched.after.get(name), unchanged, after)
                 old = self._sift_side(table, touched.before.get(name), unchanged, rows.pages.read)
                 count += len(old) + len(new)
-                if table.is_rowid or not table.keys:
+                if table.is_rowid or not table.keys:  # the rowid is the row's key, also if there is no primary key
                     changes += [Change(name, TIMES, None, old.get(key), new[key]) for key in sorted(new) if new[key]]
                 elif any(time_of(value) for times in new.values() for value in times.values()):
                     return None  # only the decoded keys tell the order of the rows, and which old one is which new one
@@ -115,7 +119,7 @@ class Sieve:
         # A value that the record lacks comes from the table's definition: a default, or a generated column.
         if layout.columns != len(table.columns) or table.has_generated or layout.size != len(record):
             raise _MustDecode
-        if self._is_in(record) or time_of(cell.rowid):
+        if self._is_in(record) or time_of(cell.rowid):  # a rowid that may be a time is not in `layout.times`
             raise _MustDecode
         if self._is_numeric:
             numbers = [cell.rowid or 0, *(_value(record, field) for field in layout.numbers)]

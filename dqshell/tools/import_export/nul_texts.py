@@ -60,7 +60,7 @@ class WholeTexts:
         self._reader = reader
         self.names = names  # of the query's columns; without them, no NUL is looked for
         self._query = Subquery(sql, len(names))
-        self._places = self._query.columns
+        self._places = self._query.columns  # the names by which an outer query refers to these columns
         self._encoding = "utf-8"  # of the database, and so of a text that arrives as hex digits
         self._conditions = conditions or [Conditions()] * len(names)
         self.found = self._find()  # for each column
@@ -87,8 +87,8 @@ class WholeTexts:
         any_flag = joined(" OR ", tests)
         reader = self._reader
         if isinstance(reader, Session) and reader.kind.may(RUNS_ALONE) and not needs_cleanup(reader.kind):
-            # These older servers serve nobody else until a query has filled a message. A sample of the other rows
-            # fills one for about each 4,000 rows, or fewer. For newer servers, a long result is the greater risk.
+            # These older servers serve nobody else until a query has filled a message. Every 16th row is added, so
+            # that one is full after about 4,000 rows. On newer servers, a long result is the greater risk.
             return f"{self._query.select(flags)} WHERE {any_flag} OR random() % 16 = 0"
         return f"{self._query.select(f'DISTINCT {flags}')} WHERE {any_flag}"
 

@@ -75,7 +75,11 @@ class KineSource:
     removals: dict[int, Removal] = field(default_factory=dict)  # of the revisions that only the log has
 
     def complete_after(self) -> int:
-        """The revision after which no row is missing. Raises Error."""
+        """The revision after which no row is missing. Raises Error.
+
+        That is the `mark` up to which compaction has removed rows, or an earlier revision if the log has brought them
+        back.
+        """
         return min(self.kine.mark(), min(self.entries, default=2**63) - 1)
 
 
@@ -149,7 +153,10 @@ def _from_log(stack: ExitStack, path: str, database: str, at: str | None, limits
 
 
 def _parts_to_read(places: Sequence[DataPlace], at: str | None, limits: HistoryLimits | None) -> Sequence[DataPlace]:
-    """Return the same places, but of archives only the part that must be read."""
+    """Return the same places, but of archives only the part that must be read.
+
+    `during` takes the ends of that part as texts: an entry, or "@" and the seconds since 1970.
+    """
     first = last = at
     if at is not None and not at.isdecimal():
         first = f"@{max(moment(at) - _TIME_MARGIN_SECONDS, 0):.0f}"
@@ -220,11 +227,11 @@ def _blob(value: object) -> bytes:
 
 def _add_compacted(source: KineSource, connection: sqlite3.Connection, log: Log, database: str, last: int) -> None:
     """Put each row that the log has written or removed back into a copy of the table, and note it in `source`."""
-    revision = 2**63  # higher ones are from before a restore of the whole table
+    revision = 2**63  # the highest one that was given out; higher ones are from before a restore of the table
     if connection.execute("SELECT 1 FROM sqlite_master WHERE name = 'sqlite_sequence'").fetchall():
         [(revision,)] = connection.execute("SELECT ifnull(max(seq), 0) FROM sqlite_sequence WHERE name = 'kine'")
     connection.execute("BEGIN")
-    connection.execute("DROP INDEX IF EXISTS kine_name_prev_revision_uindex")  # only true of rows that coexist
+    connection.execute("DROP INDEX IF EXISTS kine_name_prev_revision_uindex")  # the old rows may violate it
     parameters = ", ".join(f":{column}" for column in COLUMNS)
     insert = f"INSERT OR IGNORE INTO kine({', '.join(COLUMNS)}) VALUES ({parameters})"
     for step in history(log, log.first, last, database):
@@ -243,7 +250,7 @@ def _add_compacted(source: KineSource, connection: sqlite3.Connection, log: Log,
 
 
 def _advanced_mark(changes: Sequence[Change]) -> int:
-    """The revision up to which a transaction has compacted the table; 0 if it was no compaction."""
+    """The revision up to which a transaction has compacted the table, from the row MARK_KEY; 0 if it has not."""
     for change in changes:
         if change.after and change.after.get("name") == MARK_KEY and is_kine(change.table, change.after):
             old, new = (change.before or {}).get("prev_revision", 0), change.after["prev_revision"]

@@ -46,7 +46,7 @@ def _keys_of(path: str) -> str:
 _ROWS = """SELECT id, name, created, deleted, prev_revision, lease,
     CAST(ifnull(value, '') AS BLOB), CAST(ifnull(old_value, '') AS BLOB) FROM kine WHERE id IN ({}) ORDER BY id DESC"""
 
-# The following queries select ids for _ROWS. A + decides between the index and the order of the table.
+# The following queries select ids for _ROWS. A + before a column keeps SQLite from searching by that column.
 _LATEST = "SELECT max(id) FROM kine WHERE name = ?"
 _NEIGHBOURS = """SELECT max(id) FROM kine WHERE name = ?1 AND id < ?2
     UNION ALL SELECT min(id) FROM kine WHERE name = ?1 AND id > ?2"""
@@ -136,7 +136,10 @@ def _stalled(program: str, waiting: list[Row], waited: float, application: Appli
 
 
 def _stopped(query: Query, manager: Row, newest: Row, answer: Row | None) -> Cause | None:
-    """Report a controller manager whose last renewal is long before that of the `newest` lease."""
+    """Report a controller manager whose last renewal is long before that of the `newest` lease.
+
+    `answer` is the newest row in which a controller has written a workload's status.
+    """
     renewed, now = _renewed(manager), _renewed(newest)
     if renewed is None or now is None or now - renewed < _MAX_REACTION_SECONDS:
         return None
@@ -257,8 +260,8 @@ def _waited(query: Query, change: Row, lease: Row) -> float:
 def _written_by(query: Query, row: Row, lease: Row, own: float | None) -> float | None:
     """The latest time at which a row can have been written: that of the lease's next renewal, or None without one.
 
-    `own` is the time that the object claims. That of a restored object is far too early, so it counts only if
-    compaction has removed the renewals before the row.
+    `own` is the time that the object itself claims, which is far too early if it was restored. So it counts only if
+    compaction has removed the lease's renewals before the row, and then the earlier of both times is returned.
     """
     neighbours = _rows(query, _NEIGHBOURS, lease.name, row.id)
     times = [_renewed(one) for one in neighbours if one.id > row.id]

@@ -81,7 +81,14 @@ class Diagnosis:
 class Diagnostician:
     """Explains the damage to one directory, whose files it reads again. Its methods raise OSError.
 
-    `_is_needed` says that the other voters are too few to elect a leader without this node.
+    `_is_needed` says that the other voters are too few to elect a leader without this node. FileFinding lists the kinds
+    of findings. Of the `directory`, these facts decide:
+
+        last.index     the last entry that can be read
+        end            the last entry that exists, even if damage makes it unreadable
+        has_all_pages  its snapshot is sound, or it needs none
+        is_whole       the log begins with the first entry, so no snapshot is needed
+        dropped        the transactions that the log lacks because their files are damaged
     """
 
     def __init__(
@@ -133,7 +140,7 @@ class Diagnostician:
         condition = ""
         has_own_recovery = self._directory.path and self._application.recover_command(self._directory.path)
         if self._directory.has_all_pages and self._directory.members and not has_own_recovery:
-            if len(self._directory.members) > 1:  # the machines of the others may print the same
+            if len(self._directory.members) > 1:  # inspect may advise a recovery on the other machines, too
                 condition = (
                     " If other nodes still have data, recover only once, on one machine: add copies of their "
                     "directories, and their addresses, to the command below."
@@ -191,7 +198,7 @@ class Diagnostician:
 
     def _diagnose(self, finding: FileFinding) -> Diagnosis:
         """Explain one finding, as if it were the only damage."""
-        if finding.proper_name:
+        if finding.proper_name:  # the name under which a node would read the file
             return self._diagnose_renamed(finding)
         if finding.kind in (WRONG_PAGES, "unfit", "misnumbered"):
             if self.start.fails_at:
@@ -235,6 +242,7 @@ class Diagnostician:
         return Diagnosis(finding, self._prediction, advice, moves=[finding.file])
 
     def _diagnose_metadata(self, finding: FileFinding) -> Diagnosis:
+        """Explain damage to a file with the term and the vote. One that is "behind" is older than the log."""
         directory = self._directory
         # There are two such files, and the node needs only one that knows the term of its last entry.
         knows_term = directory.metadata is not None and directory.metadata.term >= directory.last.term
@@ -253,7 +261,7 @@ class Diagnostician:
         file = finding.file.removesuffix(META)
         if not directory.has_all_pages:
             return self._give_up(finding)
-        if finding.kind == "missing":
+        if finding.kind == "missing":  # one of the two files of the snapshot is not there
             if self._is_needed:
                 return self._give_up(finding)
             means = f"{self._prediction} Perhaps it was receiving the snapshot."
@@ -270,6 +278,7 @@ class Diagnostician:
         return Diagnosis(finding, means, f"Move {file} and {file}{META} away.", moves=[file, file + META])
 
     def _diagnose_deleted(self, finding: FileFinding) -> Diagnosis:
+        """Explain a snapshot that contains a deleted database. It has the same remedy as a damaged snapshot."""
         means = "The node does not start with any release. dqlite before 1.18.3 cannot delete a database."
         as_damaged = self._diagnose_snapshot(finding)
         if as_damaged.is_loss:

@@ -43,6 +43,7 @@ def directory_of_application(view: View) -> str:
 
 
 def names_its_node(directory: str) -> bool:
+    """Whether the directory has a file with its node's id and address."""
     return any(os.path.exists(os.path.join(directory, name)) for name in (INFO, "server-info"))
 
 
@@ -51,6 +52,7 @@ def owner_at(directory: str) -> Owner:
 
 
 def why_left_behind_at(directory: str, members: Collection[ServerInfo]) -> str:
+    """Why the directory's node gets no changes, as a spare or a removed member does; "" if nothing shows that."""
     from .spares import why_left_behind  # it reads the log, and only an outage needs it
 
     return why_left_behind(Folder(directory), owner_at(directory), members)

@@ -97,7 +97,7 @@ def put_back(directory: str) -> None:
     """Restore a directory's name if a process was killed while it exchanged names step by step. Raises Error."""
     directory = os.path.realpath(directory)
     for path in _directories_beside(directory, BEFORE, ASIDE)[:1]:
-        # The first of the three steps is taken back. After the second one, the third is taken.
+        # See _exchange_in_steps: if DIR is missing, take its first rename back; otherwise do its third.
         name = path.removesuffix(ASIDE) if os.path.lexists(directory) else directory
         if not os.path.lexists(name):
             _log.info("an earlier run was interrupted; renaming %s to %s", path, name)
@@ -161,7 +161,7 @@ def undo(directory: str, before: str, restore_others: Callable[[], None] = lambd
                 _create_marker(directory, marker)
                 exchange(directory, before)
             restore_others()
-            os.rename(before, undone)  # from here on, another undo would take the recovery before this one back
+            os.rename(before, undone)  # ends this undo: another one would now undo the previous recovery
             sync_directory(os.path.dirname(directory))
         except (OSError, Cancelled) as cause:
             error = cannot("rename", before, cause) if isinstance(cause, OSError) else Interrupted("interrupted")

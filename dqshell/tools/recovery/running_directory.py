@@ -45,6 +45,11 @@ def running_directory(view: View, address: str, servers: str, given: str = "") -
 
 
 def _candidates(view: View, node: Node, servers: str, given: str) -> Iterator[str]:
+    """Yield the directories that may be the node's, the surest first.
+
+    Those of the process at its address come first. The known paths follow, unless one is only a copy
+    (`runs_elsewhere`).
+    """
     of_application = directory_of_application(view)
     if process := _process_at(node.address):
         in_use = _directories_in_use(process)

@@ -122,7 +122,7 @@ def check(
     """
     checker = _Checker("quick_check" if is_quick else "integrity_check", progress)
     try:
-        if knows_all_syntax(written_by):
+        if knows_all_syntax(written_by):  # then a definition that it cannot read is damage
             load_schema(connection)
         checker.check(connection)
     except sqlite3.Error as error:
@@ -153,6 +153,10 @@ class _Checker:
         self._simplified: set[str] = set()  # the names of tables and indexes in the copy
 
     def check(self, connection: sqlite3.Connection) -> None:
+        """Check the database itself if this SQLite can, and otherwise a copy with simplified definitions.
+
+        `unknown` has the objects whose definitions this SQLite cannot read. Those with a `root` have pages.
+        """
         connection.set_progress_handler(self._must_stop, _STEPS_PER_INTERRUPT_CHECK)
         unknown = skip_unknown(connection)
         # SQLite would complain that nothing uses the pages of a table or index that it has skipped.
@@ -164,14 +168,14 @@ class _Checker:
                 copy.set_progress_handler(self._must_stop, _STEPS_PER_INTERRUPT_CHECK)
                 unknown = skip_unknown(copy)  # this connection has not met them yet
                 self._check_copy(copy, unknown)
-            if not unknown and not self.result.unchecked:  # the copy has passed as it is, but without these
+            if not unknown and not self.result.unchecked:  # the copy differs only in ignoring CHECKs
                 self.result.unchecked.append(f"{THIS_SQLITE} cannot compute the CHECK constraints")
         if unknown:
             self.result.unchecked.insert(0, cannot_read(unknown))
 
     def _must_stop(self) -> bool:
         self._progress("checking it")
-        return forget()
+        return forget()  # whether the user has interrupted
 
     def _check_copy(self, copy: sqlite3.Connection, unknown: Sequence[SchemaObject]) -> None:
         """Simplify more and more definitions, until the check runs to its end."""
@@ -226,11 +230,11 @@ class _Computed:
         self._columns = {f"{table}.{column}": table for table, column in connection.execute(_VIRTUAL_COLUMNS)}
 
     def indexes(self) -> list[SchemaObject]:
-        """The indexes among them that have their own definition."""
+        """The computed indexes that come from a CREATE INDEX, and are not simplified yet."""
         return [item for item in self._not_simplified() if item.name in self._indexes and item.sql]
 
     def tables(self) -> list[SchemaObject]:
-        """The tables whose own definition has such a part."""
+        """The tables, not simplified yet, that are virtual, or have a virtual column or a computed key."""
         own_indexes = {index.name for index in self.indexes()} | self._simplified
         names = {table for index, table in self._indexes.items() if index not in own_indexes}
         names.update(self._columns.values())
@@ -240,7 +244,12 @@ class _Computed:
         return [item for item in self._objects.values() if item.name not in self._simplified]
 
     def explains(self, complaint: str) -> bool:
-        """Whether a complaint of SQLite may come from one of these parts. If so, that part is noted."""
+        """Whether a complaint of SQLite may come from a computed part, and so is no sign of damage.
+
+        If so, that part is added to `differing`, unless it was simplified. `kind` is the group of _COMPLAINT that
+        matches. For example, "row 5 missing from index i" is explained if i is on lower(name), but not if it is on the
+        plain column.
+        """
         match = re.fullmatch(_COMPLAINT, complaint)
         if not match:
             return False

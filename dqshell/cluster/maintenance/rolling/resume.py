@@ -73,7 +73,7 @@ def resume(
         listener.notice(f"starting over: the rolling restart that stopped {ago(age)} {obstacle}")
     state.leader = earlier.leader
     state.former_leaders = earlier.former_leaders
-    # A former leader on 1.18.2 cannot take part in a new check, so its results are kept, however old they are.
+    # `heard` has the results of quorum checks. A former leader on 1.18.2 cannot repeat one, so its result stays.
     state.heard = {
         one: heard
         for one, heard in earlier.heard.items()
@@ -131,6 +131,11 @@ def _resume_turn(
     listener: Listener,
     behind: Collection[str],
 ) -> Turn | None:
+    """The interrupted turn as the new run takes it up; None if it is dropped. Raises Refused.
+
+    `goes_on`: the new run resumes the earlier one. The phase DRAINING means that the command is run, perhaps again. In
+    a later phase, the run only waits for the node, and that `counts` as its restart only if the run goes on.
+    """
     node = next((one for one in members if one.address == turn.address), None)
     if node is None:
         listener.notice(f"{turn.address}, whose turn it was, is no longer a member")
@@ -161,6 +166,10 @@ def _resume_turn(
 
 
 def _must_run_again(turn: Turn, node: Member, members: Members, options: RollingOptions, goes_on: bool) -> bool:
+    """Whether to repeat a command that may have run, as in the table above. It may ask the user.
+
+    The command is never repeated while its process still runs. An early undrain is one before the node has restarted.
+    """
     command = options.command
     if running_pid(turn.process) is not None:
         return False

@@ -72,14 +72,14 @@ class RunState:
     named           the nodes that the user has named; empty for all
     command         the command with which the first node was restarted; None if that is unknown
     has_ready       the run has a command that checks each node
-    words           see RollingOptions; None if they are unknown
+    words           the command-line options that a run needs to continue this one; None if they are unknown
     has_agent       the commands could use an ssh agent
     order           the nodes that are left, in their order
     restarted       the nodes that are done, in their order
     turn            the node that is being drained, restarted or undrained; None between two nodes
     leader          the node that was last seen to lead
-    heard           what the quorum checks have shown (see QuorumCheckResult)
-    former_leaders  see Policy
+    heard           for each node that has led in a quorum check, the voters that named it as their leader
+    former_leaders  the nodes on dqlite 1.18.2 from which the run has taken the leadership
     is_given_up     the user has undrained the node at which it stopped
     updated         when it was saved, in seconds since 1970
     """
@@ -219,15 +219,15 @@ def why_start_over(earlier: RunState, named: list[str], members: Sequence[Member
         return "was for other nodes"
     if earlier.is_given_up:
         return "was given up"
-    # The `undrain` of earlier versions leaves only this note.
+    # The `undrain` of earlier versions does not set `is_given_up`, but its time is recorded (see drain_records.py).
     in_turn = [one for one in members if earlier.turn is not None and one.address == earlier.turn.address]
-    if any((early_undrain(one, members) or 0.0) > earlier.updated + 1 for one in in_turn):
+    if any((early_undrain(one, members) or 0.0) > earlier.updated + 1 for one in in_turn):  # `updated` is rounded down
         return "was given up"
     return ""
 
 
 def _folder(members: Sequence[Member]) -> Path:
-    """That of an unfinished run, even if members were added or removed since; otherwise one for these members."""
+    """The folder of an unfinished run on this cluster, even if its members have changed; otherwise a new name."""
     base = Path(directories.state(), "rolling")
     with suppress(OSError):
         for name in directories.names(base):

@@ -122,7 +122,11 @@ class Doubts:
                 return fate
 
     def look_back(self, connection: Connection, present: Doubt | None) -> None:
-        """Settle all other doubts, except the `present` one, if that is possible immediately."""
+        """Settle the remembered doubts, except the `present` one, as far as that is possible immediately.
+
+        The fate UNTOLD means that the token's row no longer tells the outcome: it was removed, or its session has gone
+        on.
+        """
         if not self._has_looked:
             self._has_looked = True
             self._read_journal()
@@ -186,11 +190,13 @@ def settle_later(
     listener: Listener,
     are_named: bool = False,
 ) -> Fate:
-    """Settle a doubt that an earlier session has left, on the cluster that it used. `addresses`: more nodes of that
-    cluster. If the user has named them just now, they are also tried when the recorded members lead to no leader.
+    """Settle a doubt that an earlier session has left, on the cluster that it used.
 
-    If most members were replaced, one of them and the session's row must be there. Raises Error if the doubt cannot be
-    settled now, and Refused if this is another cluster.
+    `addresses` are more nodes of that cluster. If they `are_named` by the user just now, they are also tried when the
+    recorded members lead to no leader.
+
+    If most members were replaced, the cluster must still have one of the recorded members, and the row of the doubt's
+    session. Raises Error if the doubt cannot be settled now, and Refused if this is another cluster.
     """
     before = _members_of(doubt)
     servers = [*doubt.addresses, *addresses]
@@ -217,7 +223,7 @@ def settle_later(
     try:
         connection = link.get()
         if not same_cluster(before, members):
-            link.check_strangers()  # a member that was recovered alone has the row, too
+            link.check_strangers()  # ask the other servers, too: a member that was recovered alone also has the row
             if not _has_row(connection, doubt.token):
                 raise refusal(another_cluster(leader, before, members))
         return Doubts(doubt.database, link).settle(doubt, link.get)

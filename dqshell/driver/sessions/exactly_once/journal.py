@@ -30,7 +30,7 @@ class Doubt:
     addresses  the known addresses of the cluster
     members    the known members, each with id and address
     at         when it happened, in seconds since 1970
-    way        how to reach the cluster, if read from a journal
+    way        the settings that reach the cluster, such as {"cluster": "prod"}; empty unless read from a journal
     """
 
     def __init__(
@@ -55,7 +55,7 @@ class Doubt:
 class Journal:
     """The files in one directory. Only their owner can read them, because they contain SQL.
 
-    `way`: how to reach the cluster of added doubts, as words and paths without secrets.
+    `way` is stored with each added doubt: the settings that reach its cluster, as words and paths without secrets.
     """
 
     def __init__(self, directory: str, way: Mapping[str, str] | None = None) -> None:

@@ -29,7 +29,11 @@ from .choice import WHOLE_INSTEAD
 
 
 class ApplicationCheck:
-    """Checks tables for the application that has made the file `source`. `live` queries the database. Raises Error."""
+    """Checks tables for the application that has made the file `source`. `live` queries the database. Raises Error.
+
+    `_saved` and `_live` are the lists of members in the file and in the database; None if there is none. The id of a
+    member is its `row` in the application's table, and not its id in dqlite.
+    """
 
     def __init__(self, session: Session, source: SqliteFile, live: Query) -> None:
         self._source = source
@@ -47,7 +51,7 @@ class ApplicationCheck:
         whole = f"{WHOLE_INSTEAD} It compares the members first."
         if self._application.knows_members_by(table):
             return f"{title} knows its members by {table}, so old rows there could lock them out", whole
-        if identities is None:
+        if identities is None:  # it is not known how this application's tables refer to members
             return None
         if table == identities.migrations:
             return f"{table} tells {title} which form all other tables have, so it cannot be restored alone", whole

@@ -24,8 +24,10 @@ from .choice import ChosenTable, count_rows, named, objects_of
 
 
 class TableLoader(BackupLoader):
-    """Does for the `chosen` tables what `whole` would do for the database. Its file is narrowed to them.
+    """Does for the `chosen` tables what the loader `whole` would do for the database.
 
+    The file, `source`, lists only these tables and their indexes and triggers by now (see `SqliteFile.narrow`). A
+    chosen table has the rows of the file as `stored`, and its present objects in the database as `live`.
     `check_references` raises Refused if a foreign key dangles at the end.
     """
 
@@ -40,6 +42,7 @@ class TableLoader(BackupLoader):
         return restore_command(self.source.origin, self.session.database, [table.name for table in self._chosen])
 
     def _check_tables(self, planned: Sequence[str]) -> None:
+        """Raise Refused if a chosen table has changed since the plan. The other tables, in `planned`, do not matter."""
         objects = self.session.schema.objects()
         for table in self._chosen:
             if {item.sql for item in objects_of(table.name, objects)} != {item.sql for item in table.live}:
@@ -49,7 +52,7 @@ class TableLoader(BackupLoader):
                 )
 
     def replace_at_once(self) -> None:
-        self.filling.read = 0
+        self.filling.read = 0  # the count of copied rows, for the progress
         counters = self._note_old_state()
         for table in self._chosen:
             if table.exists:
@@ -60,6 +63,7 @@ class TableLoader(BackupLoader):
         self._finish_tables(counters)
 
     def swap(self, staging: Staging) -> None:
+        """Drop the old tables, and rename the loaded ones, whose temporary names begin with `staging.prefix`."""
         run = self.session.run
         counters = self._note_old_state()
         statistics = []  # of ANALYZE, which DROP TABLE deletes
@@ -75,7 +79,7 @@ class TableLoader(BackupLoader):
         self._finish_tables(counters)
 
     def _note_old_state(self) -> dict[str, int]:
-        """Count the rows that are really replaced. Returns the least value for each AUTOINCREMENT counter."""
+        """Count the old rows into `rows_before`. Returns the least value for each AUTOINCREMENT counter."""
         live = self.session.query
         counters = {}
         for table in self._chosen:

@@ -162,7 +162,10 @@ class LaterEntries:
             table.new.append(entry)
 
     def _cancel(self, table: LaterTable, steps: list[_Step], entry: int, change: Change) -> bool:
-        """If a change certainly puts a row back, remove the steps that it reverses, and return True."""
+        """If a change certainly puts a row back, remove the steps that it reverses, and return True.
+
+        A change that sets only timestamps also returns True, so that it never becomes a step.
+        """
         definition = self._current.table(change.table)
         # With AUTOINCREMENT, a new row gets another id, unless the table is new, too.
         has_own_id = change.before is None and definition and definition.has_autoincrement and not table.new
@@ -170,7 +173,7 @@ class LaterEntries:
             return False
         # Steps before the latest undone entry must not be cancelled, because that entry saw their result.
         since = self._undone_in_order[bisect(self._undone_in_order, entry) - 1]
-        if table.is_same(change.before, change.after):  # only a timestamp, which tells nothing about earlier rows
+        if table.is_same(change.before, change.after):  # it sets only timestamps, so it reverses at most such a step
             if steps and steps[-1][0] > since and steps[-1][1].before == change.after:
                 steps.pop()
             return True
@@ -187,7 +190,7 @@ class LaterEntries:
         steps = [step for step in steps if not table.is_same(step[1].before, step[1].after)]
         if row.before is None:
             return True
-        if any(entry in self._signed for entry, _ in steps):  # it would have left out the step that ours reverses
+        if any(entry in self._signed for entry, _ in steps):  # that undo would hide the step which ours reverses
             return False
         return not any(table.is_same(change.before, row.before) for _, change in steps[1:])
 
@@ -201,7 +204,11 @@ class LaterEntries:
         return self._children[reference].get(loosely(key), LaterChildren())
 
     def untouched(self, entry: int) -> dict[Reference, set[_Values]]:
-        """The values of the foreign keys at this entry, in those tables of which it has written no page."""
+        """The values of the foreign keys at this entry, in those tables of which it has written no page.
+
+        A parent row to which these children refer cannot have been deleted by the entry. The result is empty if that is
+        unknown, as before `certain_from`, the first entry whose old values are all known.
+        """
         if entry in self._signed:  # an undo replaces a row by UPDATE, which the children do not prevent
             return {}
         if entry not in self._untouched and len(self._untouched) < _MAX_REBUILT_ENTRIES:

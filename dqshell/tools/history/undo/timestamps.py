@@ -56,8 +56,14 @@ def find_timestamps(current: CurrentDatabase) -> defaultdict[str, Timestamps]:
 def _of_table(
     current: CurrentDatabase, table: CurrentTable, setters: dict[str, list[tuple[str, str, bool]]], is_guarded: bool
 ) -> Timestamps:
+    """The timestamps of one table. `is_guarded`: a trigger may refuse an UPDATE of it, so none is resettable.
+
+    `setters` has, for each column, the triggers that set it: their table, their event, and whether they set the time. A
+    column of a key is never a timestamp. One that only the INSERT of its own row sets, such as created_at, is not
+    moving.
+    """
     own = fold(table.name)
-    # A time that another table's trigger sets is data, such as the end of a user's sessions, unless that is a child.
+    # Only triggers of this table and of its children set timestamps. A time that any other trigger sets is data.
     family = {own} | {fold(reference.child) for reference in current.references if reference.parent == table.name}
     identifying = set(table.keys).union(*table.uniques)
     times, moving = [], []

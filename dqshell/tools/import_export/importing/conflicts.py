@@ -71,7 +71,12 @@ def _lacks_each(keys: Sequence[UniqueKey], is_missing: Callable[[str], str]) -> 
 
 
 class Conflicts:
-    """Makes the steps for one table, and tells what they have noted. Raises InterfaceError if the table has no key."""
+    """Makes the steps for one table, and tells what they have noted. Raises InterfaceError if the table has no key.
+
+    The form of the file decides what a missing value looks like. If it `marks_empty_texts`, such a value is NULL, and
+    differs from an empty text. An object of JSON may also leave a column out (_ABSENT). A key `fixes` a column if the
+    row that it finds has exactly the record's value there, so that the column need not be updated.
+    """
 
     def __init__(self, target: TargetTable, plan: ImportPlan) -> None:
         self._target = target
@@ -172,7 +177,7 @@ class Conflicts:
 
     def _finds_keyless_row(self, keys: Sequence[UniqueKey]) -> bool:
         """Whether the table has a row that these keys cannot find, so that its record would add it again."""
-        if self._plan.form.is_json:  # its records may leave out the others
+        if self._plan.form.is_json:  # a record of JSON may leave out a key that is never NULL
             keys = list(filter(self._may_be_null, keys))
         if not keys or not all(map(self._may_be_null, keys)):
             return False
@@ -264,7 +269,11 @@ class Conflicts:
     def _matches(
         self, key: UniqueKey, given: dict[str, str], lookalikes: dict[str, str], may_be_missing: Collection[str]
     ) -> Iterator[str]:
-        """The conditions by which a key finds a row: first by the record's values, and then by their lookalikes."""
+        """The conditions by which a key finds a row: first by the record's values, and then by their lookalikes.
+
+        `given` and `lookalikes` have the SQL for these, by column. In the columns `may_be_missing`, an empty field may
+        be a missing value or an empty text.
+        """
         new_row = self._new_row(given)
         is_given = ""
         if self._plan.form.is_json:
@@ -272,7 +281,7 @@ class Conflicts:
         yield self._keys.match(key, new_row) + is_given
         if others := {name: f"ifnull({lookalikes[name]}, {given[name]})" for name in key.columns if name in lookalikes}:
             match = self._keys.match(key, new_row, new_row | others) + is_given
-            # An empty field is NULL, which is no key. It stands for an empty text only in that row's unedited export.
+            # An empty field is NULL, which is no key. It finds a row with the key '' only if all other values match.
             if filled := [f"{lookalikes[name]} IS NOT ''" for name in others if name in may_be_missing]:
                 values = {name: self._new_value(name, given[name], lookalikes.get(name)) for name in given}
                 match += f" AND ({' AND '.join(filled)} OR {are_same(values)})"
@@ -295,7 +304,11 @@ class Conflicts:
         return changes
 
     def _new_value(self, name: str, value: str, lookalike: str | None) -> str:
-        """An unedited field keeps the old value. A blob that replaces a blob stays one, and so does a number."""
+        """The SQL for the new value of a column in an existing row.
+
+        The old value stays if the field is only what `export` has made of it: its lookalike, or a text that has lost a
+        part (`is_garbled_to`). A blob that replaces a blob stays one, and so does a number.
+        """
         old = quoted(name)
         cases = f"WHEN {is_garbled_to(old, value, self._plan.form)} THEN {old}"
         if lookalike:

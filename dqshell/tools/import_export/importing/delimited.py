@@ -75,9 +75,9 @@ class DelimitedRecords(RecordsInLines):
         self._separators = separators
         self._column = separators.column.encode()
         self._quote = separators.quote.encode()
-        self._is_ascii = separators.row != "\n"  # then a carriage return is data, too
+        self._is_ascii = separators.row != "\n"  # as in the format ASCII; then a carriage return is data
         self._record: list[str] = []  # the lines of the current record
-        self._parts = 0  # of the last line that are not read yet
+        self._parts = 0  # unread parts of the last line, which carriage returns have divided (see _texts)
         self._is_over = False  # csv has asked for a line after the last one
         self._beginnings = _opening_quotes(separators)
         csv.field_size_limit(records.MAX_RECORD_BYTES)
@@ -116,7 +116,7 @@ class DelimitedRecords(RecordsInLines):
         return record[1]
 
     def _split(self) -> Iterator[list[str]]:
-        """Yield the fields of each line in a file without quotes, whose rows csv cannot tell apart."""
+        """Yield the fields of each line in a file without quotes, whose separator of rows csv.reader does not know."""
         for line, _ in self._lines:
             yield text_of(line).split(self._separators.column)
 

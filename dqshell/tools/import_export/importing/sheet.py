@@ -46,7 +46,7 @@ _SAMPLE_ROWS = 20  # at the beginning of a sheet, in which a header or values ar
 _PROPERTIES = "docProps/app.xml"
 _PIECE_BYTES = 1 << 20
 _MAX_FORMULA_CELL_BYTES = 1 << 14
-# An empty text (t="str") is a result, too.
+# A cell with a formula <f>, but without a value <v>. An empty text (t="str") is a result, too.
 _NO_RESULT = re.compile(
     rb'<(?:\w+:)?c (?![^>]*t="str")(?:[^>]* )?r="(\w+)"[^>]*><(?:\w+:)?f(?:[^>]*/>|[^>]*>[^<]*</[^>]*>)'
     rb"(?:<(?:\w+:)?v ?/>|<(?:\w+:)?v></[^>]*>)?</"
@@ -195,7 +195,11 @@ def _chosen_sheet(sheets: Sequence[Any], name: str, listener: Listener) -> Any:
 
 
 def _margin(rows: Iterable[Sequence[object]], width: int) -> int:
-    """How many blank columns there are left of the table. Those that it needs to have `width` columns are its own."""
+    """How many blank columns there are left of the table.
+
+    Blank columns belong to the table as far as it needs them to have `width` columns. So with values in C and D, the
+    margin is 2 for a width of 2, but 1 for a width of 3.
+    """
     first: int | None = None  # the leftmost column with a value
     end = 0  # behind the rightmost one
     for row in rows:

@@ -31,7 +31,7 @@ from ..values import DecodedObject, decode, dig, is_being_deleted, peek, records
 from .editing import FINALIZERS, STATUS, Path, with_field
 
 CLAIMS, VOLUMES = BUILT_IN["persistentvolumeclaims"], BUILT_IN["persistentvolumes"]
-PODS, NODES = BUILT_IN["pods"], BUILT_IN["minions"]
+PODS, NODES = BUILT_IN["pods"], BUILT_IN["minions"]  # Kubernetes stores nodes under their old name
 
 POLICY = ("spec", "persistentVolumeReclaimPolicy")
 
@@ -155,11 +155,15 @@ def states(kine: Kine, heads: Iterable[NewestRow]) -> Iterator[ObjectState]:
 
 
 def is_derived(state: ObjectState, table: Kine) -> bool:
-    """Whether Kubernetes makes and removes this object by itself. `table` is the one that has it."""
+    """Whether Kubernetes makes and removes this object by itself. `table` is the one that has it.
+
+    OF_MACHINES are the resources that describe the present machines and addresses, and INTERNAL those that the API
+    server keeps for itself.
+    """
     key = state.key
     if key.path in OF_MACHINES or key.path in INTERNAL or is_kept_by_control_plane(key, state.object):
         return True
-    if key.path == "services/endpoints":
+    if key.path == "services/endpoints":  # they are derived if their Service, even a deleted one, has a selector
         service = table.latest(SERVICES.key(key.namespace, key.name))
         return service is not None and bool(dig(peek(service.value or service.old_value), "spec", "selector"))
     if state.controller.get("kind") == "Pod":  # such as the claim of an ephemeral volume

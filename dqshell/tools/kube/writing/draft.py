@@ -90,6 +90,11 @@ class Draft:
         edit: Edit,
         ignored: tuple[Path, ...] = (),
     ) -> None:
+        """Record the step for `state`, the object that is written or deleted.
+
+        As an `edit`, `bytes` leaves the value as it is. The `ignored` fields are left to a controller, so they are no
+        part of the fingerprint.
+        """
         if state.key.path == VOLUMES.path:
             edit = _with_retain(state.name, edit)
         step = WriteStep(action, state.name, state.key, references_of(state), len(state.value), state.lease, edit)
@@ -103,13 +108,18 @@ class Draft:
             self.written[state.name] = state
 
     def _check_tombstone(self, present: ObjectState) -> None:
+        """Warn if the API servers cannot decode the row that deletes this object, which repeats its old value.
+
+        They can if the value is sound or encrypted, or if a `stand_in` with its kind and name can be written in its
+        place.
+        """
         if not (present.object or encryption(present.value) or stand_in(present.key, present.value)):
             self.advise_restart(f"{present.key} is so damaged that the API servers may miss its deletion. Afterwards")
 
     def advise_restart(self, lead: str) -> None:
         """Add a warning that begins with `lead`, and advises restarting the API servers.
 
-        One that cannot decode the row of a deletion passes on no changes for a while, and may keep the object.
+        An API server that cannot decode the row of a deletion stalls for a while, and may keep the object.
         """
         advice = f"{lead}, restart the API server on each node of the control plane, one at a time"
         application = self.kine.session.network.application

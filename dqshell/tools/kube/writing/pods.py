@@ -62,7 +62,10 @@ def _is_stuck(pod: ObjectState, wanted_revision: str) -> bool:
 
 
 def _deleting(draft: Draft, pods: list[ObjectState]) -> str:
-    """Say how to delete pods. The user may decline the plan, so the command is given only if it is safe without it."""
+    """Say how to delete pods. The user may decline the plan, so the command is given only if it is safe without it.
+
+    It is not safe if a pod is all that keeps a claim which is being deleted, and whose data would then be erased.
+    """
     names = [pod.key.name for pod in pods]
     used = {name for pod in pods for name in references_of(pod).uses}
     if held := [claim.key.name for name, claim in draft.ending_claims.items() if name in used and claim.loses_data]:

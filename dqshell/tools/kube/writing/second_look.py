@@ -37,7 +37,11 @@ class SecondLook:
 
 
 def second_look(kine: Kine, done: Sequence[WrittenStep]) -> SecondLook:
-    """Look at each key that has been written again since our step. Raises Error."""
+    """Look at each key that has been written again since our step. Raises Error.
+
+    A volume may have two steps: one that sets its policy to Retain, and a later one. Only the last step of a key is
+    judged, and such an earlier protection counts as in effect.
+    """
     last_steps = {one.step.name: one for one in done}
     rows = kine.outline(after=min(one.revision for one in done))
     rewritten = {name for id, name, _ in rows if name in last_steps and id > last_steps[name].revision}
@@ -71,7 +75,7 @@ def _reversal(done: WrittenStep, present: ObjectState | None) -> str:
         return "is being deleted"
     if present.uid != step.references.uid:
         return "is replaced by another object"
-    if step.action is WriteAction.CHANGE and present.fingerprint(step.ignored) == step.seen:
+    if step.action is WriteAction.CHANGE and present.fingerprint(step.ignored) == step.seen:  # as before our step
         return "is changed back"
     return ""
 
