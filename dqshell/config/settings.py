@@ -62,8 +62,9 @@ class ChosenSettings:
     ) -> None:
         """Add the settings of another source, which earlier ones override. `origin` describes where a key is set.
 
-        A DSN counts as everything that it sets. All settings about trust come from the first source that has any.
-        `is_lasting`: the settings are stored for repeated use, in a file in the directory `base`.
+        A DSN, which is a URL with servers and settings, counts as everything that it sets. All settings about trust
+        come from the first source that has any. `is_lasting`: the source is a file or a profile (see `is_configured`).
+        Relative paths in `servers` start at the directory `base`.
         """
         set_by = {key: key for key in values}  # for each setting, the key whose origin it has
         text = values.get("servers")
@@ -256,7 +257,7 @@ def _from_options(options: Mapping[str, object]) -> dict[str, Setting]:
             value = ",".join(value) or None
         if value is not None and value is not False:  # 0 is a valid value
             given[key.name] = value  # type: ignore[assignment]
-        elif options.get(key.off):
+        elif options.get(key.off):  # such as --no-readonly
             given[key.name] = False
     return given
 
@@ -287,7 +288,11 @@ def _add_named(
     configuration: Configuration | None,
     profiles: Sequence[Profile],
 ) -> None:
-    """Add the settings with this name in the files, and those of the application with this name."""
+    """Add the settings with this name in the files, and those of the application with this name.
+
+    `unreadable` is the error if the machine's file cannot be read. It is raised only if neither a profile nor the
+    user's own settings say where the cluster is.
+    """
     clusters: list[str] = []
     files: list[ConfigFile] = []
     unreadable = None
@@ -437,6 +442,6 @@ class Preferences(ChosenSettings):
     def set(self, name: str, text: str) -> None:
         """Change a setting until the program ends. Raises InterfaceError."""
         try:
-            self._values[name] = SHELL[name].kind.parse(text), str
+            self._values[name] = SHELL[name].kind.parse(text), str  # `str()` gives it an empty origin
         except ValueError as error:
             raise InterfaceError(f"{name}: expected {error}, not {text!r}") from None

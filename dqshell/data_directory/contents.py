@@ -22,7 +22,7 @@ from .segments import COMMAND, FIRST_BATCH_OFFSET, DamagedBatch, Entry, read_bat
 from .source import ByteSource
 
 MAX_DAMAGED_BATCHES = 20
-"""After this many damaged batches, the rest of a segment is not read."""
+"""If a segment has more damaged batches than this, the rest of it is not read."""
 
 
 class Fingerprint(NamedTuple):

@@ -180,7 +180,10 @@ class _DirectoryReader:
             self.damaged(file, Damaged(what, 16, "behind"))
 
     def read_snapshots(self) -> None:
-        """Read the snapshots, newest first, and take the pages of the first undamaged one."""
+        """Read the snapshots, newest first, and take the pages of the first undamaged one.
+
+        A snapshot is `sound` if it is undamaged. If none is, `is_whole` says whether the log alone has all entries.
+        """
         snapshots = self.directory.snapshots
         names = snapshot_names(self.names)
         complete = [name for name in names if name.file + META in self.names]
@@ -207,7 +210,7 @@ class _DirectoryReader:
 
     def has_whole_log(self, index: int) -> bool:
         """Whether undamaged segments have all entries from the first one up to `index`."""
-        chosen = replace(chain(self.files, 0), opened=())
+        chosen = replace(chain(self.files, 0), opened=())  # only the closed segments
         problems: list[FileFinding] = []
         LogReader(self.files, chosen, problems.append, lambda _source, _entry: None).read()
         if problems or not chosen.used:
@@ -250,6 +253,9 @@ class _DirectoryReader:
 
         Releases up to 1.18.2 load a deleted database only from a WAL (vfs.c, VfsRestore). Later ones load it only if it
         has a single page, because SQLite's check finds the others unused (fsm.c, restoreDatabase).
+
+        A database is deleted if its header says that it has no pages. It is *half deleted* if the snapshot has more of
+        its pages all the same, and then no release loads it without a WAL.
         """
         deleted = self.collector.deleted()
         half_deleted = [database for database in deleted if database in self.collector.longer]
@@ -262,7 +268,7 @@ class _DirectoryReader:
         return replace(snapshot, sound=sound, headers=headers, deleted=deleted, half_deleted=half_deleted)
 
     def read_log(self) -> Sequence[ClosedSegment]:
-        """Read the log. Returns the segments that overlap it."""
+        """Read the log. Returns the *strays*: closed segments that overlap it, and are used in part or not at all."""
         snapshot = self.directory.snapshot
         if snapshot:
             self.covered = snapshot.index
@@ -349,7 +355,7 @@ class _DirectoryReader:
         if entry.index > self.covered:
             self.collector.is_watching = is_open
             self.take_pages(source, entry)
-            if self.collector.went_back and directory.has_all_pages:
+            if self.collector.went_back and directory.has_all_pages:  # there is no damaged snapshot to blame
                 raise _Stale(self.reader.file, "it has older pages than the entries before it")
         directory.entries[entry.index] = fingerprint(source, entry)
         if not directory.terms or directory.terms[-1].term != entry.term:
@@ -361,7 +367,7 @@ class _DirectoryReader:
         """Take in an entry with members, and note if a recovery seems to have written it. Raises Damaged.
 
         The signs are that it begins a term with a single voter, that it changes several voters at once, or that its
-        term falls, or jumps by TERM_STEP or more.
+        term falls, or jumps by at least TERM_STEP, which is what our own recovery adds.
         """
         directory, old = self.directory, self.directory.configuration
         is_latest = not old or entry.index > old.index  # otherwise, those of the snapshot count
@@ -386,7 +392,7 @@ class _DirectoryReader:
         if entry.type != COMMAND or not (frames := read_command(source, entry)):
             return
         if not check_frames(source, frames, self.collector.pages.get(frames.database, b"")):
-            self.directory.incomplete.add(frames.database)
+            self.directory.incomplete.add(frames.database)  # some of its pages are missing from the log
         read_frames(source, frames, self.collector)
 
 

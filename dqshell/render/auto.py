@@ -46,7 +46,7 @@ def open_auto(settings: Settings, write: Write) -> Renderer:
 class FittedTable(TableRenderer):
     """A table that is at most `screen` characters wide, or else the vertical form."""
 
-    _blob_shown = Renderer._blob_shown
+    _blob_shown = Renderer._blob_shown  # long blobs are abbreviated, which a plain table does not do
 
     def __init__(self, settings: Settings, write: Write, screen: int) -> None:
         super().__init__(settings, write)
@@ -98,6 +98,7 @@ class FittedTable(TableRenderer):
         self._write(self._head() + self._wrapped_rows(sample))
 
     def _stream(self, rows: Sequence[Row]) -> None:
+        """Write rows that come after the sample. If they change the widths, a rule comes first."""
         needed, widths = self._needed, self._widths
         self._measure_lines(rows)
         if self._needed != needed:
@@ -105,7 +106,7 @@ class FittedTable(TableRenderer):
             self._lay_out()
         if self._widths != widths:
             self._write(self._rule())
-            self._rule_due = False
+            self._rule_due = False  # the next row needs no second rule above it
         self._write(self._wrapped_rows(rows))
 
     # The widths.
@@ -156,7 +157,7 @@ class FittedTable(TableRenderer):
 
     def _wrapped_rows(self, rows: Sequence[Row]) -> str:
         rows, ends = self._break_into_lines(rows)
-        self._ruled = self._ruled or not all(ends)
+        self._ruled = self._ruled or not all(ends)  # once a row takes several lines, rules separate the rows
         return self._lines(rows, ends)
 
     def _must_break(self, rows: Sequence[Row]) -> bool:

@@ -67,6 +67,11 @@ class KeyReader(Input):
         return self._take_keys()
 
     def _next_part(self) -> bytes:
+        """Take the bytes up to the next line end or bracket of a paste.
+
+        Without brackets, a line counts as pasted if more text waits behind it (`has_text`), or if it was itself waiting
+        behind the line before it (`is_in_paste`).
+        """
         keyboard = self._keyboard
         end = (_END_OF_PASTE if self._is_in_brackets else _END_OF_LINE).search(keyboard.waiting)
         part = keyboard.take(end.end() if end else len(keyboard.waiting))

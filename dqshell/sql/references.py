@@ -58,7 +58,7 @@ class _Search:
         self._keys_to: dict[str, list[ForeignKey]] = defaultdict(list)
         for key in schema.foreign_keys():
             parent = self._tables.get(fold(key.parent))
-            if parent is not None and key.fits_parent:
+            if parent is not None and key.fits_parent:  # the key has as many columns as it refers to
                 self._keys_to[parent.name].append(key._replace(parent=parent.name))
         # A foreign key compares as the unique index of its parent does.
         self._collations = {
@@ -91,6 +91,11 @@ class _Search:
         return [ReferringRows(foreign, is_direct, rows) for (foreign, is_direct), rows in counts.items() if rows]
 
     def _finder(self, key: ForeignKey) -> _ChildFinder:
+        """The finder for a key.
+
+        The rows that it finds are *followed*, as the parents of the next round, if some key refers to their table, and
+        they would not outlive a DELETE.
+        """
         if key not in self._finders:
             collations = [self._collations.get((key.parent, fold(to)), "BINARY") for to in key.parent_columns]
             is_followed = bool(self._keys_to[key.table]) and key.on_delete not in _ACTIONS_THAT_KEEP_THE_ROW

@@ -97,7 +97,7 @@ def has_ended(file: BinaryIO | Iterable[bytes]) -> bool:
     """Whether the input has certainly ended, checked without waiting."""
     peek = getattr(file, "peek", None)
     if peek is None:
-        return isinstance(file, tuple)
+        return isinstance(file, tuple)  # unlike an iterator, it cannot be waiting for more
     is_ready, _, _ = select([file], [], [], 0)  # type: ignore[type-var]
     return bool(is_ready) and not peek(1)
 
@@ -158,7 +158,11 @@ def _recode_to_utf8(data: Iterable[bytes], encoding: str) -> Iterator[bytes]:
 
 
 def _with_newlines(data: Iterator[bytes]) -> Iterator[bytes]:
-    """Replace the line ends of old Macs, if the first line end outside of strings is a carriage return alone."""
+    """Replace the line ends of old Macs, if the first line end outside of strings is a carriage return alone.
+
+    The data is held back until its first newline shows which case it is. A file of an old Mac is then held whole,
+    and converted at once.
+    """
     held: list[bytes] = []
     size = 0
     most = PIECE_BYTES  # until there is a carriage return

@@ -53,7 +53,7 @@ def save(path: str | os.PathLike[str], facts: object, private: bool = False) -> 
     """
     path = os.fspath(path)
     data = f"{json.dumps(facts, indent=1)}\n".encode()
-    if directories.share(path, data):
+    if directories.share(path, data):  # under sudo: it has written the user's copy, and made the path a link to it
         return
     try:
         os.makedirs(os.path.dirname(path), 0o700 if private else 0o777, exist_ok=True)

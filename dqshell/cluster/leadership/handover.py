@@ -98,6 +98,10 @@ def hand_over(
 
     Raises LeaderElsewhere, TimedOut, AdministrationFailed, Refused (the node is no longer a voter), TransferWithheld,
     Abandoned (interrupted after the request), and errors from the connection to the leader before the request.
+
+    Two flaws of the old leader are reported at the end. On dqlite 1.18.2, a write transaction may stay open there, and
+    the node must not lead again, which `policy.former_leaders` records. From 1.18.3 on, it may answer nothing until its
+    running statements have ended.
     """
     if plan.is_done:
         return 0.0
@@ -178,7 +182,8 @@ def _wait_until_it_leads(
     """Wait until a majority names the new leader. Returns the milliseconds until it led, if that was seen.
 
     The `deadline` was set at the request. `refusal`: the old leader's error, if any. Even then, the leadership may
-    move.
+    move, so it is watched for up to 3 s more. The request is *denied* if the leader has answered that the transfer
+    failed. After any other error, an election that is under way is awaited until the `deadline`.
     """
     wanted = plan.next_leader.address
     is_denied = isinstance(refusal, AdministrationFailed)

@@ -65,7 +65,10 @@ def must_not_lead_again(address: str, network: Network) -> bool:
 
 
 def databases_to_await(view: View, network: Network, policy: Policy) -> list[str]:
-    """The databases for `between_writes`."""
+    """The databases for `between_writes`.
+
+    There are none if the leader must be restarted, or if we are still discarding the rest of an interrupted result.
+    """
     assert view.leader is not None
     # A new connection may be what ends a leader that is known to have an old reader (see releases.DIES_OF_READERS).
     if not policy.awaits_writes or view.leader.restart_reason or is_discarding():
@@ -176,8 +179,9 @@ def is_stuck(leader: str, databases: Sequence[str], network: Network, listener: 
         1.18.2        that one database stays locked, or the node closes each connection that opens it
         from 1.18.3   it answers no query, in any database
 
-    `databases`: those that are known to exist. To open another one would create it. `wait`: the seconds that a lock
-    may last, if that is more. It may be that of a new transaction, and then the next transfer would crash the node.
+    `databases`: those that are known to exist. To open another one would create it. On 1.18.2, a lock may last for
+    `wait` seconds, if that is more than --timeout. The lock might just be that of a new transaction, and then the next
+    transfer would crash the node.
     """
     release = release_of(leader, network)
     if release is None or not release.may(HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS):

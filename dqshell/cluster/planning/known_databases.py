@@ -80,12 +80,12 @@ def needs_copy(database: str, view: View, network: Network, policy: Policy) -> b
 def _is_known(database: str, view: View, network: Network, policy: Policy) -> bool:
     application = network.application
     if application is not None and application.home and database == application.database:
-        return True  # the servers come from its own files
+        return True  # it is installed on this machine, and the servers come from its own files
     return database in (policy.existing or ()) or database in _surely_existing(view, network, policy)
 
 
 def is_there(database: str, view: View, network: Network, policy: Policy, is_asked_for: bool = True) -> bool:
-    """As `has_database`, but no node is asked twice, or about the application's own. Raises DatabaseError."""
+    """As `has_database`, but asks no node about a database that is known already. Raises DatabaseError."""
     assert view.leader is not None
     if _is_known(database, view, network, policy):
         return True
@@ -99,9 +99,10 @@ def is_there(database: str, view: View, network: Network, policy: Policy, is_ask
 def has_database(database: str, view: View, network: Network, is_asked_for: bool = True) -> bool:
     """Whether the cluster has the database. Raises DatabaseError.
 
-    Followers are asked first, because a node copies the database for its answer. From 1.18.3 on, only the leader can
-    tell, by opening it. A missing one is then in its snapshots, which other members may get. So it does that only if
-    that is safe for all of them, or if no older one can tell and the user has asked for work in this database.
+    Up to dqlite 1.18.2, a node answers by copying the database, so the followers are asked first. From 1.18.3 on, such
+    a copy may crash a node, and only the leader can tell, by opening the database. That puts a missing database into
+    its snapshots, which may crash a member with an older release. So the leader opens it only if no member is at risk,
+    or if no follower could tell and the user has asked for work in this database (`is_asked_for`).
     """
     check_database(database)
     has_one_denied = False

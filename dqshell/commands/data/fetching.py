@@ -56,7 +56,8 @@ def dump_files(
 def from_leader(console: Console, target: Target, copy: Callable[[Connection], Copied]) -> Copied:
     """Copy from the leader, again if the leadership moves during that.
 
-    It is also tried once more if the network loses the copy, or if the leader dies before it was asked for one.
+    It is also tried once more if the network loses the copy, or if the leader dies during the routine requests that
+    come before the one for the copy.
     """
     has_lost_leader = False
     for attempt in range(1, _MAX_ATTEMPTS + 1):

@@ -248,7 +248,11 @@ def split(arguments: Sequence[str]) -> tuple[str, list[str]]:
 
 
 def take_word(arguments: Sequence[str], options: Sequence[click.Option]) -> tuple[str, list[str]]:
-    """The first word that is neither one of the options nor its value, and the words without it; "" if none."""
+    """The first word that is neither one of the options nor its value, and the words without it; "" if none.
+
+    `peek` parses the known options up to the first other word, and leaves the rest in `args`. Unknown options stay
+    there, too, and are passed over.
+    """
     output = click.Option(["-o", "--output"])  # whatever it means to the command, the next word is its value
     found = peek([*options, output], arguments, allow_interspersed_args=False)
     left, values = found.args, list(found.params.values())

@@ -62,7 +62,11 @@ def _parse(words: tuple[str, ...]) -> _Suggestion:
 
 
 def missing_options(choices: UserChoices, words: Sequence[str]) -> list[str]:
-    """The options to add to the words of a command of dqshell."""
+    """The options to add to the words of a command of dqshell.
+
+    `choices` has what the user has chosen in this run. `choices.connected` are the servers that `.connect` has gone to,
+    if any. A suggested command that does not take "servers" reads only files.
+    """
     name, takes, own, arguments, repairs = _parse(tuple(words))
     if "--help" in words or name.startswith("config"):
         return []
@@ -89,10 +93,13 @@ def _is_profile(name: str | None) -> bool:
 
 
 def _way_to_cluster(choices: UserChoices) -> dict[str, Any]:
-    """The options that select the cluster which is in use, also after `.connect`."""
+    """The options that select the cluster which is in use, also after `.connect`.
+
+    If a server that the user has named has left the cluster, the present addresses replace the named ones.
+    """
     way = {option: choices.options.get(option) for option in _TO_CLUSTER}
     text, connected = way["servers"] or "", choices.connected
-    if (known := choices.known_cluster) and known.has_lost_server:  # another cluster may have its address now
+    if (known := choices.known_cluster) and known.has_lost_server:  # its address may be another cluster's now
         connected = ",".join(known.addresses)
     if text.startswith(servers.SCHEME):
         way["servers"] = _shown_dsn(text, connected)
@@ -102,8 +109,10 @@ def _way_to_cluster(choices: UserChoices) -> dict[str, Any]:
 
 
 def _way_to_files(choices: UserChoices, suggested: str, own: Mapping[str, Any]) -> dict[str, Any]:
-    # Without --directory among the options, --at is about an argument.
-    """The user's --directory and --at, if the `suggested` command is to read the same files."""
+    """The user's --directory and --at, if the `suggested` command is to read the same files.
+
+    If the running command has no option --directory, its --at is about an argument, and is not repeated.
+    """
     options = choices.options
     if "directory" in options and "directory" not in own and _reads_same_files(choices.command, suggested, own):
         return {"directory": options["directory"], "at": options.get("at")}

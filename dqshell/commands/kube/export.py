@@ -96,7 +96,11 @@ def _result(
 
 
 def _to_manifests(console: Console, source: KineSource, path: str, namespace: str | None) -> CommandResult:
-    """Write the manifests, and say how to apply them."""
+    """Write the manifests, and say how to apply them.
+
+    With a `namespace`, `part` chooses its objects, and those from outside that it needs. The export is incomplete if an
+    object had a problem, or if the source `is_damaged`, which means that its newest entries are lost.
+    """
     catalog = ObjectCatalog(source.kine)
     part = None
     if namespace is not None:
@@ -166,7 +170,7 @@ def _to_etcd(console: Console, source: KineSource, etcd: Etcd) -> CommandResult:
         "Restart all kubelets, controllers and operators: revisions start again, so their watches would miss changes",
     ]
     steps = [NextStep(text) for text in texts]
-    if source.has_revisions:
+    if source.has_revisions:  # a backup of `microk8s dbctl` has none
         restore = f"etcdutl snapshot restore FILE --bump-revision {revision + 1_000_000} --mark-compacted"
         steps[-1] = NextStep(f"{texts[-1]}. Or, before step 2, save a snapshot of etcd, and run", restore)
     done = f"{etcd.url} has {counted(copied.keys, 'key')}, {copied.with_lifetime:,} of them with a TTL"

@@ -55,7 +55,11 @@ def _connect_by_address(shell: Shell, addresses: str, database: str | None) -> N
 
 
 def _connect_by_name(shell: Shell, name: str, database: str | None) -> None:
-    """Go to a configured cluster with its own settings, as -C does. Options such as --readonly stay in force."""
+    """Go to a configured cluster with its own settings, as -C does. Options such as --readonly stay in force.
+
+    This makes the Call that `dqshell sql -C NAME` would get, and takes the session from it. That already ties the
+    console to the new cluster, so a failure ties it to the old one again.
+    """
     console, old = shell.console, shell.session
     values = read(options_of(sql_options), [f"--cluster={name}"]).params
     values.update(readonly=old.readonly, exactly_once=old.exactly_once, fresh=console.must_be_fresh)

@@ -70,7 +70,7 @@ class Tables:
         self._by_name = {fold(one.name): one for one in objects if one.kind != "trigger"}
         self._by_name["sqlite_schema"] = _SCHEMA_TABLE
         self._triggers = [one for one in objects if one.kind == "trigger"]
-        self._virtual: list[str] = []
+        self._virtual: list[str] = []  # the names in the present query that may be virtual tables
 
     def ask(self, sql: str, params: Sequence[str] = ()) -> Sequence[Sequence[Any]]:
         key = sql, *params
@@ -127,6 +127,10 @@ class Tables:
         return "\n;".join(texts)
 
     def stored_rows(self, root: int, equal_columns: int) -> float:
+        """The most rounds of a loop over the table or index with this root page.
+
+        `equal_columns`: how many leading columns of the index have the same value in all rounds; 0 for a scan.
+        """
         stored = self._by_root[root]
         table = fold(stored.table)
         rows = self.rows(table)
@@ -151,6 +155,7 @@ class Tables:
         return inf
 
     def widest_value(self, root: int) -> float:
+        """The bytes of the longest value in the table of this root page; infinity if that cannot be measured."""
         table = fold(self._by_root[root].table)
         columns = self.schema.columns(table)
         is_fixed = not self.is_changed(table) and not any(column.is_generated for column in columns)
@@ -162,7 +167,10 @@ class Tables:
         return float(max(self.ask(f"SELECT {widths} FROM main.{quoted(table)}")[0]))
 
     def virtual_rows(self, argument_bytes: float) -> float:
-        """The bytecode does not name a virtual table, so each counts as the largest one of its query."""
+        """The most rounds of a loop over a virtual table. `argument_bytes`: the size of its first argument.
+
+        The bytecode does not name a virtual table, so each counts as the largest one of its query.
+        """
         names = [name for name in self._virtual if self._exists(name)]
         if not names:
             raise Unbounded("its plan is not understood")
@@ -183,7 +191,7 @@ class Tables:
             if self.is_search_index(found) and not self.is_changed(name):
                 rows = self._rows_of_search_index(found)
         elif name in _JSON_TABLES:
-            rows = argument_bytes + 1
+            rows = argument_bytes + 1  # each row takes at least a byte of the JSON
         elif name.startswith("pragma_") and name.removeprefix("pragma_") not in SLOW_PRAGMAS:
             rows = _MAX_PRAGMA_ROWS + len(self._by_name)
         if rows > MAX_ROWS:

@@ -73,7 +73,11 @@ class BadRow(Exception):
 
 
 class InsertStatement(BulkWork):
-    """The INSERT statement for any number of rows, up to `most`. For the arguments, see Bulk in insert.py."""
+    """The INSERT statement for any number of rows, up to `most`.
+
+    `around` is the SQL before and after the rows, and `width` the number of values in a row. `meanwhile` does some of
+    the caller's work while the server is busy. `defaults` has, by position, the SQL that replaces the value DEFAULT.
+    """
 
     def __init__(
         self, around: tuple[str, str], width: int, meanwhile: Callable[[], bool] | None, defaults: Mapping[int, str]
@@ -114,7 +118,7 @@ class InsertStatement(BulkWork):
             if count not in self._statements:
                 self._statements[count] = Statement(self.sql(count))
             self._to_send = deque(same_size)
-            self.requests = len(self._to_send)
+            self.requests = len(self._to_send)  # tells the session how many requests this work takes
             session.run(self._statements[count], self)
 
     def send(self, connection: Connection, statement: Statement, reply_timeout: Callable[[], Patience]) -> None:
@@ -125,7 +129,7 @@ class InsertStatement(BulkWork):
     def _send_next(self, connection: Connection, sql: str, pack: Pack, reply_timeout: Callable[[], Patience]) -> None:
         """Send the next rows, whose parameters `pack` has."""
         params = pack.encode()
-        if len(params) > MAX_PARAMS and identify(connection).may(COUNTS_IN_A_BYTE):
+        if len(params) > MAX_PARAMS and identify(connection).may(COUNTS_IN_A_BYTE):  # the server would miscount them
             answer = self._send_literals(connection, sql, pack, reply_timeout)
         else:
             # The last few rows of a batch can be any number, so preparing a statement for them does not pay.
@@ -167,7 +171,7 @@ class Batch:
         self.sent = 0  # good rows
         self.inserted = 0  # those of them that are in the table afterwards
         self.bad: dict[tuple[int, int], Error] = {}  # why rows cannot be inserted, by pack and position
-        self.fell_short = False  # whether it has stopped without the good rows before the bad one
+        self.fell_short = False  # it has stopped, and good rows before the bad one are missing; see self_references.py
         self._is_saved = False  # whether there is a savepoint before the current rows
 
     def rejected(self) -> Iterator[RejectedRow]:
@@ -224,7 +228,7 @@ class Batch:
             if self.check:
                 self.check(pack)
         except _ROW_ERRORS as error:
-            if not session.transaction.is_open:
+            if not session.transaction.is_open:  # the error has rolled back the whole transaction
                 raise BadRow(error) from None
             if self._is_saved:
                 session.run(f"ROLLBACK TO {_SAVEPOINT}")

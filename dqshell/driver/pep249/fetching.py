@@ -34,9 +34,12 @@ class Unfetched:
         self.is_wanted = True
 
     def discard(self, in_finalizer: bool = False) -> None:
-        """Give the rows up. If an open query endangers this node, they are read to their end now."""
+        """Give the rows up. If an open query endangers this node, they are read to their end now.
+
+        `in_finalizer`: the garbage collector calls this, so an interrupt cannot be raised, and is kept for later.
+        """
         self.is_wanted = False
-        if isinstance(self._pages, Pages):
+        if isinstance(self._pages, Pages):  # the result comes from a node, and may still be arriving
             self._pages.close(in_finalizer)
 
     def receive(self) -> None:

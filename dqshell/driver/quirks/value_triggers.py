@@ -33,7 +33,10 @@ _TAKE_LOCK = f"CREATE TEMP VIEW {OUR_NAME_PREFIX}lock AS SELECT 1;DROP VIEW temp
 
 
 class ValueTriggers:
-    """The triggers of one connection. All methods that take the connection raise DatabaseError."""
+    """The triggers of one connection. All methods that take the connection raise DatabaseError.
+
+    `is_open` always means that a transaction is open.
+    """
 
     def __init__(self, has_temporary: bool) -> None:
         self._has_temporary = has_temporary  # whether the connection has a schema for temporary objects
@@ -70,7 +73,7 @@ class ValueTriggers:
     def before_write(
         self, connection: Connection, tables: Sequence[GuardedTable], is_open: bool, reply_timeout: Patience
     ) -> None:
-        """Create the triggers that these tables lack. `is_open`: a transaction is open."""
+        """Create the triggers that these tables lack."""
         if self._in_transaction and not is_open:
             self.rolled_back()
         missing = [table for table in tables if not self._is_checked(table)]
@@ -84,7 +87,11 @@ class ValueTriggers:
     def before_change(
         self, connection: Connection, statement: Statement, is_open: bool, reply_timeout: Patience
     ) -> None:
-        """Prepare for a statement that may change the schema."""
+        """Prepare for a statement that may change the schema.
+
+        ALTER drops all our triggers. A statement that creates or drops a table affects only that table. Any other
+        CREATE leaves the triggers as they are, and after anything else, none of them is trusted.
+        """
         target = statement.target
         if statement.verb == "ALTER":  # it fails if a trigger names the column
             self.distrust()
@@ -97,7 +104,7 @@ class ValueTriggers:
             self.distrust()
 
     def _thin_out(self, connection: Connection, is_open: bool, reply_timeout: Patience) -> None:
-        """Drop the triggers of the tables that a dump has left behind. The next write to one creates them again.
+        """Drop all triggers if many tables have them, as when a dump is loaded. The next write creates them again.
 
         SQLite goes through all temporary triggers for each write and each CREATE, which would take quadratic time.
         """
@@ -117,7 +124,7 @@ class ValueTriggers:
             _log.debug("creating temporary triggers that refuse values which would crash the server")
             _run_together(connection, self._statements(tables), is_open, reply_timeout)
         except DatabaseError as error:
-            if isinstance(error, Busy) or not error.survives:
+            if isinstance(error, Busy) or not error.survives:  # `survives`: the connection can still be used
                 raise
             _log.info("the temporary triggers could not be created (code %s)", error.code)
             return  # other errors come from a connection that must not write, or from a table that has just changed
@@ -155,7 +162,11 @@ def _drop(connection: Connection, tables: Collection[str], is_open: bool, reply_
 
 
 def _run_together(connection: Connection, statements: Iterable[str], is_open: bool, reply_timeout: Patience) -> None:
-    """Send one request. Where only its first statement can get Busy, that one takes the lock for all of them."""
+    """Send the statements in one request.
+
+    From dqlite 1.18.2 on, only the first statement of a request can get Busy, and a later one would wait for the write
+    lock without a limit. So there, the request begins with a statement that takes the lock.
+    """
     script = ";".join(statements)
     if not identify(connection).may(QUEUES_LATER_WRITES):
         connection.exec(script, reply_timeout=reply_timeout)

@@ -193,6 +193,10 @@ class ForeignKeys:
     def _check_drop(
         self, connection: Connection, statement: Statement, following: Iterable[str], announced: Sequence[str]
     ) -> str:
+        """Refuse a DROP TABLE that costs rows which should stay. Returns the notice for its success, or "".
+
+        It *reaches* the tables in which foreign keys delete or change rows. Those without a copy are `losing`.
+        """
         table = _table_in_main(statement.target)
         if not table:
             return ""
@@ -215,7 +219,10 @@ class ForeignKeys:
         return f"foreign keys are enforced, so DROP TABLE {table} also deleted or changed rows of {', '.join(reached)}"
 
     def _check_loss(self, table: str, losing: list[str], copies: list[str], following: Iterable[str]) -> None:
-        """Refuse a DROP TABLE that costs rows of the tables `losing`, if the session shows that they should stay."""
+        """Refuse a DROP TABLE that costs rows of the tables `losing`, if the session shows that they should stay.
+
+        `copies` are the tables that the session has filled from the dropped one, and that are much like it.
+        """
         has_successor = not self._declared.isdisjoint(copies)
         is_rebuilt = has_successor or (copies and _comes_back(table, losing, following))
         if self._should_be_off or is_rebuilt:

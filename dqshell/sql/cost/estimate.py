@@ -54,7 +54,10 @@ class Estimate(NamedTuple):
 
 
 def may_be_huge(statement: Statement) -> bool:
-    """False if the text alone shows that the statement combines no rows. A single name may be that of a view."""
+    """False if the text alone shows that the statement combines no rows. A single name may be that of a view.
+
+    For an UPDATE or DELETE, the table that it changes is among the names, so it takes a second one.
+    """
     try:
         names = len(list(tables_read(tokens(reading_part(statement)))))
     except RecursionError:
@@ -82,7 +85,11 @@ def huge_work(
 
 
 def _judge(queries: Queries, outline: QueryOutline) -> Estimate:
-    """The estimate for the parts that can be judged."""
+    """The estimate for the parts that can be judged, by the two rules in the module's docstring.
+
+    A *nest* is a series of loops, each inside the one before. `work.nest` is the costliest one, and `work.peak` the
+    rows of the costliest loop.
+    """
     tables = {label: source.table for label, source in outline.sources.items() if source.table}
     stored = sorted(set(tables.values()))
     steps, *sizes = queries([f"EXPLAIN QUERY PLAN {outline.sql}", *map(sizing, stored)])

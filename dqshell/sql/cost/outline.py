@@ -9,6 +9,10 @@ own. The label leads from a line of the plan back to the table and its SELECT. T
 
 Here, `sources["dqshell_0"]` has the table `books` and the test `author = 7`, and its `select` has the limit 5. A test
 is a cheap condition that needs only one table. nests.py combines these facts with the plan, to estimate the work.
+
+The query is read as a tree (sqltext/tree.py), and changed in place into its copy. A node whose text is GROUP stands for
+a pair of parentheses, with the nodes between them `inside`; it has nothing to do with the keyword "GROUP". A common
+table is one that WITH defines.
 """
 
 from __future__ import annotations
@@ -132,7 +136,7 @@ class QueryOutline:
             results.append(traced_result(clauses.get("SELECT", []), sources))
             group.inside += _joined([(operator, []), *clauses.items()])
         self._results[label] = traced_compound(results)
-        compares_rows = any(word_at(part, 0) != "ALL" for _, part in parts[1:])
+        compares_rows = any(word_at(part, 0) != "ALL" for _, part in parts[1:])  # every operator but UNION ALL does
         for select in selects:
             select.limit = selects[-1].limit
             select.needs_all_rows |= compares_rows
@@ -238,9 +242,13 @@ class QueryOutline:
         return head
 
     def _expressions(self, nodes: list[TreeNode], select: Select, scope: _Scope, is_result: bool) -> None:
+        """Note the aggregates and windows in these expressions, read their subqueries, and put labels for aliases.
+
+        `is_result`: they are evaluated for each row of the result, after any grouping.
+        """
         for place, node in enumerate(nodes):
             before, after = word_at(nodes, place - 1), word_at(nodes, place + 1)
-            if before == "IN" and node.text != GROUP and after not in (".", GROUP):
+            if before == "IN" and node.text != GROUP and after not in (".", GROUP):  # `x IN table`
                 node.text, node.inside = GROUP, read_tree(f"SELECT * FROM {node.text}")
             if node.is_subquery:
                 for inner in self._query(node, scope):

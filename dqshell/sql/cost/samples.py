@@ -73,6 +73,11 @@ class Samples:
             self._plans[sql] = rows[0][3]
 
     def spread(self, table: StoredTable, columns: Sequence[str]) -> Spread:
+        """How the rows are spread over the values of these columns.
+
+        The query takes up to three samples, which its column `place` numbers: 0 for the first rows, 1 for the last
+        ones, and 2 for the scattered ones. It counts how often each value occurs in each.
+        """
         size = self._sizes[table]
         # Long values are shortened, so that the server can sort them in memory. A temporary file would crash some.
         value = " || ',' || ".join(
@@ -110,7 +115,11 @@ class Samples:
         return rows
 
     def found(self, table: StoredTable, tests: Sequence[Condition]) -> float:
-        """Like `passing`, but count the rows with an index if possible. That is more exact than a sample."""
+        """Like `passing`, but count the rows with an index if possible. That is more exact than a sample.
+
+        This takes two calls of `fetch`: the first gets the plan, and the second the count. The plan has a "?" for each
+        test that its index serves, and "ANY(" if SQLite has to try every value of a leading column of that index.
+        """
         size = self._sizes[table]
         if not tests or size <= 2 * _COMPARED_ROWS or any(test.operator not in _SEEKING for test in tests):
             return self.passing(table, tests)
@@ -131,7 +140,10 @@ class Samples:
         return self._numbers.setdefault(f"SELECT {totals} FROM ({query})", [])
 
     def _ends(self, table: StoredTable, most: int) -> list[tuple[str, int]]:
-        """What follows FROM for the first and for the last rows, each with their number. They do not overlap."""
+        """What follows FROM for the first and for the last rows, each with their number. They do not overlap.
+
+        `table.order` is the key of a table WITHOUT ROWID. Other tables are ordered by their rowids.
+        """
         key = [(f"t.{quoted(name)} COLLATE {quoted(collation)}", descends) for name, collation, descends in table.order]
         key = key or [(table.rowid or "NULL", 0)]
         size = self._sizes[table]
@@ -173,7 +185,11 @@ def _sample(expression: str, columns: Sequence[str], rows: str, most: int, share
 
 
 def _passing(counts: Sequence[Sequence[float]], size: int) -> float:
-    """Extrapolate to a table of this size. `counts` has the rows that passed and that were tested, for each end."""
+    """Extrapolate to a table of this size. `counts` has the rows that passed and that were tested, for each end.
+
+    The share for the rows between the ends is the average of the two if all rows pass at one end. Otherwise it is the
+    smaller of the two, but never zero.
+    """
     shares = [passed / tested for passed, tested in counts if tested]
     if not shares:
         return size

@@ -54,7 +54,12 @@ def edit_and_check(
 
 
 def _uncopyable_certificates(source: SqliteFile, saved: Roster, live: Roster) -> str:
-    """Say which of the members' certificates the backup lacks, and dqshell cannot copy into it; or return ""."""
+    """Say which of the members' certificates the backup lacks, and dqshell cannot copy into it; or return "".
+
+    `live.strays` are rows that seem to hold a member's certificate, but in a place that dqshell does not know. Such a
+    row is an obstacle if the backup has neither the same row nor that certificate. `pem` is the text of a certificate,
+    and is empty if none was found.
+    """
     missing = missing_certificates(saved, live)
     without_pem = [str(entry.name) for entry in missing.values() if not entry.pem]
     if without_pem and not all(member.certificate for member in live.members):  # else, no member uses them

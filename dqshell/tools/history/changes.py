@@ -74,6 +74,9 @@ class RowChanges:
     """Finds the changed rows of one database, transaction by transaction, beginning with the state in `pages`.
 
     `parents` is given if some pages are unknown. It has the parent pages that `earlier_parents` has found.
+
+    `is_complete` says that all pages are known. A tree is known by its root page, and `trees` tells to which one each
+    page belongs.
     """
 
     def __init__(self, pages: DatabasePages, parents: Mapping[int, int] | None = None) -> None:
@@ -121,7 +124,7 @@ class RowChanges:
         self._collect_rows(touched, written, after)
         old, new = touched.old, touched.new
         changes = list(_changed_definitions(old, new, touched.renamed))
-        if old is not new and not old.is_whole:  # what seems new may only have been unknown
+        if old is not new and not old.is_whole:  # a definition that seems new may only have been unknown
             changes = [change for change in changes if change.before]
             touched.unknown.update(touched.after.keys() - touched.before.keys())
             touched.has_unknown_table = True
@@ -157,7 +160,11 @@ class RowChanges:
         return touched
 
     def _collect_rows(self, touched: TouchedRows, written: Mapping[int, bytes], after: Read) -> None:
-        """Add the rows of all pages that a transaction concerns to `touched`, and update `trees`."""
+        """Add the rows of all pages that a transaction concerns to `touched`, and update `trees`.
+
+        Pages are `reassigned` if their root now belongs to another table. `with_rows` has the roots of the tables whose
+        rows are shown. It lacks the `staged` ones, which a large restore is filling under temporary names.
+        """
         before = self.pages.read
         reassigned = self._pages_under(touched.exchanged())
         # The former owner of each page must be noted before the trees change.

@@ -29,6 +29,9 @@ class TableTracker:
     """Finds the changes of the table `name`, or of its row with this `key`. It may return others, too.
 
     It begins with the state in `rows`, all of whose pages must be known.
+
+    `rows` holds the pages and the schema as of the last transaction, and decodes rows (see changes.py). `moment` reads
+    the pages that a transaction has written from the log.
     """
 
     def __init__(self, moment: Moment, rows: RowChanges, name: str, key: str | None) -> None:
@@ -57,7 +60,7 @@ class TableTracker:
         if self._key is not None and re.fullmatch("-?[0-9]{1,19}", self._key):
             with suppress(UnreadableRows):
                 decoder = self._rows.table(table.name, table.sql)
-                if decoder.is_rowid or not decoder.keys:
+                if decoder.is_rowid or not decoder.keys:  # the primary key is the rowid, or there is none
                     self._target = _WatchedRow(self._rows, table, int(self._key))
                     return
         self._target = _WatchedTable(self._rows, table)
@@ -67,9 +70,12 @@ class TableTracker:
         return [definition for definition in schema.all.values() if fold(definition.table) == self._name]
 
     def take(self, event: LogEvent) -> list[Change]:
-        """Return the changes of the next transaction. Its pages are read only if they may matter."""
+        """Return the changes of the next transaction. Its pages are read only if they may matter.
+
+        A table is *swapped* if a large restore has put another one in its place (see swapped.py).
+        """
         assert event.frames
-        if event.version not in (None, self._version):
+        if event.version not in (None, self._version):  # the transaction has changed the schema
             written = self._moment.new_pages(event)
             schema = self._rows.read_schema(lambda number: written.get(number) or self._pages.read(number))
             is_swapped = self._name in map(fold, self.schema.swapped(schema, written))
@@ -83,7 +89,7 @@ class TableTracker:
             self._rows.schema = schema
             self._version = event.version or 0
         if self._target is None or self._target.watched.keys().isdisjoint(event.frames.numbers):
-            self._pages.defer(event, self._moment.new_page)
+            self._pages.defer(event, self._moment.new_page)  # a page is fetched from the log only if it is read
             return []
         return self._target.take(self._moment.new_pages(event))
 
@@ -109,6 +115,11 @@ class _WatchedTable:
         self.watched.update(dict.fromkeys([number, *self._chains[number]], number))
 
     def take(self, written: dict[int, bytes]) -> list[Change]:
+        """Return the changes that these written pages make to the table, and update which pages are watched.
+
+        The rows on `old_pages` are compared with those on `new_pages`. For some pages, `differing` narrows that to the
+        offsets of the cells that may have changed, before and after.
+        """
         pages = self._rows.pages
         roots = {self._table.root}
         old_pages = {self.watched[number] for number in written if number in self.watched}
@@ -162,6 +173,7 @@ class _WatchedRow:
         return number, cell, watched
 
     def take(self, written: dict[int, bytes]) -> list[Change]:
+        """Return the changes of the row. It is decoded only if its cell differs, or an overflow page was written."""
         leaf, cell, watched = self._find(written)
         changes = []
         if cell != self._cell or any(watched.get(number) for number in written):

@@ -76,7 +76,11 @@ class TouchedRows:
         return definition.name
 
     def add_swapped(self, name: str, decoder: Callable[[str, str], TableDecoder], before: Read, after: Read) -> None:
-        """Add the rows in which a swapped table differs from the one that had its name. Raises UnreadableRows."""
+        """Add the rows in which a swapped table differs from the one that had its name. Raises UnreadableRows.
+
+        `decoder` makes the decoder for a table from its name and its SQL. A scan or a schema `is_whole` if none of its
+        pages is unknown.
+        """
         was, now = self.old.all.get(("table", name)), self.swapped[name]
         old = TableScan(decoder(name, was.sql), was.root, before) if was and has_rows(was) else None
         new = TableScan(decoder(name, now.sql), now.root, after)

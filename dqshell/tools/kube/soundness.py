@@ -12,6 +12,10 @@ message, and tests only that each tag is known and each length fits. Two caches 
 
 On the tables of `./dev bench kube`, decoding every value makes `kube top` take 3.5 times the CPU time with 10,000 small
 Pods, and 8.5 times with 20,000 large ones. With 200,000 Pods, it takes 1.9 times as much just to do without the shapes.
+
+In protobuf, each field begins with a tag: its number shifted left by three bits, plus its wire type. That type is
+VARINT for a number, or SIZED for a length and so many bytes. A varint has seven bits in each byte, whose highest bit
+says that another byte follows.
 """
 
 from __future__ import annotations
@@ -118,7 +122,10 @@ class Soundness:
         return True
 
     def _kind(self, header: bytes) -> _Message:
-        """The type that a header names. Raises ValueError, or LookupError if it is not a known kind."""
+        """The type that a header names. Raises ValueError, or LookupError if it is not a known kind.
+
+        Field 1 of a kind must be its metadata.
+        """
         [names] = parts(header[len(PROTOBUF) :], 1)
         name = type_name(*(part.decode() for part in parts(names, 1, 2)))
         if not is_known(name) or fields_of(name)[0][1].type != METADATA:
@@ -134,7 +141,7 @@ class Soundness:
         for number, field in fields_of(name)[0].items():
             if field.type == "[]string":  # rare, and wrapped in a way of its own
                 continue
-            inner = None if field.convert else self._type(field.type)
+            inner = None if field.convert else self._type(field.type)  # only a scalar has `convert`
             if field.shape == "{}":  # protobuf writes each entry of a map as a message with a key and a value
                 entry = self._types.setdefault(f"{{}}{field.type}", _Message())
                 entry.tags = {1 << 3 | SIZED: None, 2 << 3 | SIZED: inner}
@@ -159,7 +166,7 @@ class Soundness:
             if tag & 7 == VARINT:
                 continue
             offset += size
-            if inner is self._metadata:  # no two are the same
+            if inner is self._metadata:  # not cached, because each object has other metadata
                 self._walk(inner, data[offset - size : offset])
             elif inner is not None and (part := data[offset - size : offset]) not in inner.sound:
                 self._check(inner, part)

@@ -53,6 +53,9 @@ def causes(
 
     `asked`: the cluster, or None if it could not be asked. `named`: the application that the user named. `library`: as
     for `inspect`. `ask` reaches the members that only the node's files name.
+
+    A node that `stands_alone` is the only voter by its own list, but is not the leader. It is examined although it
+    answers, because it may be a second cluster.
     """
     view = asked or View([])
     owner = owner_of(place.files)
@@ -110,7 +113,7 @@ def _file_faults(inspection: Inspection, application: Application, view: View, a
     damage = sorted(inspection.damage, key=lambda diagnosis: diagnosis.fact)
     for diagnosis in damage[:_MAX_SHOWN_DIAGNOSES]:
         step = "\n  ".join([diagnosis.remedy, *diagnosis.to_type])
-        if refill and diagnosis.is_loss:
+        if refill and diagnosis.is_loss:  # the last finding has the remedy for all lost data
             step = ""
         elif len(diagnosis.to_type) > 1:  # the lines of a file would be wrong if they were joined
             step = f"For the remedy, run:\n  {inspect}"
@@ -137,7 +140,7 @@ def _refill_advice(inspection: Inspection, application: Application, view: View,
         return ""
     if not (view.leader_is_confirmed and member):  # nobody would send it the data
         return ""
-    if not (metadata and metadata.term):
+    if not (metadata and metadata.term):  # the metadata must stay, as the docstring explains
         return ""
     directory = os.path.realpath(inspection.place.path)
     service = application.service(inspection.place.path)
@@ -203,7 +206,12 @@ def _move_advice(inspection: Inspection, application: Application, view: View, a
 
 
 def _about_the_process(inspection: Inspection, application: Application, view: View, address: str) -> Finding:
-    """The finding for a node whose files and address have no fault."""
+    """The finding for a node whose files and address have no fault.
+
+    `inspection.running` says whether a node uses the directory, and is None if that is unclear. `inspection.reason` is
+    the evidence that one does, or "". `absent` sorts the nodes that are not online: `rejecting` ones refuse our
+    certificate, and `possible_nodes` answer, but cannot be asked.
+    """
     service = application.service(inspection.place.path)
     absent = view.absent(view.nodes)
     if absent.rejecting:

@@ -9,6 +9,10 @@ logs of a majority were read. With three voters:
 
 Each line begins with a label. "lost" is certain, "perhaps lost" cannot be decided from these files, and "dropped" is
 for entries that were never committed.
+
+A DataDirectory records its own losses. `lost` has the entries of the log that cannot be read. `left_out` has the
+transactions in files outside the log. Its attribute `dropped`, which is unrelated to the label, has those of them in
+damaged files. A note of the kind ASIDE is about a file that is not used, and NEWER about one with more than the log.
 """
 
 from __future__ import annotations
@@ -47,9 +51,9 @@ def describe_losses(
     lost = _lost_in_source(source, used)
     dropped = []
     for shown, (_, other) in directories.items():
-        if parting := find_parting(other, used):
+        if parting := find_parting(other, used):  # the logs have gone separate ways at a recovery
             lost.append(_lost_side(shown, other, source, parting))
-        elif alone := only_in(other, used):
+        elif alone := only_in(other, used):  # the first and the last entry that only the other log has
             if election_rank(other) > election_rank(used):  # a newer log is passed over only if it is damaged
                 lost.append(f"lost: {entries(*alone)} of {shown}, whose data is damaged")
             else:
@@ -63,7 +67,7 @@ def describe_losses(
         lost.append(
             f"{NOTHING_LOST} that was committed, unless segments were deleted: a majority of the voters was read"
         )
-    elif is_complete and not lost:
+    elif is_complete and not lost:  # the cluster has a single voter
         lost.append(f"{NOTHING_LOST} that these files hold")
         lost.append("unknown: whether a last segment was deleted, which leaves no trace")
         lost += _how_to_find_out(source, used, ids)

@@ -114,6 +114,7 @@ class Restart:
         self._listener.waiting("")
 
     def _update_sighting(self) -> None:
+        """Poll the node until it has restarted. From then on, keep its drain marker set."""
         if self.sighting is not Sighting.RESTARTED:
             self.sighting = self._watch.poll()
             if self.sighting is not Sighting.RESTARTED:
@@ -160,7 +161,7 @@ class Restart:
         _log.info("the command for %s has ended with exit code %d", turn.address, code)
         turn.process = ""
         turn.command_exit = code
-        if not may_have_worked(code):
+        if not may_have_worked(code):  # the codes with which a reboot ends ssh or a shell are no failure
             turn.has_failed = True
             self._grace = Deadline(_FAILURE_GRACE_SECONDS)
         elif code != 0:
@@ -174,7 +175,10 @@ class Restart:
         return None
 
     def _remind(self) -> None:
-        """A refused login looks like a slow shutdown, which must not end the run. So this is only a warning."""
+        """Warn once if the node still runs when its restart is overdue.
+
+        This is no error, because a command whose login was refused looks the same as a slow shutdown.
+        """
         if self._reminder is None or not self._reminder.has_passed or self.sighting is not Sighting.UNCHANGED:
             return
         self._reminder = None

@@ -8,7 +8,8 @@ token.py). sending.py hands the statements that commit to this module, which sen
     for the user's COMMIT  (write the token); COMMIT
 
 Until the answer arrives, the transaction is `in_doubt`. If none arrives, `settle` asks the next leader about the token
-(see in_doubt.py). A "doubt" is the record of such a transaction.
+(see in_doubt.py). It does that by a "claim": a write that takes the token's number unless the transaction has taken it,
+so that the transaction cannot be applied later. A "doubt" is the record of such a transaction.
 """
 
 from __future__ import annotations
@@ -74,7 +75,11 @@ class ExactlyOnce:
     # While a statement runs.
 
     def concerns(self, statement: Statement, transaction: Transaction) -> bool:
-        """Whether the statement must be sent with `run`."""
+        """Whether the statement must be sent with `run`.
+
+        That is a COMMIT of a transaction that may have written, and outside of a transaction any write. BEGIN and
+        SAVEPOINT also count, so that the session gets its row before the transaction begins.
+        """
         if transaction.is_open:
             return transaction.would_commit(statement) and transaction.may_have_written
         if statement.control:
@@ -184,8 +189,8 @@ class ExactlyOnce:
     def _prepare(self, connection: Connection, transaction: Transaction) -> None:
         """Create the table and the session's row if necessary. Raises NotSent, Busy, Refused.
 
-        That happens inside a transaction only if it has begun before its database existed. If it is lost, so is the
-        row, and a claim cannot tell its outcome.
+        This runs inside the user's transaction only if that has begun before its database existed. If that transaction
+        is lost, so is the row, and a claim cannot tell its outcome.
         """
         if self._session:
             return
@@ -217,8 +222,8 @@ class ExactlyOnce:
         """Whether a token failed because the table or the session's row was removed or changed."""
         if connection.closed or not (isinstance(error, ProgrammingError) or error.code == ADVANCE_FAILED_CODE):
             return False
-        # If the token itself succeeded, its number is taken. So only after a failed one, check whether the number is
-        # free.
+        # A token that has succeeded has taken its number. So the row is checked only if the token itself has failed,
+        # and otherwise just the table.
         is_there = (
             CommitToken(self._session, self._number).is_free if error.code == ADVANCE_FAILED_CODE else TABLE_EXISTS
         )
@@ -262,7 +267,7 @@ class ExactlyOnce:
         except Error as obstacle:
             raise self._still_in_doubt(verdict, obstacle) from None
         self.in_doubt = None
-        if fate is Fate.UNTOLD:
+        if fate is Fate.UNTOLD:  # the outcome stays unknown for good
             self._session = ""
             raise verdict.amended(
                 detail="it cannot be settled any more, because the session's row was removed in the meantime"

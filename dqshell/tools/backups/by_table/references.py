@@ -40,7 +40,8 @@ class FoldedReference(NamedTuple):
 class ReferenceCheck:
     """The foreign keys from and to the `chosen` tables.
 
-    `saved` queries the file, and `live` the database. Methods raise what those raise.
+    `saved` queries the file, and `live` the database. Methods raise what those raise. `is_all_utf8`: both store
+    their texts in UTF-8, so these can be compared as bytes.
     """
 
     def __init__(self, saved: Query, live: Query, chosen: Collection[str], is_all_utf8: bool) -> None:
@@ -49,7 +50,7 @@ class ReferenceCheck:
         self._chosen = set(map(fold, chosen))
         self._missing = self._chosen - {fold(table.name) for table in SchemaReader(live).objects("table")}
         self._is_all_utf8 = is_all_utf8
-        self._tolerated: dict[FoldedReference, Values] = {}
+        self._tolerated: dict[FoldedReference, Values] = {}  # the values that dangle without the restore's doing
 
     def would_dangle(self) -> list[FoldedReference]:
         """The keys that the restore would break. Call this first: it also notes the values that are tolerated."""
@@ -71,6 +72,7 @@ class ReferenceCheck:
         return [key for key in keys if self._dangling(self._live, key) - self._tolerated.get(key, set())]
 
     def _keys(self, query: Query) -> list[FoldedReference]:
+        """The foreign keys from and to the chosen tables. A table is *missing* if only the file has it."""
         keys = []
         for key in SchemaReader(query).foreign_keys():
             child, parent = fold(key.table), fold(key.parent)
@@ -81,6 +83,10 @@ class ReferenceCheck:
         return keys
 
     def _dangling_afterwards(self, key: FoldedReference) -> Iterator[Values]:
+        """Yield, in portions, values that would dangle after the restore. Tolerated ones may be among them.
+
+        A chosen table then has the rows of the file, and any other keeps those of the database.
+        """
         children = self._saved if key.child in self._chosen else self._live
         parents = self._saved if key.parent in self._chosen else self._live
         if children is parents:

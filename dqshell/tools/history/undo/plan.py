@@ -71,7 +71,14 @@ class UndoPlan:
 def make_plan(
     undone: UndoneChanges, current: CurrentDatabase, later: LaterEntries, identity: RowIdentity, *, partial: bool
 ) -> UndoPlan:
-    """Make the plan, and change the schema of `current` as it will."""
+    """Make the plan, and change the schema of `current` as the undo will.
+
+    `current` is a private copy of the database at the end of the log. `later` has the changes by entries that are not
+    undone, and `identity` tells whether a key has meant the same row throughout. A `partial` undo skips what cannot be
+    undone, where a whole one changes nothing.
+
+    In each row, `before` is None if the transactions have inserted it, and `after` is None if they have deleted it.
+    """
     plan = UndoPlan(undone, identity.end - 1, current.schema.objects("table", "trigger"), later.timestamps)
     rows: dict[str, list[UndoneRow]] = {}
     is_only_time = all(row.changes_only(later.timestamps[row.table].moving) for row in undone.rows)
@@ -108,7 +115,7 @@ def _with_current_timestamps(row: UndoneRow, later: LaterEntries, is_only_time: 
     So a newer updated_at alone does not prevent the undo. `is_only_time`: the undone transactions have changed nothing
     but timestamps.
     """
-    moving, last = later.timestamps[row.table].moving, row.changes[-1][0]
+    moving, last = later.timestamps[row.table].moving, row.changes[-1][0]  # `last` is an entry that is undone
     if not (moving and row.after):
         return row
     table = later.table(row.table)
@@ -116,7 +123,7 @@ def _with_current_timestamps(row: UndoneRow, later: LaterEntries, is_only_time: 
     if entry <= last or not newest.after or not table.is_same(row.after, newest.after):
         return row
     after = {name: newest.after.get(name, value) for name, value in row.after.items()}
-    is_set_since = bool(table.of(row, last, later.last + 1))  # and not only by undos
+    is_set_since = bool(table.of(row, last, later.last + 1))  # a later entry that is no undo has changed the row
     if is_set_since and is_only_time:  # to keep the later time would undo nothing
         return row
     kept = tuple(name for name in moving if is_set_since and after.get(name) != row.after.get(name))
@@ -124,7 +131,11 @@ def _with_current_timestamps(row: UndoneRow, later: LaterEntries, is_only_time: 
 
 
 def _may_sign(table: CurrentTable, row: UndoneRow, later: LaterEntries, partial: bool) -> bool:
-    """Whether this row allows the undo to be recognized as one by future undos (see signature.py)."""
+    """Whether this row allows the undo to be recognized as one by future undos (see signature.py).
+
+    It does not if it is identified only by its rowid, and a partial undo may bring it back with another one. Nor does
+    it if a future undo could match our change with the wrong earlier change of the row.
+    """
     may_get_another_rowid = partial and row.after is None and table.rowid in key_of(table, row)
     return not may_get_another_rowid and later.is_unmistakable(row)
 

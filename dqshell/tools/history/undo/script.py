@@ -23,6 +23,9 @@ log cannot tell whether an id still means the same row. The script keeps its fin
 
 Only the verdict, just before COMMIT, rolls back. So a program that goes on after errors commits nothing either. If a
 trigger rolls back earlier, these tables are gone, and all statements that change rows fail, because they mention one.
+
+In a plan, a row whose `before` is None was inserted by the transactions, so the undo deletes it. One whose `after` is
+None was deleted, and comes back. A *finding* is the SQL for a row of these tables, with the condition for adding it.
 """
 
 from __future__ import annotations
@@ -242,7 +245,11 @@ class UndoScript:
                 yield f"UPDATE{policy} {identifier(table.name)} SET {', '.join(aside)} WHERE {where};"
 
     def _insert(self, table: CurrentTable, row: UndoneRow, policy: str, is_parent: bool) -> str:
-        """Return the statement that brings a deleted row back. `is_parent`: foreign keys refer to the table."""
+        """Return the statement that brings a deleted row back. `is_parent`: foreign keys refer to the table.
+
+        The statement does nothing if the row is there already. But in a partial undo, a row that only its rowid
+        identifies may come back with another one, if a new row has taken it.
+        """
         condition = self._may_change(table, row)
         may_get_another_rowid = self._partial and table.rowid in key_of(table, row)
         if self._partial and is_parent:  # if a trigger has taken its key, fail rather than use that row
@@ -257,7 +264,11 @@ class UndoScript:
         return f"INSERT{policy} INTO {into} SELECT {', '.join(values.values())} WHERE {condition};"
 
     def _update(self, table: CurrentTable, row: UndoneRow, policy: str) -> Iterator[str]:
-        """Yield the statement that gives a row its old values, unless only generated columns differ."""
+        """Yield the statement that gives a row its old values, unless only generated columns differ.
+
+        A row is *merged* if only other columns have changed since (see merges.py). It then gets back only
+        `merge.columns`, and those of `merge.triggered` that are unchanged since.
+        """
         values = _old_values(table, row)
         if not values:
             return
@@ -274,7 +285,10 @@ class UndoScript:
         yield f"UPDATE{policy} {identifier(table.name)} SET {changed} WHERE {has_key(table, row)} AND {condition};"
 
     def _reset_timestamps(self, plan: TablePlan) -> Iterator[str]:
-        """Set back the timestamps that triggers have just overwritten, if that does not fire them again."""
+        """Set back the timestamps that triggers have just overwritten, if that does not fire them again.
+
+        Those are the `resettable` columns. A column in `row.kept` was set by a later entry, and gets that later time.
+        """
         table = plan.table
         moving, resettable, _ = self._plan.timestamps[table.name]
         if table.name not in self._watched:

@@ -34,11 +34,11 @@ class Signatures:
         self._known: dict[int, bool] = {}
         # For each entry that has written the first page: the previous entry that did so, and the entry itself.
         self._writes: dict[int, tuple[LogEvent | None, LogEvent]] = {}
-        # A change on stopped nodes (log_writer.py) always has the first page. It follows a term's first member list.
+        # A change on stopped nodes (log_writer.py) always writes page 1. It follows a member list that begins a term.
         offline = {event.index + 1 for event in log.events if event.elected and event.members}
         previous = None
         for event in log.events:
-            if event.frames and event.frames.database == database and event.version is not None:
+            if event.frames and event.frames.database == database and event.version is not None:  # it wrote page 1
                 if event.index not in offline:
                     self._writes[event.index] = previous, event
                 previous = event
@@ -53,6 +53,11 @@ class Signatures:
         return self._known[entry]
 
     def _is_signed(self, previous: LogEvent | None, event: LogEvent) -> bool:
+        """Whether the entry has written the first page without changing it, and has no other reason to do that.
+
+        Another reason is assumed if it has written the first page of the list of free pages, or if the database has
+        auto_vacuum.
+        """
         assert event.frames
         moment = self._moment = self._moment or Moment(self._log, self._first - 1, self._database)
         old = _first_page(moment, previous) if previous else moment.of(self._database).read(1)
@@ -70,4 +75,5 @@ def _first_page(moment: Moment, event: LogEvent) -> bytes:
 
 
 def _content(page: bytes) -> bytes:
+    """The first page without the fields that SQLite may set at any write of it."""
     return page[:CHANGE_COUNTER_OFFSET] + page[CHANGE_COUNTER_OFFSET + 4 : _WRITER.start] + page[_WRITER.stop :]

@@ -22,7 +22,10 @@ _ESCAPED = {"b": "\b", "f": "\f", "n": "\n", "r": "\r", "t": "\t", "v": "\v"}
 
 
 class EscapedRecords(RecordsInLines):
-    """Reads the records of such a file. Each is the line in which it begins, and its text with the escapes."""
+    """Reads the records of such a file. Each is the line in which it begins, and its text with the escapes.
+
+    `column` is the separator between two fields. Blank lines are skipped, unless `keeps_empty` is set.
+    """
 
     def __init__(self, file: Readable, column: str = "\t", is_mysql: bool = False) -> None:
         super().__init__(file)
@@ -66,7 +69,10 @@ class EscapedRecords(RecordsInLines):
         return self._escape.sub(_unescape, field)
 
     def take(self, most: int, width: int) -> Pack | None:
-        """Split many lines at once. Returns None if one of them is not an ordinary record."""
+        """Split up to `most` lines at once, each into `width` fields. Lines without escapes stay bytes (a JoinedPack).
+
+        Returns None if one of them is not an ordinary record. The caller then reads them one by one.
+        """
         lines = self._lines.peek(most)
         joined = self._column.join(lines)
         if b"\r" in joined:

@@ -98,7 +98,7 @@ class DotImport:
         for _ in range(self._skip):
             next(records, None)
         columns = None
-        if not self._session.is_missing():
+        if not self._session.is_missing():  # the database exists
             columns = self._table.columns()
         self._warn_of_format(source.beginning(), columns)
         if columns is None:
@@ -174,7 +174,10 @@ class DotImport:
         return too_late.amended(reason="interrupted", partial=partial, advice="The whole file was read.")
 
     def _with_progress(self, error: AnyError) -> AnyError:
-        """The error, with how far the import came if it has committed a part by itself."""
+        """The error, with how far the import came if it has committed a part by itself.
+
+        `loader.bulk` inserts the rows, and is None until the loading begins.
+        """
         loader = self._loader
         has_begun = loader.bulk is not None or loader.skipped != self._skip  # creating the table skips a record
         if self._is_in_transaction or not has_begun or loader.is_complete:
@@ -243,6 +246,7 @@ class _TextRowMaker(RowMaker):
         return [*fields, *[None] * width][:width]  # padded with NULL, or cut
 
     def _pack(self, taken: Pack) -> Pack:
+        """Keep the fields as they are in the file, unless a column needs a conversion, or a text has a NUL."""
         if isinstance(taken, JoinedPack) and not self._converters and b"\0" not in taken.data:
             return taken
         return Pack(self._values(taken.values), self.width, taken.origin)  # type: ignore[arg-type]  # texts

@@ -52,7 +52,10 @@ class Lookalikes:
         self._numeric = {place for place, kind in enumerate(kinds) if is_for_numbers(kind)} - self._untyped
 
     def may_be_in(self, pack: JoinedPack, texts: Sequence[str]) -> bool:
-        """Whether rows that need no conversion, and have no blobs, may have lookalikes. `texts` are their fields."""
+        """Whether rows that need no conversion, and have no blobs, may have lookalikes. `texts` are their fields.
+
+        They always may if the file is not UTF-8 and was read as cp1252 for lack of a named encoding.
+        """
         if self._form.is_assumed_cp1252 or (pack.has_nulls and self._form.is_like_list):
             return True
         for place in self._untyped:
@@ -70,7 +73,14 @@ class Lookalikes:
                 pack.lookalikes[place] = column
 
     def _lookalike(self, field: Value, value: Value, place: int) -> Value:
-        """The value that `export` would also write as this field, which has become `value`; None if there is none."""
+        r"""The value that `export` would also write as this field, which has become `value`; None if there is none.
+
+        the field   has become   its lookalike
+        \x41        a blob       the text
+        \x41        a text       the blob
+        1           a text       the number 1, in a column without a type
+        empty       NULL         the empty text, in a file like that of `-f list`, which writes both alike
+        """
         form = self._form
         if field is None:
             return "" if form.is_like_list else None
@@ -92,6 +102,7 @@ class Lookalikes:
         return None
 
     def _number(self, text: str, place: int) -> int | float | None:
+        """The number that a text in a column without a type may stand for; None if there is none."""
         number = _number_written_as(text)
         if not self._form.has_only_texts:  # a spreadsheet gets a text only for a number that it cannot hold
             return number if number is not None and abs(number) >= MIN_ROUNDED_INTEGER else None

@@ -99,10 +99,10 @@ def open_records(
     form.format = "csv"
     separators = dialect.find(text.head, form, delimiter, width, names_columns, listener)
     records = open_delimited(text, separators, form, source.name, listener)
-    form.is_like_list = separators.column == "|"
-    form.has_gaps = _quotes_needlessly(text.head, separators.column)
+    form.is_like_list = separators.column == "|"  # as from `-f list`, which writes NULL and an empty text alike
+    form.has_gaps = _quotes_needlessly(text.head, separators.column)  # then "" may stand for a missing value
     records.skip_lines(form.skip_lines)
-    if form.margin:
+    if form.margin:  # the number of blank columns left of the table
         return BehindMargin(records, form.margin)
     return records
 
@@ -110,7 +110,7 @@ def open_records(
 def _detect_json(head: bytes, source: ImportSource, form: FileForm, listener: Listener) -> None:
     """Correct `form.format` if the file is JSON, or another kind of JSON than its name or the user has said."""
     if form.is_guessed and form.format == "csv" and JSON_RECORDS.match(head):
-        # A single line may be the answer of a web service, with the records under a key.
+        # A single line is read as json if it is the whole file, or has records under a key, as from a web service.
         may_be_all = source.size == source.total or re.search(rb'"\s*:\s*\[\s*\{', head)
         is_one_line = b"\n" not in head.strip()
         form.format = "json" if may_be_all and is_one_line else "jsonl"
@@ -136,7 +136,7 @@ def _open_tsv(text: DecodedText, form: FileForm, names_columns: bool, column: st
         numbered = enumerate([line.rstrip("\r").split(column) for line in first_lines], form.skip_lines + 1)
         not_blank = [(line, fields) for line, fields in numbered if any(map(str.strip, fields))]
         dialect.check_header(not_blank, form, listener)
-    form.has_gaps = True
+    form.has_gaps = True  # an empty field may stand for a missing value
     empty_field = rb"(?m)\t\t|^\t|\t\r?$"
     if form.has_nulls and rb"\N" not in text.head and re.search(empty_field, text.head):
         listener.notice(

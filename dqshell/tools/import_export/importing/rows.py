@@ -76,11 +76,11 @@ class RowMaker:
         self.hex_texts: set[str] = set()  # columns in which a field stayed a text, although it is written like a blob
         self.number_places: Collection[int] = ()  # of columns that hold numbers, but do not convert a text to one
         self.number_texts: set[str] = set()  # those of them that have got a number as a text
-        self.lookalikes: Lookalikes | None = None  # is needed if the table may have the rows already
+        self.lookalikes: Lookalikes | None = None  # for --on-conflict: the other values that fields may stand for
         self.names = [name for name, _ in columns]
         self.records = records
         self._remaining: Iterator[Record] = chain(again, records)
-        self._is_begun = not again  # the records of `again` have been taken
+        self._is_begun = not again  # whether the records of `again` have been taken
         self.width = len(columns)
         self._null = null
         self._has_nulls = format == "csv"  # an empty field may be NULL; the other formats have a notation for it
@@ -99,7 +99,10 @@ class RowMaker:
                 self._converters[place] = _unless_default(self._converters[place])
 
     def _prepare_column(self, place: int, name: str, kind: str, is_required: bool) -> None:
-        """Note how the fields are converted for a column of this declared type."""
+        """Note how the fields are converted for a column of this declared type.
+
+        A column "needs fitting" if some values in it would crash a server, as for BOOLEAN (see typed_values.py).
+        """
         is_json = self._objects is not None
         if needs_fitting(kind):
             self._converters[place] = Fitted(name, kind, has_nulls=self._has_nulls).__getitem__
@@ -126,9 +129,10 @@ class RowMaker:
         return sum(1 for _ in islice(self._remaining, number))
 
     def take(self, number: int, may_wait: bool) -> Chunk | None:
-        """Take the next records as a chunk.
+        """Take up to `number` records as a chunk.
 
-        Returns None if there are no more. Unless it `may_wait`, it also does if the file would have to be read.
+        Returns None if there are no more. Unless it `may_wait`, it takes only records that are in memory already and
+        can be split all at once, and otherwise returns None, too.
         """
         if not may_wait and (self._objects is not None or self.records.at_hand() < number):
             return None

@@ -89,7 +89,7 @@ class Import:
     def _run(self, source: ImportSource) -> None:
         plan = self._plan
         known = None  # the columns of the table, if it exists
-        if not self._session.is_missing():
+        if not self._session.is_missing():  # the database exists
             known = self._table.ordinary_columns()
         if plan.on_conflict:
             self._conflicts = Conflicts(self._table, plan)
@@ -109,10 +109,10 @@ class Import:
 
     def _load(self, source: ImportSource, records: Records, columns: Columns, already_read: list[Record]) -> None:
         plan = self._plan
-        number_places = []
+        number_places = []  # the columns without a type that hold numbers
         if plan.form.has_only_texts and not self._choice.has_created_table:
             number_places = self._table.untyped_with_numbers(columns)
-        merge = None
+        merge = None  # how --on-conflict treats a row that exists
         if self._conflicts:
             merge = self._conflicts.merge([name for name, _ in columns], number_places)
             self._loader.updates = bool(merge.updated)
@@ -174,7 +174,11 @@ class Import:
         self._rejects.add(rejected)
 
     def _conclude(self, seconds: float) -> None:
-        """Report an import that has reached the end of its file."""
+        """Report an import that has reached the end of its file.
+
+        `bulk` has counted the rows: `applied` were inserted, and `not_new` were good, but not inserted, as with
+        --on-conflict.
+        """
         bulk, rows = self._loader.bulk, self._rows
         if bulk is None or rows is None:
             self._console.notice(f"{self._plan.file} has no records: nothing was imported")
@@ -208,7 +212,7 @@ class Import:
         if rows is None or self._loader.bulk is None or not self._loader.imported:
             return
         blobs, numbers = rows.hex_texts, rows.number_texts
-        if self._conflicts:
+        if self._conflicts:  # it has noted which of such fields were really stored
             blobs, numbers = map(self._conflicts.stored_instead_of, (BLOB, NUMBER))
         if blobs:
             warning = (
@@ -244,7 +248,7 @@ class Import:
                 f"{rows.rounded:,} integers of more than 64 bits were rounded; to keep all digits, use a TEXT column"
             )
         if self._conflicts:
-            rows.emptied &= self._conflicts.stored_instead_of(EMPTY)
+            rows.emptied &= self._conflicts.stored_instead_of(EMPTY)  # only where a NULL was really stored
         if rows.emptied:
             emptied = f"empty fields became NULL in the numeric {named_columns(rows.emptied)}"
             if self._choice.has_created_table and self._plan.types == DETECTED:
@@ -255,7 +259,10 @@ class Import:
     # An import that ends early.
 
     def _with_progress(self, cause: Error | Cancelled) -> Error:
-        """The error to report: it also says how far the import came, and how to resume it."""
+        """The error to report: it also says how far the import came, and how to resume it.
+
+        Inside the user's transaction, nothing is committed, so the error only counts the rows that belong to it.
+        """
         error = Interrupted("interrupted") if isinstance(cause, Cancelled) else cause
         bulk = self._loader.bulk  # None if the loading has not begun
         if bulk is not None:

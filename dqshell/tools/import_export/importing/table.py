@@ -186,7 +186,7 @@ def create_table(table: str, names: Sequence[str], types: Sequence[str] = ()) ->
 
 
 # The notations that the numbers in a column may have, and the type with which SQLite writes them back unchanged.
-_INTEGER, _WHOLE, _FRACTION, _EMPTY, _NONE = "1", "1.0", "1.5", "", "none"
+_INTEGER, _WHOLE, _FRACTION, _EMPTY, _NONE = "1", "1.0", "1.5", "", "none"  # _NONE: only TEXT would keep the value
 _TYPES = {
     frozenset((_INTEGER,)): "INTEGER",
     frozenset((_WHOLE,)): "REAL",
@@ -235,13 +235,16 @@ def column_types(
     do not count. `seen` is called with the number of records so far.
 
     With `has_gaps`, an empty text among numbers is a missing number, unless the file has another way to write NULL.
+
+    The file is read to its end, unless all columns are TEXT already, and no obstacle is a quantity: a later code in
+    that column would still replace it.
     """
     count = 0
     columns: list[dict[str, str]] = [{} for _ in range(width)]  # the notations in each, with an example
     obstacles: dict[int, str] = {}
     for fields in _fields(records, width):
         raise_if_interrupted()
-        has_gaps = has_gaps and None not in fields
+        has_gaps = has_gaps and None not in fields  # a NULL shows that the file has another way to write it
         for place, notations in enumerate(columns):
             if _NONE not in notations:
                 texts = [field for field in fields[place::width] if field is not None and field != null]

@@ -87,7 +87,7 @@ class _Ready(NamedTuple):
     seen: int  # the id that must still be the newest of its key; 0 for none
     rows: list[NewRow]
     fingerprint: bytes  # of the new value
-    stand_in: bytes | None  # for the old value, if that is damaged
+    stand_in: bytes | None  # goes into old_value in place of a damaged value, which API servers could not decode
 
 
 def write(kine: Kine, groups: Sequence[Group], written: WriteResult, progress: Callable[[str], None]) -> None:
@@ -127,6 +127,7 @@ def _size(group: Group) -> int:
 
 
 def _is_protection(group: Group) -> bool:
+    """Whether these steps set the policy of volumes to Retain, so that later steps cannot cost their data."""
     return group[0].step.action is WriteAction.RETAIN
 
 
@@ -157,7 +158,12 @@ def _write_batch(kine: Kine, batch: Group, written: WriteResult, missing: set[st
 
 
 def _prepare(kine: Kine, batch: Group, written: WriteResult, missing: set[str]) -> list[_Ready]:
-    """Read the keys, and return the steps that have rows to write. Notes the steps that must be left out."""
+    """Read the keys, and return the steps that have rows to write. Notes the steps that must be left out.
+
+    `missing` has the keys of the steps that were left out so far. A step that needs one of them is held back, and so is
+    every step once the protection of a volume was skipped. A step that `defers_owners` is written without its owners at
+    first (see ownership.py).
+    """
     rows = kine.latest_rows([step.name for step, _ in batch])
     is_unprotected = any(step.action is WriteAction.RETAIN for step in written.skipped.values())
     ready = []
@@ -179,12 +185,16 @@ def _prepare(kine: Kine, batch: Group, written: WriteResult, missing: set[str]) 
             fingerprint = ObjectState(step.name, value).fingerprint(step.ignored)
             if step.defers_owners:
                 new_rows[-1] = new_rows[-1]._replace(value=with_field(value, OWNERS, None))
-            old = stand_in(step.key, present.value) if present and not present.object else None
+            old = stand_in(step.key, present.value) if present and not present.object else None  # for a damaged value
             ready.append(_Ready(step, row.id if row else 0, new_rows, fingerprint, old))
     return ready
 
 
 def _skip(step: WriteStep, among: dict[str, WriteStep], missing: set[str]) -> None:
+    """Note a step that is left out, and add its key to `missing`.
+
+    A StatefulSet names the claims that it needs by their *stem*, which is their key without the number at its end.
+    """
     among[step.name] = step
     missing.add(step.name)
     if (stem := stem_of(step.name)).endswith("-"):  # it may be the claim of a StatefulSet

@@ -94,13 +94,17 @@ class WriteStep:
         return [NewRow("create", self.new_value(b""))]  # also if a deletion has ended before we could cancel it
 
     def _rows_for_taken_key(self, present: ObjectState, kine: Kine) -> list[NewRow]:
-        """Decide about an object that has appeared since the plan. Often our earlier steps have made it appear."""
+        """Decide about an object that has appeared since the plan. Often our earlier steps have made it appear.
+
+        It stays if it is derived, or already as we want it. If Kubernetes has made it for something that we have
+        restored, as it does a namespace's default account, it is replaced. Anything else is a conflict.
+        """
         wanted = ObjectState(self.name, self.new_value(b""))
         if is_derived(present, kine) or (present.fingerprint() == wanted.fingerprint() and not present.is_terminating):
             return []
         is_default_account = (self.key.path, self.key.name) == (ACCOUNTS.path, "default")
         is_made_by_its_owner = present.controller.get("uid") in self.references.owner_uids
-        # The volume of a new claim is not protected by this plan.
+        # A new claim is never replaced, because this plan has not set the policy of its volume to Retain.
         if (is_default_account or is_made_by_its_owner) and self.key.path != CLAIMS.path:
             return [NewRow("delete"), NewRow("recreate", wanted.value)]
         raise Conflict
