@@ -75,7 +75,7 @@ class _Orphans:
         self._reported: set[tuple[str, str, int]] = set()
 
     def note(self, _: Connection, _cursor: Any, sql: str, *_rest: Any) -> None:
-        self._has_written = self._has_written or Statement(sql).lasts
+        self._has_written = self._has_written or Statement(sql).lasts  # it may change the database
 
     def warn(self, connection: Connection) -> None:
         if not self._has_written or connection.invalidated:

@@ -126,6 +126,7 @@ class Dialect(SQLiteDialect):
             dbapi_connection.rollback()
 
     def is_disconnect(self, e: Any, connection: Any, cursor: object) -> bool:
+        """Whether SQLAlchemy must discard the connection. `e.survives` says that the connection outlasts the error."""
         if isinstance(e, Refused) and connection is not None and connection.session.was_cut_off:
             return True  # its cluster is gone, and only a new connection goes to the one that has taken its place
         return isinstance(e, Error) and not e.survives

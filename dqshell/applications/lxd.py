@@ -163,7 +163,11 @@ class _Family(Application):
             return [ListedMember(name, address, id, role=role) for id, address, role, name in local_db.raft_nodes(path)]
 
     def start_obstacle(self, files: Folder) -> tuple[str, str]:
-        """With a row in raft_nodes, LXD 5.21 and 6 refuse to start without a cluster, and 5.0 claims to have one."""
+        """The fault and its cure if a server without a cluster has a row in raft_nodes; otherwise two empty texts.
+
+        Such a server has the address "1". With that row, LXD 5.21 and 6 refuse to start, and 5.0 claims to have a
+        cluster.
+        """
         try:
             addresses = [member.address for member in self.local_members(files)]
         except OSError:

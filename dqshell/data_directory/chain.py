@@ -193,6 +193,8 @@ def _best_of(files: Folder, group: Sequence[ClosedSegment], covered: int, *, goe
 
     A candidate without a gap comes first, then the one with the most committed transactions. Among equals, the later
     term wins, as in an election.
+
+    A file `is_padded` if its name has the leading zeros that nodes write.
     """
     paths = [path for segment in group for path in _paths_in(files, segment, covered)]
     _link(paths)

@@ -58,7 +58,7 @@ class MisplacedFiles:
 
     def check(self) -> None:
         """Look at all such files. Raises OSError."""
-        names = [*self._directory.foreign, *self._loose_files()]
+        names = [*self._directory.foreign, *self._loose_files()]  # `foreign`: files whose names are not dqlite's
         self._check_snapshots(names)
         # In the order of their entries, because one may continue another.
         for name in sorted(names, key=lambda name: original_name(name) or ""):
@@ -155,7 +155,11 @@ class MisplacedFiles:
                 self.end = max(self.end, index)
 
     def _check_file(self, name: str) -> None:
-        """Compare a file with the log. Raises PermissionError."""
+        """Compare a file with the log. Raises PermissionError.
+
+        Transactions that only this file has go into `left_out`. If it is a closed segment that continues the log, it is
+        also reported as damage. `directory.end` is the last entry of the log, even if damage makes it unreadable.
+        """
         directory = self._directory
         segment = segment_in(name)
         if segment and name.endswith(_PACKED):

@@ -12,6 +12,8 @@ only if chance hardly explains them. With a letter for each entry:
     A B A B A         B A B           no repeat: the log has each of these entries several times
 
 log.py reports a repeat as damage, and skips its entries.
+
+A *batch* is a group of entries that a node has written at once, with one checksum.
 """
 
 from __future__ import annotations

@@ -31,6 +31,11 @@ _FINGERPRINT_DIGITS = 12  # as LXD and Incus show it
 def add_certificate_faults(
     findings: HealthFindings, context: CommandContext, view: View, members: MemberFindings
 ) -> None:
+    """Check the certificates that the application's profile has found here, but none that the user has named.
+
+    `members` is what was read from the application's tables. Its `days` say, by name, when the members' own
+    certificates expire.
+    """
     application = view.application
     if application is None or not application.home:
         return

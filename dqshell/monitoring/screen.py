@@ -54,7 +54,7 @@ class Screen:
         self._input = environment.stdin.fileno() if environment.stdin_is_terminal else None
         self._saved_modes: list[object] | None = None
         self._shown: list[str] = []
-        self._is_left = False
+        self._is_left = False  # whether the user has pressed q before the screen appeared
 
     def __enter__(self) -> Screen:
         self._is_left = self._environment.keyboard.has_pressed(b"q")  # other waiting input is not for this screen

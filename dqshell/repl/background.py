@@ -95,7 +95,7 @@ class Background:
 
     def confirm_reads(self) -> None:
         """Start a thread that checks whether the rows that were just read were stale."""
-        if self.interpreter.session.reads.is_open:
+        if self.interpreter.session.reads.is_open:  # some reads are not confirmed yet
             start_thread(self.keeper.confirm_reads, ())
 
     def read_names(self, anew: bool = False) -> None:
@@ -165,15 +165,15 @@ class SessionKeeper:
         check = None
         with self.using():
             session = self._session()
-            reason = session.reads.take_lost()
+            reason = session.reads.take_lost()  # why earlier reads can never be confirmed, or ""
             try:
                 if not reason:
-                    check = session.look_back()
+                    check = session.look_back()  # a ReadCheck; None if there is nothing to check
             except DatabaseError as error:
                 reason = error.message
         if check is not None:
             check.ask()
-            with self.using(), session.keeper:
+            with self.using(), session.keeper:  # the latter is the driver's own lock, against its threads
                 reason = check.doubt()
         if reason:
             self._announce(f"notice: {outdated(reason)}")
@@ -236,7 +236,7 @@ class SessionKeeper:
             texts = [f"{node.address}: {node.error or node.said}" for node in view.nodes]
             lines = [line for text in texts for line in wrapped(text, self._width(), "  ", "    ")]
             self._announce_outage("\n".join([f"notice: {problem}", *lines, f"hint: {_KEEPS_TRYING}"]))
-            session.take_cause()  # the lines have it
+            session.take_cause()  # the notice has told why the connection ended, so the next one need not
 
     def _announce_outage(self, text: str) -> None:
         """One message for an outage, however it develops. The toolbar shows the present state."""

@@ -55,6 +55,10 @@ def has_end(data: bytes) -> bool:
 
 
 def _take_what_stays(inputs: list[str], data: bytes) -> str:
+    """Return the quit command, Ctrl-D or unfinished statement that stays, or "". It is removed from `inputs`.
+
+    What follows a quit command is removed, too.
+    """
     for place, text in enumerate(inputs):
         if leaves(text):
             del inputs[place:]
@@ -67,10 +71,10 @@ def _take_what_stays(inputs: list[str], data: bytes) -> str:
 
 
 def _inputs(data: bytes) -> Iterator[str]:
-    """The inputs that the prompt would have made of these keys, without blank ones and answers."""
+    """The inputs that the prompt would have made of these keys, without blank ones and answers such as "y"."""
     text = _KEYS.sub("", re.sub(r"\r\n?", "\n", data.decode("utf-8", "surrogateescape")))
     lines: list[str] = []
-    rule = EnterRule(bool)
+    rule = EnterRule(bool)  # its argument is never called for pasted lines
     for line in text.split("\n"):
         lines.append(line)
         if rule.ends_input(whole := "\n".join(lines), is_pasted=True):

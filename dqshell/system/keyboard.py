@@ -136,10 +136,11 @@ class Keyboard:
         return answer
 
     def _take_first_answer(self, answers: Collection[str]) -> str | None:
+        """Take an answer from the beginning of `waiting`, or else from the beginning of the next batch."""
         batches = [len(self.waiting) - distance for distance in self._batches if distance < len(self.waiting)]
         answer = self._take_answer_at(0, answers)
         if answer is None and batches and (answer := self._take_answer_at(batches[0], answers)) is not None:
-            self._batches = self._batches[-len(batches) :][1:]
+            self._batches = self._batches[-len(batches) :][1:]  # forget this batch, and those that are used up
         return answer
 
     def _take_answer_at(self, begin: int, answers: Collection[str]) -> str | None:

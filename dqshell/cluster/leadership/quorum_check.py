@@ -14,16 +14,14 @@ two can commit without c. `with_check` adds that step to a plan, and `check_with
 uses `check_all`, which makes every voter lead.
 
 Voters go on naming a leader for some seconds after it has fallen mute. So the first leader counts only if it hands over
-promptly. If not, an election may have done that, and the node has to lead again. On dqlite 1.18.2, that would endanger
-the data (see releases.MIXES_PAGES), so there it does not count.
+promptly. After a slow transfer, it may have been replaced by an election instead, so it has to lead once more. On
+dqlite 1.18.2, leading again would endanger the data (see releases.MIXES_PAGES). There, the first leader gets more time
+to hand over, and fails the check if it is still too slow.
 
 The check must not cost a voter. A leader that stays in service keeps the leadership if handing it over might harm it
 (see old_leader.py). Then the check neither passes nor fails.
 
-A node that gives up one of an even number of votes needs no such check. The majority becomes smaller by one, so the
-others who made the old majority make the new one. And they have to commit the change without that node. Nor does a
-stopped node need one: any write shows that the others commit, and an election beside it may stop the cluster. If it
-keeps its vote, a test write has to be that write. But a node that we cannot reach may still be voting.
+Not every plan needs the check: see `is_needed` and `write_suffices`.
 """
 
 from __future__ import annotations
@@ -95,7 +93,17 @@ class QuorumCheckStep(TransferStep):
 
 
 def is_needed(plan: Plan, node: Member) -> bool:
-    """Whether a plan that removes, demotes or drains `node` needs a quorum check; the module's docstring says when."""
+    """Whether a plan that removes, demotes or drains `node` needs proof that the other voters can commit.
+
+    A plan that concerns a voter does, unless it takes the node's vote in one of two cases:
+
+        the voters are even in number   The majority becomes smaller by one, so the others who made the old majority
+                                        make the new one. They also have to commit the change without the node.
+        the node is stopped             The change of its role is a write that the others commit without it.
+
+    Neither case holds while another voter is drained but running (see `_counts_on_drained`). A node is "stopped" if its
+    machine refuses connections. One that we merely cannot reach may still be voting.
+    """
     if node.role != VOTER:
         return False
     at = _loses_vote(plan, node)
@@ -105,12 +113,15 @@ def is_needed(plan: Plan, node: Member) -> bool:
 
 
 def write_suffices(members: Members, node: Member) -> bool:
-    """Whether any write that commits shows that the others can do without `node`."""
+    """Whether any write that commits shows that the others can do without `node`.
+
+    For a stopped node, a test write can thus replace the check, whose elections might stop the cluster.
+    """
     return node.is_stopped and not _counts_on_drained(members, node)
 
 
 def _counts_on_drained(members: Members, node: Member) -> bool:
-    """Whether another voter may help with a commit, and go down afterwards."""
+    """Whether another voter is drained but still runs. It may help with a commit, and go down afterwards."""
     return any(one.role == VOTER and one.drained and not one.is_stopped for one in members if one.id != node.id)
 
 
@@ -125,12 +136,14 @@ def with_check(
     """The plan with a check before `node` loses its vote, or else before it goes down; None if too few voters can
     take part.
 
-    `may_return`: a node may lead again without a restart. `earlier`: see QuorumCheckStep. `order`: the addresses of
-    the voters that the check should rely on, the first ones most; by default, the best leaders.
+    `may_return`: the check may end by giving the leadership back to a better voter that has already led. It is false on
+    dqlite 1.18.2, where a former leader must be restarted before it leads again. `earlier`: see QuorumCheckStep.
+    `order`: the addresses of the voters that the check should rely on, the first ones most; by default, the best
+    leaders.
     """
     vote_lost = _loses_vote(plan, node)
     places = [vote_lost]
-    if plan.leaves is not None:
+    if plan.leaves is not None:  # the node goes down after the last step, so the check may also come then
         places.append(len(plan.steps))
     for at in places:
         steps_before = plan.steps[:at]
@@ -151,7 +164,10 @@ def with_check(
 
 
 def why_impossible(members: Members, node: Member) -> str:
-    """Why too few voters can take part in a check without `node`."""
+    """Why too few voters can take part in a check without `node`.
+
+    A member's `avoided` says why it should not lead, such as "is evacuated". It is "" if the member may lead.
+    """
     others = [one for one in members if one.role == VOTER and one.id != node.id and not one.leads]
     avoided = [f"{one.address} {one.avoided}" for one in others if one.avoided]
     if avoided:
@@ -240,7 +256,7 @@ def _check_without(step: QuorumCheckStep, target: Target, listener: Listener, po
             listener.notice(f"{findings.failure(address)}. {findings.advice(address)}")
         group = listed(_best_group(step))
         return f"quorum check passed: {group} can commit without {step.node.address}; {findings.leader} leads"
-    # Moving back shows nothing new, and must not hide what was found.
+    # Note the problems now, because `end_on_best` below may move the leadership, and change the findings.
     problems = _problems(step)
     if leadership.withheld is not None and not problems:
         step.failure = not_proven(step.node, leadership.withheld.message)

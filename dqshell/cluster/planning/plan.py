@@ -12,6 +12,9 @@ stand-by, `drain` makes this plan:
 
 `assign`, `add`, `remove` and `undrain` make the plans for the commands of those names. A command refuses a plan that
 has `dangers`, unless it is forced. membership/change.py carries a plan out.
+
+A member is `avoided` if it should not lead, and `is_managed` if its application chooses the roles. `leader_class` ranks
+possible leaders, and less is better. `QuorumState.tolerates` is the number of further voters that may fail.
 """
 
 from __future__ import annotations
@@ -186,7 +189,10 @@ class Plan:
 
     @property
     def dangers(self) -> list[str]:
-        """Reasons not to carry out the plan, as known now, without duplicates."""
+        """Reasons not to carry out the plan, as known now, without duplicates.
+
+        If one reason is "X, so Y", the plain "X" of another step is left out.
+        """
         found: list[str] = []
         if (self.steps or self.leaves is not None) and _relies_on_replaced(self.before):
             found.append(f"too few voters count for a quorum, because {_why_no_quorum(self.before)}")

@@ -81,6 +81,7 @@ def assign(call: Call, node: str, role: str, *, no_proof: bool) -> CommandResult
 def _assign(
     admin: InteractiveAdmin, members: Sequence[Member], node: Member, new: int, no_proof: bool = False
 ) -> CommandResult:
+    """Plan and make the change to the role `new`. `admin.planned` is the result if nothing is carried out."""
     is_promotion = new < node.role  # the roles are numbered from the voter down
     if is_promotion:
         node, members = admin.wait_for_answer(node)

@@ -180,6 +180,7 @@ def _to_stdout(call: Call, copy_to: Callable[[str], _Copy], content: _Content) -
 
 
 def _warn_of_staged_tables(console: Console, tables: list[str], name: str) -> None:
+    """Warn if the backup has the tables that a large restore fills under temporary names, beside the old content."""
     if staged_among(tables) and not is_incomplete(tables):
         console.warning(
             f"{name} was made during an unfinished restore. It has the whole content from before that restore, and "
@@ -285,14 +286,14 @@ def _extract_past(console: Console, directory: str, database: str, path: str, mo
     with (
         find_data([directory]) as places,
         open_newest(during(places, moment, moment)) as log,
-        new_backup(path) as (main, note),
+        new_backup(path) as (main, note),  # the backup, and its manifest
     ):
         index, warning = entry_of(log, database, moment)
         console.progress(f"reading {directory}")
         write_moment(log, database, index, main.file)
         check = partial(check_file, main.partial, console.progress)
         check_copy(main, database, check, console.notice, "Try an earlier entry or time with --at.")
-        written = log.bounds(index)[1]
+        written = log.bounds(index)[1]  # the latest time at which that entry can have been written
         manifest = publish(main, note, console.progress, database, log.place.shown, f"entry {index}", written, examine)
         caveats = log.left_out()
     if warning:

@@ -70,6 +70,11 @@ class WatchedStatement:
             self._has_succeeded = True
 
     def _raise_if_final(self, error: Error) -> None:
+        """Raise the error if it ends the watch.
+
+        A statement during which its node went away (`may_have_crashed`) is repeated only if it has succeeded before.
+        `Attempts.failed` raises the error, too, after too many failures, or if the statement may have hung the node.
+        """
         if error.exit_code is ExitCode.NO_LEADER:
             return
         if error.exit_code is not ExitCode.NOT_APPLIED or (error.may_have_crashed and not self._has_succeeded):

@@ -110,8 +110,9 @@ def prepare_transaction(
 ) -> None:
     """Prepare the transaction of --transaction for a dot-command that is about to run in it.
 
-    The transaction is begun if the command works in it. A second attempt of the transaction would repeat only the
-    statements, so that is ruled out if the result would then differ.
+    The transaction is begun if the command works in it, which an `offline` command does not: it never uses the
+    session's connection. A second attempt of the transaction would repeat only the statements, so that is ruled out if
+    the result would then differ.
     """
     treatment = describe(CommandUse(shell, Ledger(), command, words, shell.script))
     if treatment is Treatment.RECOMPUTE and transaction.has_begun:
@@ -133,7 +134,7 @@ def describe_line(shell: Shell, ledger: Ledger, text: str, script: str) -> Comma
 
 def describe(use: CommandUse) -> Treatment:
     """Tell the ledger what the command does."""
-    if "echo" in use.ledger.reports:
+    if "echo" in use.ledger.reports:  # with .echo on, each command is printed
         use.ledger.shows()
     entry = ENTRIES.get(use.command.name)
     if entry is None:
@@ -183,6 +184,11 @@ def _system(use: CommandUse) -> Treatment:
 
 
 def _import(use: CommandUse) -> Treatment:
+    """It uses a table, and changes the counters such as changes().
+
+    As in sqlite3, an import that takes its separators from the mode also changes that mode's row separator. Only this
+    side effect is repeated.
+    """
     options, (file, table) = use.given()
     use.runs_shell_command = file.startswith("|") and shell_lines.files_printed(file[1:]) is None
     use.data_file = file
@@ -212,6 +218,7 @@ def _copy(use: CommandUse) -> Treatment:
 
 
 def _exports(use: CommandUse, path: str) -> None:
+    """Note where a command sends its rows: to a file, to a |COMMAND, or with "" to the usual output."""
     if path.startswith("|"):
         use.pipe = "" if shell_lines.replaces_file(path[1:]) else path[1:]
     elif path:
@@ -244,6 +251,7 @@ def _query_file(name: str) -> str:
 
 
 def _reconnect(use: CommandUse) -> Treatment:
+    """`ledger.began` is the number of the item that has begun the open transaction; 0 if there is none."""
     if use.ledger.began:
         use.ledger.obstruct(f".reconnect at {use.ledger.where()} is inside a transaction")
     use.ledger.connects()
@@ -263,6 +271,7 @@ def _sets(use: CommandUse, least: int = 0) -> Treatment:
 
 
 def _sets_report(use: CommandUse) -> Treatment:
+    """`ledger.reports` has those of .changes, .echo and .eqp that are on. They print something for each statement."""
     _, (flag,) = use.given()
     if on_off(flag):
         use.ledger.reports.add(use.command.name)
@@ -272,6 +281,7 @@ def _sets_report(use: CommandUse) -> Treatment:
 
 
 def _switches(use: CommandUse) -> Treatment:
+    """It switches to another database or cluster, except inside a transaction."""
     if use.command.name == "connect" and not use.words:  # it only connects now, instead of later
         return Treatment.REPEAT
     if not use.ledger.began:  # otherwise it is refused
@@ -283,7 +293,7 @@ def _switches(use: CommandUse) -> Treatment:
 def _parameter(use: CommandUse) -> Treatment:
     ledger = use.ledger
     match use.words:
-        case ["set", name, expression] if literal(expression)[0]:
+        case ["set", name, expression] if literal(expression)[0]:  # the value is a literal
             ledger.forgets_parameter(name)
             ledger.repeat(use.run)
         case ["set", name, expression]:

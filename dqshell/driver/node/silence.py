@@ -46,14 +46,17 @@ class Silence:
         self._findings: Inbox | None = None  # of the inquiry that is under way
 
     def has_moved(self) -> bool:
-        """Whether data has moved since the last call, however slowly. Raises ConnectionDropped, OSError."""
+        """Whether data has moved since the last call, however slowly. Raises ConnectionDropped, OSError.
+
+        The connection counts as lost if the node's machine acknowledges nothing for two steps, or an inquiry says so.
+        """
         if self._tcp is not None and self._tcp.watch(2 * self._step):
             self._begun, self._findings = clock.monotonic(), None
             return True
         finding = None if self._findings is None else self._findings.take()
         if finding:
             raise ConnectionDropped(f"no answer for {clock.monotonic() - self._begun:.0f} s: {finding}")
-        if finding is not None:
+        if finding is not None:  # the inquiry has ended, and found no loss
             self._findings = None
         return False
 

@@ -74,7 +74,7 @@ class PostponedPragma:
                     session.run(ROLLBACK)
                 session.transaction.was_undone("what it had read may be out of date")
         if not is_same:
-            raise BusySnapshot("database is locked", code=517, node=session.node)
+            raise BusySnapshot("database is locked", code=517, node=session.node)  # SQLITE_BUSY_SNAPSHOT
 
     def _snapshot(self) -> object:
         """What identifies the data that the transaction sees. Each connection counts versions for itself."""
@@ -83,4 +83,5 @@ class PostponedPragma:
 
 
 def _is_setting(statement: Statement) -> bool:
+    """Whether it is a PRAGMA that sets something for this connection only."""
     return statement.is_local and statement.pragma is not None

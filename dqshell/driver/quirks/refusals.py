@@ -103,7 +103,7 @@ def check_statement(statement: Statement, kind: Releases) -> None:
         _check_change(statement, kind)
     elif statement.pragma is not None:
         _check_pragma(*statement.pragma, kind)
-    elif statement.verb in ("SELECT", "VALUES") and not statement.reads:
+    elif statement.verb in ("SELECT", "VALUES") and not statement.reads:  # it calls optimize() of a full-text index
         raise _refusal(
             "optimize() in a SELECT is refused: it writes while it is read from, which crashes or wedges the server",
             "Run `INSERT INTO table(table) VALUES ('optimize')` instead.",
@@ -133,7 +133,7 @@ def _check_change(statement: Statement, kind: Releases) -> None:
             "write",
             "Run the statement without RETURNING, then SELECT the rows; or do both inside BEGIN IMMEDIATE and COMMIT.",
         )
-    if statement.is_checked_edit:
+    if statement.is_checked_edit:  # the caller lets the server read the edited schema before the COMMIT
         return
     # If such a change leaves SQL that SQLite cannot parse, every node crashes, and crashes again each time it starts
     # (dqlite src/fsm.c).

@@ -66,7 +66,11 @@ def look_up(
     kind: Releases | None = None,
     preparing: float = 0.0,
 ) -> str:
-    """As `find`, but no node makes a copy if `known` vouches for the name. Adds what it has found to `known`."""
+    """As `find`, but no node makes a copy if `known` vouches for the name. Adds what it has found to `known`.
+
+    A name is `vouched` for if the configuration says that it exists. `surely_there` has those that earlier runs have
+    found in this cluster.
+    """
     was_seen = database in known.surely_there(members)
     if was_seen or (database in known.vouched and not may_confuse(database, leader, network, preparing)):
         name = database if _has_content(database, leader, network, known, listener) else ""
@@ -78,6 +82,10 @@ def look_up(
 
 
 def _looking_for(database: str, *, is_routine: bool) -> AbstractContextManager[None]:
+    """Turn the death of a node during this block into an error that says what it was asked.
+
+    `is_routine`: no node is known to die of these requests.
+    """
     return suspecting(f"looking for the database {database!r}", is_routine=is_routine)
 
 
@@ -105,7 +113,8 @@ def _has_content(database: str, leader: str, network: Network, known: Databases,
 def may_confuse(database: str, address: str, network: Network, preparing: float = 0.0) -> bool:
     """Whether a node may take the name for that of another database. Raises DatabaseError.
 
-    It is asked for a shorter name. So only a server that compares the beginnings of names makes a copy for this.
+    Old servers compare only the beginnings of names, so that `lib` opens `library`. The node is asked for the name
+    without its last character, so that other servers make no copy for this.
     """
     with closing(_Copies(address, network, preparing)) as copies, _looking_for(database, is_routine=False):
         if not identify(copies.connect()).may(COMPARES_BEGINNINGS):
@@ -207,7 +216,10 @@ class _Copies:
             self._connection.close()
 
     def name_of(self, database: str, kind: Releases) -> str:
-        """The name of the database that the node opens for this name; "" if there is none."""
+        """The name of the database that the node opens for this name; "" if there is none.
+
+        A negative `content` means a large database, and KINDS[0] the oldest releases.
+        """
         try:
             content = self.content(database)
             if content < 0 and kind is KINDS[0] and not self._longer_name(database, content):

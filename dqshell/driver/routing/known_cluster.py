@@ -13,6 +13,9 @@ the place of those servers. The search for the leader and the probes of all node
     that lists the same cluster as one of ours does   one of ours; so an old list can lead to the present one
     with any other list                               a stranger. Nothing is sent to it, or to the members that it lists
     without a list                                    neither: it is new, or a spare that has never got any data
+
+The "first node" is the one that has founded a cluster. It has the same id in every cluster, so a list with only that
+node does not tell which cluster it is.
 """
 
 from __future__ import annotations
@@ -187,8 +190,8 @@ class Census:
         voters = {member.address for member in self.members if member.role == VOTER}
         for address in self.in_other_clusters:
             listed = self.strangers[address]
-            kept = {at for _, at in known & keys(listed)}
-            # If it has a member of ours that answers with an old list, that is one of its spares.
+            kept = {at for _, at in known & keys(listed)}  # the addresses of our members that it lists, too
+            # A node that its list has, but that still answers with our old list, is one of its spares.
             if answering <= kept and (answering or any(descends_from(members, listed) for members in trusted)):
                 return address
             addresses = {member.address for member in listed}

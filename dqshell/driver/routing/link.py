@@ -228,7 +228,11 @@ class Link:
         self._keep_witness(connection.address)
 
     def _keep_witness(self, connected: str) -> None:
-        """Keep a connection to the first node, for as long as the connected one is the only other member."""
+        """Keep a connection to the first node, for as long as the connected one is the only other member.
+
+        The first node has the same id in every cluster. If it is left alone, only this older connection, the *witness*,
+        shows that it is still our node, and no new cluster (see witness.py).
+        """
         others = [member for member in self.members if member.address != connected]
         first = others[0].address if len(others) == 1 and not distinctive(keys(others)) else None
         if self._witness is not None and (self._witness.address != first or self._witness.is_lost):
@@ -272,7 +276,11 @@ class Link:
     # The search.
 
     def _find(self, begun: float, is_for_reading: bool) -> Connection:
-        """Connect to the leader and prepare the connection for statements, within `wait` seconds from `begun` on."""
+        """Connect to the leader and prepare the connection for statements, within `wait` seconds from `begun` on.
+
+        If a leader fails meanwhile, the search begins again, unless our request may have crashed it. The requests here
+        are routine, so one such death is taken for a coincidence.
+        """
         has_lost_leader = False
         while True:
             connection = self._search(clock.monotonic() - begun)
@@ -283,7 +291,7 @@ class Link:
                 self._identify(connection, members, is_for_reading)
                 is_identified = True
                 with suspecting("preparing the connection", is_routine=True):
-                    if search.census.has_moved:
+                    if search.census.has_moved:  # another cluster has taken the place of ours
                         self._check_successor(connection.address, members)
                     self._open_if_allowed(connection, members)
             except BaseException as error:
@@ -312,13 +320,16 @@ class Link:
         self.voters = Voters(connection.server, members, self.network)
         self.vote = self.voters.ask(search=self._latest_search) if is_for_reading else None
         self.kind = identify(connection)
-        if needs_cleanup(self.kind):
+        if needs_cleanup(self.kind):  # on this release, each result must be read to its end
             is_deposed = partial(self._leader_besides, connection.address)
             goes_on = self.kind.may(KEEPS_TRANSACTIONS)
             connection.cleanup = Cleanup(self.limits, self.listener, is_deposed, self._has_lock, goes_on, members)
 
     def _check_successor(self, leader: str, members: list[ServerInfo]) -> None:
-        """Raise Refused for a lone first node without our tables. It starts a new cluster if it has lost its data."""
+        """Raise Refused for a lone first node without our tables. It starts a new cluster if it has lost its data.
+
+        A list of members is `distinctive` unless it has only a first node, whose id is the same in every cluster.
+        """
         known = self.cluster.members
         if not known or distinctive(keys(members)):
             return

@@ -186,7 +186,11 @@ class ReadCheck:
         self._doubt = Vote(self._voters, self._members, seconds).doubt()
 
     def doubt(self) -> str:
-        """Why the rows may be out of date; "" if they were current."""
+        """Why the rows may be out of date; "" if they were current.
+
+        Once the voters have confirmed the leader, one more query on the same connection shows whether it has led the
+        whole time.
+        """
         if self._doubt:
             return self._doubt
         connection = self._connection

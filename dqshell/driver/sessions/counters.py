@@ -90,8 +90,11 @@ class Counters:
     # The course of a statement.
 
     def prepare(self, connection: Connection, statement: Statement, behind: Sequence[str]) -> Sequence[str]:
-        """Raise Refused if the statement would read a wrong value. Returns the queries of `behind` that can be sent
-        along with it. Raises DatabaseError if the connection fails."""
+        """Raise Refused if the statement would read a wrong value. Raises DatabaseError if the connection fails.
+
+        `behind` has the queries that will be run next, and that the caller wants to send in advance. Returns those
+        before the first one that would read a wrong value.
+        """
         if self._in_doubt:
             # A statement is sent again only if it was not applied.
             self._end_doubt(may_be_applied=statement is not self._running)
@@ -110,7 +113,7 @@ class Counters:
         if statement.control in (BEGIN, SAVEPOINT) and TOTAL_CHANGES in self._disturbed:
             return  # only the first transaction begins with a write, which adds the session's row
         self._disturbed[TOTAL_CHANGES] = _BY_TOKEN
-        if self._last_changes != 1:
+        if self._last_changes != 1:  # the token's row sets changes() to 1
             self._disturbed[CHANGES] = _BY_TOKEN
         if refusal := self._refusal_of_disturbed(statement):
             raise refusal
@@ -122,7 +125,7 @@ class Counters:
         elif statement.changes_rows:
             self._count(result.rows_affected)
             self._note_rowid(statement, result)
-            if result._is_count_overwritten:
+            if result._is_count_overwritten:  # by a virtual table, in the COMMIT that we have added
                 self._overwritten_changes = result.rows_affected
 
     def _note_rowid(self, statement: Statement, result: Result) -> None:
@@ -137,6 +140,7 @@ class Counters:
             self._disturbed.pop(LAST_INSERT_ROWID, None)
 
     def failed(self, error: Error) -> None:
+        """Note what a failed change of rows may have set. An error that `stays` has left a part of the work done."""
         statement, self._running = self._running, None
         if statement is None or not statement.changes_rows:
             return
@@ -232,7 +236,7 @@ class Counters:
         return uses.of(statement)
 
     def _is_right_again(self, connection: Connection, counter: str) -> bool:
-        """Ask for a rowid that the answer to an INSERT has not told."""
+        """Whether a lost last_insert_rowid() was set again. The answer to an INSERT does not always tell, so ask."""
         if counter != LAST_INSERT_ROWID or self._ask(connection, "SELECT last_insert_rowid()") == [(0,)]:
             return False
         del self._lost[counter]

@@ -15,6 +15,9 @@ A transaction that has only read just gives up its snapshot: it is rolled back, 
 data_version then tells the next statement whether anybody has written since the snapshot was taken. If not, the new
 snapshot equals the old one, and the program notices nothing. Otherwise the transaction is lost, so it never sees two
 different states.
+
+A snapshot here is SQLite's: the state of the database that a transaction sees. The user's limit is `limits.idle`; None
+if there is none, and 0 for "never".
 """
 
 from __future__ import annotations
@@ -72,7 +75,7 @@ class IdleTransaction:
     def may_expire(self) -> bool:
         """Whether there is a transaction that may have to be ended."""
         link, transaction = self._state.link, self._state.transaction
-        if not transaction.is_open or link.is_bare or self._version is not None:
+        if not transaction.is_open or link.is_bare or self._version is not None:  # bare: no database is open
             return False
         if link.limits.idle is not None:
             return link.limits.idle > 0
@@ -107,7 +110,11 @@ class IdleTransaction:
             self._others, self._watched = others, began
 
     def _danger(self) -> str:
-        """Why the transaction must end for the sake of the node; "" if it need not."""
+        """Why the transaction must end for the sake of the node; "" if it need not.
+
+        `others.wrote_after` is a time after which another client has certainly committed. If that is not before our
+        last statement ended, our transaction cannot hold the write lock.
+        """
         others, transaction = self._others, self._state.transaction
         if others is None or self._watched != transaction.began or not self.may_expire:
             return ""
@@ -134,7 +141,11 @@ class IdleTransaction:
         return clock.monotonic() - self._active >= due_after
 
     def act(self) -> None:
-        """Do what is due. The connection may have a result that was read on, and that the program is still fetching."""
+        """Warn, or end the transaction, if that is due.
+
+        The program may still be fetching rows that were read ahead for it. Only a result that is still unread on the
+        connection makes this wait.
+        """
         link, limit = self._state.link, self.limit
         if link.connection is None or link.connection.has_unread_results or not self.is_due():
             return
@@ -183,7 +194,7 @@ class IdleTransaction:
                 connection.exec(sql)
             self._version = version
             transaction.gave_up_snapshot()
-            self._state.declared.rolled_back()  # a write that failed may have got its triggers
+            self._state.declared.rolled_back()  # our checking triggers for a failed write may be gone now
         else:
             connection.exec(ROLLBACK)
             transaction.was_undone(self._reason, is_told=self.is_attended)
@@ -205,5 +216,5 @@ class IdleTransaction:
         connection.exec(ROLLBACK)
         transaction.was_undone(f"{self._reason}; the data that it had read may have changed; see idle_timeout")
         if statement.writes:
-            raise BusySnapshot("database is locked", code=517, node=connection.address)
+            raise BusySnapshot("database is locked", code=517, node=connection.address)  # SQLITE_BUSY_SNAPSHOT
         raise transaction.refuse(statement, "")

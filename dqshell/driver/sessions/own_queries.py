@@ -61,7 +61,10 @@ class OwnQueries:
 
     @contextmanager
     def _connection(self) -> Iterator[Connection | None]:
-        """The session's connection, if it is ready for queries. Errors that `run` can deal with end only the block."""
+        """The session's connection, if it is ready for queries. Errors that `run` can deal with end only the block.
+
+        It is None if no database is open on it (`is_bare`), or if the transaction or temporary objects were lost.
+        """
         state, keeper = self._state, self._keeper
         with keeper:
             try:
@@ -81,6 +84,7 @@ class OwnQueries:
 
     @contextmanager
     def _following_failures(self, connection: Connection) -> Iterator[None]:
+        """Drop a connection that has failed. Suppress the error if the leadership or the transaction was lost."""
         try:
             with Unsent(connection):
                 yield
@@ -90,11 +94,12 @@ class OwnQueries:
                 raise
 
     def _run_together(self, connection: Connection, queries: Sequence[str]) -> list[Rows]:
+        """Send the queries at once, and then read their answers. Raises the first error only when all are read."""
         link, transaction = self._state.link, self._state.transaction
-        # The statement that made a temporary table has set it already.
+        # If there are temporary objects, the statement that made the first one has set this PRAGMA already.
         if not self._state.temporary.are_there and any(spills(Statement(sql), link.kind) for sql in queries):
             connection.exec("PRAGMA temp_store=MEMORY")
-        openers = transaction.replacement
+        openers = transaction.replacement  # BEGIN and savepoints; none unless the transaction is still unused
         after = [ROLLBACK, *openers] if openers else []
         connection.foresee(*[(QuerySql(0, sql), 0) for sql in queries], *[(ExecSql(0, sql, ()), 0) for sql in after])
         requests = connection.requests
@@ -103,7 +108,7 @@ class OwnQueries:
         try:
             for sql in queries:
                 limit = ReplyTimeout(link)
-                limit.has_rows = True
+                limit.has_rows = True  # the answer is a result
                 try:
                     results.append(connection.query(sql, reply_timeout=limit).fetchall())
                 except DatabaseError as error:

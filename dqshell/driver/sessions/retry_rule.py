@@ -93,7 +93,10 @@ class RetryRule:
             self._changes.add(statement, _parts(statement, params))
 
     def _note_lost_changes(self, had_changes: bool) -> None:
-        """A transaction may also end by an error, or with its connection."""
+        """A transaction may also end by an error, or with its connection.
+
+        Statements that were quick with its changes may be slow without them, so `_quick` forgets them.
+        """
         if self._has_changes and not had_changes:
             self._quick.forget()
 
@@ -113,7 +116,11 @@ class RetryRule:
         params: Params | BulkWork,
         had_changes: bool,
     ) -> None:
-        """The statement has failed on this connection."""
+        """The statement has failed on this connection. Make it the suspect if it may have stopped the node.
+
+        An error `may_have_crashed` the node if that went away during the request. It `was_routine` if the request was
+        one of our own, of which no node is known to die.
+        """
         if statement.control or error.was_routine or not connection.closed:
             return
         self._note_lost_changes(had_changes)
@@ -171,7 +178,10 @@ class RetryRule:
         )
 
     def _answers_again(self, node: str) -> bool:
-        """Whether the node is done with the statement. Newer ones answer beside it, but only as long as they lead."""
+        """Whether the node is done with the statement.
+
+        An answer shows that, except from a leader on 1.18.3 or later, which also answers while it runs a statement.
+        """
         try:
             with self._link.network.connect(node, _ANSWER_SECONDS) as connection:
                 leads = connection.leader().address == node

@@ -8,7 +8,11 @@ after a failover, and repeats a statement only if that is certainly safe. Each e
         session.confirm()  # raises Outdated unless a majority confirms that the read was not stale
 
 This class mostly wires the parts together. run.py runs a statement, state.py holds all that ends with a connection, and
-routing/link.py keeps the connection. Background threads use it, too, so each use takes the lock of `keeper`.
+routing/link.py keeps the connection. Background threads use that connection, too, so each use takes the lock of
+`keeper`.
+
+Opening a database creates it. So if it is missing and must not be created yet, the connection is *bare*
+(`link.is_bare`): no database is open on it.
 """
 
 from __future__ import annotations
@@ -209,6 +213,7 @@ class Session:
         return self._once
 
     def _begin_once(self, on: bool) -> None:
+        """Make the object that adds commit tokens if they are `on`, and otherwise forget it."""
         self._once = self._state.look_back = None
         if on and not self.readonly:  # a read-only session has nothing to settle
             from .exactly_once.writes import ExactlyOnce
@@ -262,6 +267,7 @@ class Session:
             self._begin_once(self.exactly_once)
 
     def _end_once(self) -> None:
+        """Let the object that adds commit tokens clean up on the server, if the connection still works."""
         self._check_process()
         once, connection = self._once, self._state.link.connection
         if once is not None and connection is not None and connection.is_valid():
@@ -287,7 +293,7 @@ class Session:
         if connection is None or voters is None or link.is_bare or not self.reads.unconfirmed:
             return None
         if self.transaction.is_open and link.kind.may(KEEPS_TRANSACTIONS):
-            return None  # it would conflict with the check; what it has read is checked after its end
+            return None  # the check needs a transaction of its own, so the reads are checked after this one
         self.reads.unconfirmed = False
         with self.keeper:
             return ReadCheck(connection, link.kind, voters)
@@ -448,6 +454,7 @@ class Session:
         return result
 
     def _check_deletion(self, is_meant: bool) -> None:
+        """Raise Refused unless the database may be deleted. `is_meant`: the caller is `delete_database`, not SQL."""
         if self.readonly:
             reason, advice = "this session is read-only, and keeps the database", "Nothing was deleted."
         elif self.transaction.is_open:
@@ -464,7 +471,7 @@ class Session:
 def _without_lock(begin: Statement) -> Statement:
     """BEGIN IMMEDIATE or EXCLUSIVE as a plain BEGIN."""
     words = [(start, text) for start, text, is_comment in spans(begin.sql) if not is_comment and text != ";"]
-    for start, text in words[1:2]:
+    for start, text in words[1:2]:  # the word after BEGIN, if there is one
         if text.upper() in ("IMMEDIATE", "EXCLUSIVE"):
             return Statement(begin.sql[:start] + begin.sql[start + len(text) :])
     return begin

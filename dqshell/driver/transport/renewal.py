@@ -54,11 +54,12 @@ class Renewing:
         self._dial = dial_with(self._client)
 
     def dial(self, address: str, deadline: float) -> Stream:
+        """Connect, and try once more if the peer refuses us (`Answered`) and the files have changed."""
         if self._context_class is not ssl.SSLContext:  # gevent has patched ssl, which breaks all older contexts
             self._version = None
             self._renew()
             self._context_class = ssl.SSLContext
-        elif self._client.was_rejected:
+        elif self._client.was_rejected:  # a node has refused an earlier connection after its handshake
             self._renew()
         used = self._dial
         try:
@@ -66,7 +67,7 @@ class Renewing:
         except NodeUnreachable as error:
             if isinstance(error.__cause__, Answered) and (advice := self._renew()):
                 raise error.amended(advice=advice) from error.__cause__
-            if self._dial is used:
+            if self._dial is used:  # nothing was renewed, by this thread or another
                 raise
         return self._dial(address, deadline)
 
@@ -74,7 +75,7 @@ class Renewing:
         return hash(tuple(map(text_of, self._files.values())))
 
     def _renew(self) -> str:
-        """Returns the advice if the new files are unusable; otherwise ""."""
+        """Make a new client if the files have changed. Returns the advice if they are unusable; otherwise ""."""
         self._client.was_rejected = False
         try:
             if (version := self._version_of_files()) == self._version:

@@ -73,6 +73,7 @@ class ComputedValues:
         return not self._fresh.keys().isdisjoint(keys)
 
     def use_all(self, number: int) -> None:
+        """The item with this number uses all parameters that are no longer fresh."""
         for name in self.names:
             self.needs.use((_KIND, name), number)
 

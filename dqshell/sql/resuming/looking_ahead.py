@@ -7,11 +7,15 @@ script fails at item 2:
     2  DELETE FROM log;
     3  DELETE FROM t WHERE id IN ids;
 
-Only item 3 shows that the script cannot be resumed at 2. So commands/sql/resuming.py has the remaining items, and the
-scripts that they `.read`, described to a copy of the ledger (ledger.py), without running them.
+Only item 3 shows that the script cannot be resumed at 2. The ledger (ledger.py) records which items make and use
+*states* that exist only in one process, such as this table. So a copy of the ledger is told about the remaining items,
+and about the scripts that they `.read`. None of them is run.
 
-If the rest cannot be read yet, it may need anything that the resumed run lacks. That is tolerated only for a guarded
-state, which is one whose absence makes a statement fail, instead of silently doing something else.
+A state is *lacking* if an item before `first` has made it. It is *missed* if `first` or a later item also uses it.
+
+If the rest cannot be read yet, it may need any lacking state. That is tolerated only for a *guarded* state, without
+which a statement fails instead of silently doing something else. The value of last_insert_rowid() is one, because the
+session refuses to read it. A temporary table is not: the name could then mean an ordinary table.
 """
 
 from __future__ import annotations
@@ -55,10 +59,11 @@ class LookAhead:
     def what_is_missing(
         self, pending: Item | None, sources: Sequence[ScriptPieces], later: Sequence[NestedInput]
     ) -> str:
-        """Say what that run would lack; "" if nothing.
+        """Say what that run would lack, and may need; "" if nothing.
 
         `sources` are the open scripts, with the innermost last, and `later` the inputs after them. `pending` is the
-        current item if the ledger does not have it yet. Then the run is about to begin, and may wait for its input.
+        current item if the ledger does not have it yet, which is so when the resumed run is about to begin. Only then
+        does this wait for the rest of an open script that comes from a pipe.
         """
         try:
             if pending is None:
@@ -126,7 +131,11 @@ class LookAhead:
             raise InputNotVisible from None
 
     def _may_change(self, path: str) -> bool:
-        """Whether an item may change the file before its turn comes."""
+        """Whether an item may change the file before its turn comes.
+
+        Any shell command may. `ledger.shell_at` is the number of the last item that runs one, and
+        `ledger.computed.states` are the states of parameters.
+        """
         ledger = self._ledger
         if ledger.has_written(path, self._first):
             return True

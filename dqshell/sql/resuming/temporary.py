@@ -34,6 +34,7 @@ class TemporaryTracker:
         self._dropped: dict[Key, ProcessState] = {}  # in the open transaction
 
     def create(self, statement: Statement, number: int, where: str) -> None:
+        """Follow the CREATE of a temporary object, or an ATTACH, which has no `target`. `number` is the item's."""
         states, target = self.needs.states, statement.target
         if target is None:
             *_, name = tokens(statement.sql)

@@ -10,6 +10,9 @@ So each run of `dqshell archive` copies them to member.tar.gz in the archive. On
 
 The application says which files it has, by patterns below its *root* folder (applications/member_files.py). A *free*
 folder is one in which users may put anything, so unreadable or very large files in it are left out.
+
+If the archive has the files of another member, they are replaced only if nothing is lost by that (see `_loss`). The
+files of two members are never mixed.
 """
 
 from __future__ import annotations
@@ -158,7 +161,10 @@ class LiveMember:
         return SavedFile(content, status.st_mode & 0o777, owner_name(status))
 
     def _notes(self, old: SavedMember | None, new: SavedMember, with_keys: bool, path: str) -> MemberNotes:
-        """Say what the saved files lack. Raises FlawedMember if `with_keys` has saved a damaged one."""
+        """Say what the saved files lack. Raises FlawedMember if `with_keys` has saved a damaged one.
+
+        A grade below UNKNOWN means that a file is missing, empty or damaged, and not merely of an unknown format.
+        """
         notes = MemberNotes()
         if not new.files:
             if with_keys:
@@ -218,9 +224,14 @@ def _leads_back(folder: str, root: str) -> bool:
 
 
 def _compare(old: SavedMember, present: SavedMember, path: str) -> dict[str, Flaw]:
-    """The flaws of the present files that are worse than the old ones.
+    """The flaws of the present files that are worse than the old ones, by path. The old ones then stay.
 
-    Raises Error if there are any, and the files are those of two members, which must not be mixed.
+    If there are any, the result depends on where the present files are from:
+
+        another application, or another root that has no files        no flaws; `_loss` decides
+        the same address, or the same root and no address             the flaws
+        another address under the same root                           raises FlawedMember
+        another address under another root                            raises Error: two members must not be mixed
     """
     if old.application_name != present.application_name or (not present.paths and old.root != present.root):
         return {}
@@ -246,7 +257,11 @@ def _without_new_keys(present: SavedMember, old: SavedMember | None) -> SavedMem
 
 
 def _was_given_keys(saved: SavedMember) -> bool:
-    """Whether --with-keys has saved these files. A key in a rare encoding is no sign: older releases overlooked it."""
+    """Whether --with-keys has saved these files.
+
+    Only a secret name or a key in PEM shows that. Older releases of dqshell overlooked keys in other encodings, and
+    saved them without that option.
+    """
     is_secret = saved.application.files.is_secret
     return any(is_secret(path) or _PEM_KEY in content for path, content in saved.contents.items())
 
@@ -275,8 +290,8 @@ def _loss(old: SavedMember, new: SavedMember) -> str:
         return "the member's address"
     if new.address == old.address and new.application_name == old.application_name:
         return ""
-    # A single run on another node may fill a gap.
-    lost = [pattern for pattern in new.absent if pattern not in old.absent]
+    # Another node may be archived once, to fill a gap in the log. Its files must not replace more complete ones.
+    lost = [pattern for pattern in new.absent if pattern not in old.absent]  # needed files that this member lacks
     return ", ".join(lost + [path for path in new.withheld if path in old.files])
 
 

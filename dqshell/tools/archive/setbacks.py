@@ -49,7 +49,7 @@ def setbacks(saved: SavedMember, present: SavedMember) -> dict[str, Flaw]:
         may_shrink = saved.application.files.is_edited_by_users(path)
         if flaw := _worsening(path, contents[path], earlier[path], may_shrink):
             found[path] = flaw
-    were_misfits = misfits(earlier)
+    were_misfits = misfits(earlier)  # keys that do not belong to their certificates
     for key, flaw in misfits(contents).items():
         halves = [path for path in (key, partner_of(key)) if path in earlier]
         has_changed = any(earlier[path] != contents[path] for path in halves)
@@ -64,7 +64,10 @@ def staying(saved: SavedMember, flawed: Collection[str]) -> list[str]:
 
 
 def _worsening(path: str, content: bytes, earlier: bytes, may_shrink: bool) -> Flaw | None:
-    """The flaw that makes a file worse than its earlier version, if it has one."""
+    """The flaw that makes a file worse than its earlier version, if it has one.
+
+    The grades are, from the worst: NOTHING (empty), DAMAGED, UNKNOWN (not what its name says), and SOUND.
+    """
     flaw, earlier_flaw = flaw_of(path, content), flaw_of(path, earlier)
     earlier_grade = earlier_flaw.grade if earlier_flaw else Grade.SOUND
     if flaw and flaw.grade < earlier_grade:
@@ -75,7 +78,11 @@ def _worsening(path: str, content: bytes, earlier: bytes, may_shrink: bool) -> F
 
 
 def _lost(saved: SavedMember, present: SavedMember) -> set[str]:
-    """The saved files that have gone, although the application cannot have removed them on purpose."""
+    """The saved files that have gone, although the application cannot have removed them on purpose.
+
+    A *free* folder is one in which users may put anything. `lasting` files are optional, but never removed on purpose.
+    Each of the `member_records` has the address of one member.
+    """
     paths = present.paths
     gone = [path for path in saved.files if path not in paths]
     files = saved.application.files

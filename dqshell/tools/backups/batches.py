@@ -60,7 +60,11 @@ class BatchedRestore:
         self._late = [index for index in indexes if index not in self._early]
 
     def run(self, old_size: int, made_tokens: bool) -> None:
-        """For the arguments, see Staging.mark. Raises Error, whose outcome is that of the swap."""
+        """Load the staged tables, and swap them. Raises Error, whose outcome is that of the swap.
+
+        `old_size` and `made_tokens` are noted in the database for a later cleanup (see Staging.mark). `commit` with
+        `again` repeats a transaction once if it was certainly lost.
+        """
         try:
             self._session.commit(partial(self._begin, old_size, made_tokens), again=True)
         except (Error, Cancelled) as error:
@@ -139,7 +143,7 @@ class BatchedRestore:
         if self._empties:
             detail = f"nothing was restored, and {database} may be empty"
             advice = [again]
-        if isinstance(cause, LoadStopped):
+        if isinstance(cause, LoadStopped):  # a node has failed under the load (see large_loads.py)
             advice = [f"{cause.advice} {again}"]
         elif not self._empties and cause.exit_code in (ExitCode.NO_LEADER, ExitCode.NOT_APPLIED, ExitCode.UNKNOWN):
             advice.append(again)
@@ -164,6 +168,7 @@ class BatchedRestore:
 
 
 def _outcome(error: Error | Cancelled) -> Outcome:
+    """An interrupt has a `doubt` if it came while an error of unknown outcome was being handled."""
     if isinstance(error, Cancelled):
         return Outcome.UNKNOWN if error.doubt else Outcome.NOT_APPLIED
     return error.outcome

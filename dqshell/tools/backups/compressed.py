@@ -25,7 +25,7 @@ from ...system.progress import ReportProgress
 from ...system.scratch_folder import write_leaving_room
 from .piping import scratch_path
 
-_BEGINNING_BYTES = 1 << 14
+_BEGINNING_BYTES = 1 << 14  # what `beginning_of` returns at most
 _SECTOR_BYTES = 512
 # How our backups begin: plain, and as gz, bz2, xz and zip.
 _SIGNATURES = (MAGIC, b"\x1f\x8b\x08", b"BZh91AY&SY", b"\xfd7zXZ\0", compression.ZIP)

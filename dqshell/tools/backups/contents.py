@@ -75,6 +75,7 @@ class FileValues:
         return next(self._source.rows(table, columns, 1))[0]
 
     def _scan_table(self, table: FileTable) -> None:
+        """Count the texts with a NUL in each column, and check the columns whose declared type servers act on."""
         counts = self._first_row(table.name, [_COUNT_NUL.format(column) for column in table.columns])
         by_column = zip(table.columns, counts, strict=True)
         self._with_nul[table.name] = {column: count for column, count in by_column if count}

@@ -61,7 +61,7 @@ class Followers:
 
     def keeps_up(self, follower: Connection, database: str, shape: Shape) -> bool:
         """False if the follower loses its leader while we wait. `shape` is the leader's. Raises DatabaseError."""
-        if not self._deadlines:
+        if not self._deadlines:  # warn only once for each command
             self._listener.danger(
                 f"not checked: whether a follower lags behind a VACUUM of {database!r}, which dqshell cannot tell from "
                 f"a change of its schema; a copy could crash such a node. {how_to_rule_out_lag()}"

@@ -58,7 +58,7 @@ class BackupLoader:
         self.filling.read = 0
         self.make_all(self.source.definitions)
         for table in self.source.stored_tables:
-            if table.is_shadow:  # its virtual table has created it, unless that happens on first use
+            if table.is_shadow:  # it stores the data of a virtual table, which creates it now or on first use
                 self.session.run(table.sql.replace("CREATE TABLE", "CREATE TABLE IF NOT EXISTS", 1))
             self.filling.copy(table.name, table.columns)
         self.make_all(index.sql for index in self.source.indexes)
@@ -106,6 +106,7 @@ class BackupLoader:
             raise Error(f"table {table.name} would have {count!r} rows, and has {table.count} in {self.source.name}")
 
     def _fill_internal_tables(self) -> None:
+        """Restore the statistics in sqlite_stat1, and the counters of AUTOINCREMENT in sqlite_sequence."""
         run = self.session.run
         if self.source.has_statistics:
             run("ANALYZE sqlite_schema")  # creates the table
@@ -113,9 +114,9 @@ class BackupLoader:
         if not self.source.has_sequence:
             return
         if self.session.schema.find("sqlite_sequence", "table") is None:
-            # It has outlived the tables that used it, and only such a table creates it.
+            # The file's tables with AUTOINCREMENT were all dropped, but only such a table creates sqlite_sequence.
             run("CREATE TABLE dqshell_sequence (id INTEGER PRIMARY KEY AUTOINCREMENT)")
             run("DROP TABLE dqshell_sequence")
         self.filling.replace("sqlite_sequence", ["rowid", "name", "seq"])
-        for name in self.source.staged:
+        for name in self.source.staged:  # tables that an unfinished restore left in the file; they are not restored
             run("DELETE FROM sqlite_sequence WHERE name = ?", [name])

@@ -15,6 +15,8 @@ So the list in the file (`saved`) is compared with the one in the cluster (`live
 A member "keeps its identity" through edits of a temporary copy of the file (member_edits.py, certificate_edits.py).
 These are read back before anything is loaded (member_readback.py). A member that the file lacks cannot simply be kept:
 it would have no settings for the file's storage pools and networks.
+
+`application.identities` describes the columns that must be edited for that. Only LXD and Incus have it.
 """
 
 from __future__ import annotations
@@ -98,7 +100,11 @@ class MemberCheck:
             raise refusal(f"the members of {self._application.title} have changed in the meantime", "Try again.")
 
     def _read_live(self) -> Roster | None:
-        """The database's list, with only the members that run nodes of this cluster; None for a copy in a sandbox."""
+        """The database's list, with only the members that run nodes of this cluster; None for a copy in a sandbox.
+
+        A restore that has dropped the old content leaves the table UNFINISHED, with the path of a backup of that
+        content. The list is then read from this backup.
+        """
         session = self._session
         if session.is_missing():
             return None
@@ -119,6 +125,10 @@ class MemberCheck:
         return replace(live, members=members) if members else None
 
     def _has_node(self, member: ListedMember) -> bool:
+        """Whether a member runs a node of this cluster.
+
+        The first node of most clusters has one of FIRST_IDS, so for such an id, the host must match, too.
+        """
         if member.id is None:
             return member.address in self._nodes.values()
         if member.id not in self._nodes:
@@ -167,6 +177,10 @@ class MemberCheck:
             self._warn(warning.rstrip())
 
     def _refuse_newer(self, saved: Roster, live: Roster) -> None:
+        """Refuse a file from a newer release of the application than the members run.
+
+        A `release` is a tuple: the version of the schema comes first, and that of the API last.
+        """
         ours, theirs = live.release, saved.release
         if self._application.identities:  # the API's version comes last, and can be put right
             ours, theirs = ours[:-1], theirs[:-1]

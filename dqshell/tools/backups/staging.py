@@ -97,7 +97,7 @@ class Staging:
 
     def _edit(self, sql: str, params: Sequence[Value]) -> None:
         statement = Statement(sql)
-        statement.is_checked_edit = True
+        statement.is_checked_edit = True  # otherwise the session refuses a change of sqlite_master
         self._session.run(statement, params)
 
 

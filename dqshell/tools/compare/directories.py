@@ -33,7 +33,7 @@ def compare_directories(
         logs = [stack.enter_context(open_log(place)) for place in places]
         newest = max(logs, key=lambda log: (log.term, log.last))
         with closing(Moment(newest, newest.last)) as moment:
-            names = sorted(name for name, pages in moment.databases.items() if pages.last)
+            names = sorted(name for name, pages in moment.databases.items() if pages.last)  # those that have any pages
         if database is not None and database not in names:
             advice = f"Its databases: {', '.join(names) or 'none'}."
             raise ProgrammingError(f"{newest.place.shown} has no database {database!r}", advice=advice)
@@ -57,6 +57,10 @@ def _have_parted(log: Log, other: Log) -> bool:
 
 
 def _compare_logs(log: Log, newest: Log, database: str) -> ComparisonResult:
+    """Compare one database as of the last entry that both logs have.
+
+    A `Moment` is the state after an entry. It is complete if the log and its snapshots tell all of its pages.
+    """
     result = ComparisonResult(database, log.place.shown, newest.place.shown)
     index = _last_common(log, newest)
     with closing(Moment(log, index, database)) as own_moment, closing(Moment(newest, index, database)) as other_moment:

@@ -61,7 +61,10 @@ class LogEvent:
 
 
 class _OutlineReader(LogReader):
-    """Passes the outline of an archive's segment to `take_effect`, instead of unpacking it."""
+    """Passes the outline of an archive's segment to `take_effect`, instead of unpacking it.
+
+    The outline is a summary in the head of the archived file, which says what each entry did (see outline.py).
+    """
 
     take_effect: Callable[[int, int, EntryEffect], None]
 
@@ -132,7 +135,7 @@ class Log:
                 self.times.append(time)
         self.times = plausible(self.times)
         self.members = self._earlier_members()
-        self.loss = reader.loss(self.last, 0) if reader.ended else None
+        self.loss = reader.loss(self.last, 0) if reader.ended else None  # `ended`: at a needed entry that is unreadable
 
     def _known_times(self, segment: Segment) -> list[tuple[int, float]]:
         """The entries of a segment whose times its file tells: the last one, and in an archive that of each run."""
@@ -159,6 +162,7 @@ class Log:
         return self._reader
 
     def _take_entry(self, source: ByteSource, entry: Entry) -> None:
+        """Add an entry that the reader has found, unless it was just reported as damaged."""
         raise_if_interrupted()
         if self.damage and self.damage[-1].first <= entry.index <= self.damage[-1].last:
             return

@@ -58,12 +58,19 @@ def readable_parts(reader: Queryable, table: Table, query: Subquery) -> dict[str
 
 
 def _key(table: Table) -> list[str]:
-    """The SQL for the values by which the table's rows are sorted."""
+    """The SQL for the values by which the table's rows are sorted.
+
+    That is the rowid, under the first of its names that no column hides, or else the primary key.
+    """
     return [*table.rowid_names[:1]] or list(map(quoted, table.primary_key))
 
 
 def _is_zeroed(table: Table) -> str:
-    """The condition for a row of zeros. SQLite would answer the plain forms from the schema, or by a search."""
+    """The condition for a row of zeros.
+
+    It is written so that SQLite reads each row. It would answer `rowid = 0` by a search, and `key IS NULL` from the
+    schema.
+    """
     first = _key(table)[0]
     return f"+{first} = 0" if table.rowid_names else f"typeof({first}) = 'null'"
 
@@ -78,7 +85,10 @@ def _has_values(table: Table) -> str:
 
 
 def _count_readable(reader: Queryable, sql: str, width: int) -> tuple[int, bool]:
-    """How many rows a query returns before it meets damage, and whether these are all."""
+    """How many rows a query returns before it meets damage, and whether these are all.
+
+    The LIMIT is doubled until the query fails, and then found by bisection.
+    """
     readable, unreadable = 0, 0  # limits that were tried; no limit is known to fail while the latter is 0
     while unreadable != readable + 1:
         limit = (readable + unreadable) // 2 if unreadable else 2 * readable + 1

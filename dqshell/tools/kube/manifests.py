@@ -79,7 +79,7 @@ def why_left_out(key: ObjectKey, obj: Object, selecting: set[tuple[str, str]]) -
     is_controlled = any(owner.get("controller") for owner in records(obj, "metadata", "ownerReferences"))
     if key.path in SHORT_LIVED_RESOURCES:
         return "leases and events"
-    if key.path in OF_MACHINES or key.path == "minions":
+    if key.path in OF_MACHINES or key.path == "minions":  # the name under which Nodes are stored
         return "objects that describe the old nodes and addresses"
     if is_being_deleted(obj):
         return "objects that are being deleted"

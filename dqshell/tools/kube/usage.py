@@ -135,7 +135,7 @@ def _count_keys(usage: Usage, heads: list[NewestRow]) -> None:
             if key.namespace:
                 usage.namespaces[key.namespace].add(space)
             ranked += group
-        else:  # their rows count, but they are no objects
+        else:  # kine's own keys: their rows count, but they are no objects
             usage.gap_rows += sum(head.rows for head in group if head.name.startswith("gap-"))
         usage.total.add(space)
     usage.busiest = heapq.nlargest(MAX_SHOWN_KEYS, usage.busiest + ranked, key=attrgetter("rows", "bytes"))
@@ -159,7 +159,11 @@ def newest(kine: Kine, after: int) -> Iterator[tuple[int, int]]:
 
 
 def _rate_by_leases(kine: Kine, revision: int, is_running: bool) -> float | None:
-    """Revisions are numbered without gaps, so two renewals tell the rate between them, even after a compaction."""
+    """Revisions are numbered without gaps, so two renewals tell the rate between them, even after a compaction.
+
+    The renewals are up to _RATE_SPAN_REVISIONS apart. The search for the first one begins no earlier than the mark of
+    the compaction, unless that leaves fewer than 100 revisions.
+    """
     last = nearest_renewal(kine, revision, -1)
     if last is None or (is_running and abs(time() - last.time) > _MAX_RENEWAL_AGE_SECONDS):
         return None

@@ -9,6 +9,8 @@
 dqlite itself reads none of them, so nothing keeps them from contradicting the log. For example, info.yaml may have the
 address 10.0.0.7:9001, while the log lists the same id at 10.0.0.1:9001, where the others then look for the node in
 vain. `inspect` reports each contradiction as a Diagnosis with its remedy, and `recover` writes the files anew.
+
+`directory.foreign` has the names of all files that are not dqlite's, so it includes these three.
 """
 
 from __future__ import annotations
@@ -62,7 +64,10 @@ def unknown_files(directory: DataDirectory) -> list[FileFinding]:
 
 
 def belongs_to_app(directory: DataDirectory, owner: Owner) -> bool:
-    """Whether the program is made with go-dqlite's app, also if both of its files are gone."""
+    """Whether the program is made with go-dqlite's app, also if both of its files are gone.
+
+    BOOTSTRAP_ID is the id that go-dqlite gives the first node of a cluster.
+    """
     has_traces = "cluster.crt" in directory.foreign or any(member.id == BOOTSTRAP_ID for member in directory.members)
     return owner.kind == APP or (not owner.id and has_traces)
 

@@ -10,6 +10,15 @@ known. They depend on the application, but come in this order:
 
 A "drill" is the recovery of a copy beside the working cluster. Its steps keep the two apart. PLAIN stands for a program
 that dqshell does not know.
+
+The steps depend on these facts of a Recovery:
+
+    target     the directory that was recovered
+    machine    set only if that is an archive: which of the member's own files it has `saved`, and their `root`
+    lacks      the application's files that the member needs, and does not have
+    answers    what was found at the members' addresses; a `foreign` node belongs to another cluster
+    is_apart   no remaining node has an address of the old cluster, so this may be a drill
+    homes      all directories that were read
 """
 
 from __future__ import annotations
@@ -112,7 +121,7 @@ def _starting(recovery: Recovery, service: Service) -> Iterator[NextStep]:
     target, recovered = recovery.target, recovery.for_the_application
     first, *others = recovery.kept
     named = recovered.named
-    # It is its own quorum, and the next steps need it. But a wait for a node that fails would last ten minutes.
+    # The next steps need this node, so wait until it is ready. But if it fails, that wait would last ten minutes.
     command = service.start if recovery.obstacles or recovery.lacks else service.with_quorum().start
     start = partial(NextStep, f"Start {named(first)}", command)
     if recovery.obstacles:

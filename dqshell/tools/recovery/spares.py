@@ -31,7 +31,10 @@ if TYPE_CHECKING:
 
 
 def may_be_left_behind(owner: Owner) -> bool:
-    """Whether the application's list calls the node a spare, or lacks it. Only then is it worth reading its log."""
+    """Whether the application's list calls the node a spare, or lacks it. Only then is it worth reading its log.
+
+    `owner` is the node that the directory belongs to. Its `roles` are those in that list, by id.
+    """
     return bool(owner.roles) and owner.roles.get(owner.id, SPARE) == SPARE
 
 
@@ -45,7 +48,7 @@ def why_left_behind(files: Folder, owner: Owner, members: Collection[StoredMembe
     voters = [member.id for member in members if member.role == VOTER]
     if voters == [owner.id]:  # nobody can replace the only voter without its knowledge
         return ""
-    member_list = CLUSTER if owner.kind == APP else owner.family.beside
+    member_list = CLUSTER if owner.kind == APP else owner.family.beside  # cluster.yaml, or local.db
     if _has_entries_after(files, member_list):
         return ""
     state = "no longer a member" if is_removed else "a spare"
@@ -68,10 +71,10 @@ def _has_entries_after(files: Folder, member_list: str) -> bool:
         names = [name for name in files.names() if name not in METADATA]
         for segment in reversed(open_segments(names)):
             with files.source(segment) as source:
-                if not goes_on(source, FIRST_BATCH_OFFSET):
+                if not goes_on(source, FIRST_BATCH_OFFSET):  # it has no entries yet
                     continue
             written = files.modified(segment)
-            if files.path and why_running(files.path, ()):
+            if files.path and why_running(files.path, ()):  # the node is running
                 return written >= files.modified(member_list)
             return all(written > files.modified(name) for name in (member_list, *names) if name != segment)
     return False

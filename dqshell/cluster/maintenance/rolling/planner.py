@@ -40,7 +40,11 @@ _FIRST_DATA_WAIT_SECONDS = 3.0
 
 
 def await_members(admin: ClusterAdmin, absent: Collection[str] = ()) -> list[Member]:
-    """The members. All but the `absent` ones are needed, so from now on each gets the whole --timeout."""
+    """The members. All but the `absent` ones are needed, so from now on each gets the whole --timeout.
+
+    `policy.awaited` has the nodes that get that time. A member is `replaced` if another node seems to answer at its
+    address.
+    """
     _, members = admin.members()
     addresses = {one.address for one in members}.difference(absent)
     not_awaited = addresses - admin.policy.awaited
@@ -89,7 +93,7 @@ class Planner:
         online = [one.address for one in members if one.online]
         self.lead_once = {address for address in online if must_not_lead_again(address, admin.target.network)}
         local = [one.address for one in admin.view.on_this_machine()]
-        self.own = local[0] if len(local) == 1 else ""  # several are a sandbox
+        self.own = local[0] if len(local) == 1 else ""  # several nodes on one machine are a sandbox
         admin.policy.awaited -= self.absent
         admin.policy.former_leaders = state.former_leaders  # the same set, so that each transfer adds to the state
 
@@ -103,7 +107,7 @@ class Planner:
         if turn is not None and turn.phase is not TurnPhase.DRAINING:
             state.heard.pop(turn.address, None)
             members = _after_return(turn.address, members)
-            if turn.counts:
+            if turn.counts:  # otherwise it is left from an earlier rolling restart
                 done.append(turn.address)
         wanted = set(state.named or [one.address for one in members])
         self._put_in_order(members, wanted.difference(done, self.absent))
@@ -163,6 +167,9 @@ class Planner:
         """Check the other members once more, between the node's drain and its restart.
 
         Another rolling restart may have taken a node down meanwhile. And a new leader may be late with its heartbeats.
+
+        So this also waits until the application counts the others as online, unless the node has lent its vote to a
+        member that sends no heartbeats.
         """
         address = node.address
         if node.is_managed and not has_lent_vote(node, self._admin.view.members()):
@@ -210,7 +217,11 @@ class Planner:
         state.order = []
 
     def _forget_checks_without_new_voters(self, members: Members) -> None:
-        """Only voters name the leader. So a check says nothing about one that the application has promoted since."""
+        """Forget each check in which one of the present voters did not name the leader, if the application chooses
+        roles.
+
+        Only voters name the leader. So a check says nothing about a node that the application has promoted since.
+        """
         state = self._state
         voters = {one.address for one in members if one.is_managed and one.role == VOTER and one.online}
         state.heard = {leader: heard for leader, heard in state.heard.items() if voters <= heard}

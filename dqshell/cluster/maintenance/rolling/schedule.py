@@ -95,6 +95,9 @@ def plan_drain(
     """The drain of the first node in `order`. `heard`: what earlier quorum checks have shown; None to make no check.
 
     Raises Refused if it is dangerous, or if a check is impossible.
+
+    `heard` maps each node that has led in a check to the voters that named it. A member is `avoided` if it should not
+    lead (again), and `is_managed` if its application chooses the roles.
     """
     node = next(one for one in members if one.address == order[0])
     plan = plans.drain(members, node, later=[one.id for one in members if one.address in order])
@@ -103,7 +106,7 @@ def plan_drain(
     if heard is None or not quorum_check.is_needed(plan, node):
         return plan
     if node.leads:
-        # No other node has led since the last restart, so nothing shows that it reaches the restarted one.
+        # No other node is known to reach the one that restarted last. So those that may lead again have to do so.
         heard = {one.address: heard[one.address] for one in members if one.avoided and one.address in heard}
     # Rely on those that will stay up longest. Of the restarted ones, take the earliest: the others have started since,
     # so none has a dead connection to it, on which its vote would be lost.

@@ -112,7 +112,10 @@ class Checks:
             self._guess_parents(table, row)
 
     def _check_identity(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
-        """Check that the row which has this key is the one that the transactions have changed."""
+        """Check that the row which has this key is the one that the transactions have changed.
+
+        A *break* is a reason why the key may not have meant the same row all the time, such as a later deletion.
+        """
         until = self._identity.end if row.after else row.changes[-1][0]
         found = self._identity.row_break(table, row, row.entry, until)
         if found:
@@ -125,12 +128,12 @@ class Checks:
         taken = exists(table.name, has_key(table, row))
         if row.after:
             changed = self._unless_merged(table, row, f"NOT {exists(table.name, is_as_left(table, row))}")
-            if self._tables[table.name].is_log:  # it does no harm if the row is gone already
+            if self._tables[table.name].is_log:  # triggers have added these rows, so one may be gone already
                 changed += f" AND {taken}"
             yield Check("it was changed or deleted since", self._unless_back(table, row, changed))
             if row in self._merges.rows:
                 yield from self._merges.checks(table, row)
-        elif table.rowid not in key_of(table, row):
+        elif table.rowid not in key_of(table, row):  # it is known by a key, not by its rowid
             yield Check("a row with its key exists", self._unless_back(table, row, taken))
         elif not self._partial:
             yield Check("a row with its rowid exists", taken)
@@ -187,7 +190,7 @@ class Checks:
             if lost := self._identity.parent_break(reference, parent, row.entry, parent.entry):
                 yield Check(f"it refers to {name}, and {lost.why}", is_uncertain=lost.is_uncertain)
             return
-        goes = self._rows_with(table.name, reference.to, key, after=True)
+        goes = self._rows_with(table.name, reference.to, key, after=True)  # the undo takes this key from its row
         if goes or not self._parents.depend_on(self._label(row), reference, key, row.entry):
             yield Check(f"it refers to {name}, which is gone")
 
@@ -227,12 +230,12 @@ class Checks:
         may_be_replaced = False
         for entry, change in row.changes:
             if values_of(change.after, reference.to) != key:
-                if self._identity.children(reference, key).left > entry:
+                if self._identity.children(reference, key).left > entry:  # a present child was written later
                     yield Check(f"a newer row of {reference.child} refers to another row with its key")
                 break
-            if self._identity.may_replace(table, change):
+            if self._identity.may_replace(table, change):  # the update may hide a DELETE, and an INSERT of the same id
                 may_be_replaced = True
-                matters = self._identity.children(reference, key).changed > entry
+                matters = self._identity.children(reference, key).changed > entry  # any child was written later
                 if matters and not self._identity.has_untouched_child(table, entry, change):
                     why = f"its rows in {reference.child} have changed since, and {possible_id_reuse(entry).why}"
                     yield Check(why, is_uncertain=True)
@@ -282,4 +285,5 @@ def _may_be_another(table: CurrentTable, row: UndoneRow) -> bool:
 
 
 def _children(reference: Reference) -> str:
+    """The name under which the check of a whole child table appears in the script."""
     return expression(f"the table {identifier(reference.child)}")

@@ -11,6 +11,8 @@ The keys of both tables are compared side by side. `present` is an object in the
 Only what users declare is restored. Derived objects, such as the pods of a Deployment, are left to their controllers
 (see declared.py). Revisions, such as ReplicaSets, come back only with their owner. Nodes are neither added nor removed,
 and a volume that may hold data is not deleted. The steps are collected in a Draft, which plans.py completes.
+
+The `object` of a state is empty if its value cannot be decoded, because it is encrypted or damaged.
 """
 
 from __future__ import annotations
@@ -151,6 +153,7 @@ class _Restoration:
                 self._draft.create(pair.wanted, None, pair.load)
 
     def _change(self, present: ObjectState, wanted: ObjectState, load: Callable[[], bytes]) -> None:
+        """Set an object back that is in both tables. An `edit` makes the new value from the present one."""
         edit: Edit
         kept = self._kept_fields(present)
         if not (present.object and wanted.object):
@@ -164,7 +167,7 @@ class _Restoration:
         if present.key.path == "statefulsets":
             self._draft.warnings += stuck_pods(self._draft, wanted)
         if present.is_terminating and wanted.object:
-            self._draft.cancel(present, edit)
+            self._draft.cancel(present, edit)  # cancels its deletion, and then edits it
         else:
             self._draft.change(present, replace(wanted, value=edit(present.value)), edit, kept)
 

@@ -95,13 +95,21 @@ def _still_ending(draft: Draft, protected: set[str]) -> Iterator[EndingClaim]:
 
 
 def _retaining(volume: ObjectState) -> WriteStep:
+    """The step that sets Retain, which is not shown if that is set already.
+
+    Its size counts both values, old and new.
+    """
     size, is_shown = 2 * len(volume.value), policy_of(volume) != RETAIN
     references = references_of(volume)
     return WriteStep(WriteAction.RETAIN, volume.name, volume.key, references, size, volume.lease, is_shown=is_shown)
 
 
 class AffectedClaims:
-    """Tells which claims the steps of a draft reach, directly or through what controllers do because of them."""
+    """Tells which claims the steps of a draft reach, directly or through what controllers do because of them.
+
+    Claims and volumes are named by their keys. A *stem* is the key of a StatefulSet's claims without the number at its
+    end, so the claims data-db-0 and data-db-1 have the same one.
+    """
 
     def __init__(self, draft: Draft) -> None:
         self._draft = draft
@@ -128,7 +136,10 @@ class AffectedClaims:
         return any(owner in draft.steps for owner in self._owners(claim))
 
     def fate(self, volume: ObjectState) -> ClaimFate:
-        """Predict whether the volume has a claim after the plan."""
+        """Predict whether the volume has a claim after the plan.
+
+        A volume whose claimRef has another uid than the claim was bound to an earlier claim of that name.
+        """
         draft, name = self._draft, claim_of(volume)
         claim = draft.written.get(name) if name in draft.steps else self._claims.get(name)
         if claim is None:
@@ -159,7 +170,7 @@ class AffectedClaims:
 
     def _owners(self, state: ObjectState) -> Iterator[str]:
         """Yield the keys of the owners of an object, and of their owners in turn."""
-        found, waiting = {""}, [state]
+        found, waiting = {""}, [state]  # "" stands for an owner of an unknown kind
         while waiting:
             owned = waiting.pop()
             for name in {self._draft.owner_name(owned.key.namespace, owner) for owner in owned.owners} - found:
