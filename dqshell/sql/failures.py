@@ -177,10 +177,10 @@ class Failures:
         position = self._position
         if not self._is_of_script(place) or self._executor.one_transaction is not None:
             return place, ""
-        is_behind = error.outcome is Outcome.APPLIED or (is_done and not self._executor.session.transaction.in_progress)
-        if error.stays and not is_behind:  # a part of this item would be applied twice
+        is_over = error.outcome is Outcome.APPLIED or (is_done and not self._executor.session.transaction.in_progress)
+        if error.stays and not is_over:  # a part of this item would be applied twice
             return place, ""
-        first = position.following if is_behind else max(position.began, position.first)
+        first = position.following if is_over else max(position.began, position.first)
         obstacle = self._resuming.obstacle(first, is_done)
         if error.outcome is Outcome.UNKNOWN:
             if_applied = self._resuming.obstacle(place.number + 1, is_done)

@@ -85,9 +85,9 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
         else:
             unheard = must_be_new and _longest_silence(members) > waited
             problem = "it has answered no heartbeat since its restart" if unheard else found.unchecked
-            may_pass = unheard or not found.tables  # without tables, the leader has not answered
+            is_temporary = unheard or not found.tables  # without tables, the leader has not answered
             what = f"waiting for a heartbeat of {application.title}"
-            if may_pass and waited < APPLICATION_WAIT_SECONDS and _keep_waiting(poller, what):
+            if is_temporary and waited < APPLICATION_WAIT_SECONDS and _keep_waiting(poller, what):
                 continue
         listener.waiting("")
         application_members.read_anew(target)

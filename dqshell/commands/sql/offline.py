@@ -172,23 +172,23 @@ class OfflineDatabase:
         log = self.log
         if log is None or self.readonly or not self.node.has_changed():
             return
-        amendment = OfflineTransaction(log, self.database, self.node.file)
-        if not amendment.pages:
+        transaction = OfflineTransaction(log, self.database, self.node.file)
+        if not transaction.pages:
             return
         directory = log.place.shown
-        rows = lines_of(amendment.changes())
+        rows = lines_of(transaction.changes())
         for line in rows[:_MAX_SHOWN_ROWS]:
             console.notice(line)
         if len(rows) > _MAX_SHOWN_ROWS:
             console.notice(f"and {len(rows) - _MAX_SHOWN_ROWS} more rows")
         if not rows:
-            console.notice(f"no row is changed, but {len(amendment.pages)} pages of the database are")
-        if amendment.shrinks and not unsafe:
+            console.notice(f"no row is changed, but {len(transaction.pages)} pages of the database are")
+        if transaction.shrinks and not unsafe:
             raise Refused(f"not done: {_SHRUNK}", advice="If no node is that old, use --unsafe.")
         inspect = shell_command("dqshell", "inspect", "DIR...")
         console.caveat(f"changes that only other nodes have will be lost; `{inspect}` finds the newest data")
         console.confirm(f"Add this to the log in {directory}")
-        backup, voters = amendment.write(log.place, partial(_ask_the_others, console, cluster, unsafe))
+        backup, voters = transaction.write(log.place, partial(_ask_the_others, console, cluster, unsafe))
         for line in step_lines(f"written: {directory}", _restart_steps(directory, voters), console):
             console.line(line)
         console.notice(f"the directory as it was before: {backup}")

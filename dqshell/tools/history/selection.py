@@ -116,13 +116,13 @@ class Selection:
         Entries can only be read forwards. So we begin `wanted` transactions before the end, and if the filters leave
         too few of these, again much earlier.
         """
-        goes_back = self.since is None and isinstance(log.files, PackedFolder) and log.files.has_before(log.first)
-        if goes_back:  # the part before the snapshot is known only together with the earlier entries
+        is_partly_open = self.since is None and isinstance(log.files, PackedFolder) and log.files.has_before(log.first)
+        if is_partly_open:  # the part before the snapshot is known only together with the earlier entries
             first = max(first, log.certain_from)
         transactions = self._transactions(log, first, last)
-        if goes_back and len(transactions) < wanted:
+        if is_partly_open and len(transactions) < wanted:
             return None
-        has_earlier = goes_back or len(transactions) > wanted
+        has_earlier = is_partly_open or len(transactions) > wanted
         shows_all = self._takes_all and _may_show_nothing(log, has_earlier).isdisjoint(transactions[-wanted:])
         count = wanted
         while True:
@@ -140,7 +140,7 @@ class Selection:
                 hidden.forget_before(newest[0].event.index)
                 return iter(newest), hidden
             if begin == first:
-                if goes_back:
+                if is_partly_open:
                     return None
                 return iter(newest), hidden
             count *= _WIDENING_FACTOR

@@ -91,8 +91,8 @@ class ParentChecks:
         for name, reference, parent, since in self._required:  # `depend_on_parents` adds to this list
             table = self._current.table(parent.table)
             assert table
-            if lost := self._identity.parent_break(reference, parent, since, end):
-                yield name, Check(lost.why, is_uncertain=lost.is_uncertain)
+            if broken := self._identity.parent_break(reference, parent, since, end):
+                yield name, Check(broken.why, is_uncertain=broken.is_uncertain)
             if name not in compared:
                 compared.add(name)
                 is_same = exists(table.name, is_row(table, parent, self._steady_values(table.name, parent.after or {})))
