@@ -55,8 +55,8 @@ class Application:
     is_below_root: bool = False  # `home` is below DQSHELL_ROOT, so it belongs to a container or a mounted disk
 
     # The rest is the same for a whole family.
-    database: ClassVar[str] = ""
-    upgrade: ClassVar[UpgradeRequest | None] = None
+    database: ClassVar[str] = ""  # the name of its database in dqlite
+    upgrade: ClassVar[UpgradeRequest | None] = None  # the HTTP request that leads to dqlite, behind an HTTPS server
     data: ClassVar[str] = ""  # dqlite's directory, relative to the application's
     beside: ClassVar[str] = ""  # a file by which the family is recognised, relative to dqlite's directory
     compresses: ClassVar[bool] = True  # its dqlite compresses snapshots
@@ -94,7 +94,7 @@ class Application:
 
     in_memory: ClassVar[str] = ""  # why it must restart after a restore; continues a sentence that begins with `title`
     cached_tables: ClassVar[tuple[str, ...]] = ()  # patterns for the tables in which it overlooks changes by others
-    has_one_time_patches: ClassVar[bool] = False  # see Patch
+    has_one_time_patches: ClassVar[bool] = False  # it records changes that it applies only once; see Patch
     patches: ClassVar[tuple[Patch, ...]] = ()  # those that are known to work when they are repeated
 
     # Its files on this machine.

@@ -45,7 +45,7 @@ class MemberFiles:
         return any(pattern.endswith(EVERYTHING_BELOW) and fnmatchcase(path, pattern) for pattern in patterns)
 
     def is_in_free_folder(self, path: str) -> bool:
-        """Whether a path is in a subfolder of such a folder. Users may put anything there."""
+        """Whether a path is in a subfolder of a folder that `is_edited_by_users`. Users may put anything there."""
         return self.is_edited_by_users(os.path.dirname(path))
 
     def required(self, is_clustered: bool) -> tuple[str, ...]:

@@ -56,6 +56,8 @@ def predict_start(
     """Predict the start of the node `id`, which is 0 if unknown. Raises OSError.
 
     `without`: files that are moved away before. `extended`: open segments that get zeros at their end.
+
+    Damaged metadata stops a node, unless the only finding is that its term is "behind" that of the log.
     """
     for finding in directory.damage:
         if finding.file in METADATA and finding.kind != "behind" and finding.file not in without:
@@ -120,7 +122,7 @@ class _Node:
             if more and begins_log and more[0].entry.type != CONFIGURATION:
                 raise _Fails(file, corrupt=False)
             items += more
-        if first + len(items) <= self.snapshot:
+        if first + len(items) <= self.snapshot:  # the log ends before the snapshot
             raise _Fails(file, corrupt=True)
         return {index: item.fingerprint for index, item in enumerate(items, first)}
 

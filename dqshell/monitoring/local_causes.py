@@ -48,7 +48,7 @@ def add_local_causes(findings: HealthFindings, context: CommandContext, view: Vi
 def with_local_causes(
     error: ConfigurationError, context: CommandContext, directory: str | None = None
 ) -> ConfigurationError:
-    """The error with more advice if not even the nodes are known, and the node's directory shows a fault."""
+    """Add the faults in the node's directory to the advice of an error that has kept us from finding the nodes."""
     application = applications.by_name(context.application)
     if application is None and directory is None:
         return error
@@ -56,7 +56,7 @@ def with_local_causes(
     with suppress(Error, OSError):
         for path in [directory] if directory else context.data_directories():
             findings = choose(_causes_in_directory(context, None, application, path))
-            said = (error.advice or "").split()
+            said = (error.advice or "").split()  # a finding with the same advice is not repeated
             advice = [*(str(one) for one in findings if not said or one.step.split() != said), *advice]
             advice += [str(Finding(f"The node of {path} {fault}", cure)) for fault, cure in dropped_files(path)]
     return error.amended(advice="\n".join(advice))

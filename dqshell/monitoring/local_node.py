@@ -85,6 +85,11 @@ def _restart_command(view: View, directory: str) -> str:
 
 
 def _check(findings: HealthFindings, view: View, directory: str, scope: CheckScope, is_named: bool) -> None:
+    """Add the findings about one data directory.
+
+    `is_named`: the user or the application has named it. One that was only guessed counts only if it belongs to a node
+    of this cluster, and no tunnels are used.
+    """
     owner = owner_at(directory)
     node = next((one for one in view.nodes if owner.address in (one.address, one.listed_as)), None)
     if not is_named and (node is None or view.via.routes):
@@ -95,7 +100,7 @@ def _check(findings: HealthFindings, view: View, directory: str, scope: CheckSco
     # In an outage, local_causes.py reads the whole directory of a node that does not answer, and says more.
     is_offline = is_named and _is_offline(node, view)
     is_inspected = is_offline and scope.reads_stopped_node
-    if owner.address and (node is None or node.role is None):
+    if owner.address and (node is None or node.role is None):  # it is not in the list of members
         if view.leader_is_confirmed and not is_inspected:
             kind = findings.problems if is_offline else findings.warnings
             kind.append(Finding(f"{_subject(owner, directory)} is not a member: it was removed, or has not joined"))

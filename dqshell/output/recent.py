@@ -40,7 +40,7 @@ class RecentStatement:
         self.rows: int | None = None  # the number of rows in its result; None if not counted, or if there are none
         self.changed: int | None = None  # the number of changed rows
         self.error = ""
-        self.was_run = True  # False if it was stopped before, or a command has stood in for it
+        self.was_run = True  # False if it was never sent; see `add_unsent`
         self.went_on = False  # whether the rest of the result took much longer than the first rows
         self._read_time = read_time or clock.monotonic
         self._begun = self._read_time()

@@ -51,7 +51,7 @@ class ColumnRenderer(Renderer):
     """
 
     _nul = ""  # a cell ends at its first NUL
-    _blob_shown: int | None = None
+    _blob_shown: int | None = None  # how many bytes of a blob are shown; None for all
     _start, _separator, _end = "", "  ", "\n"
 
     def __init__(self, settings: Settings, write: Write) -> None:
@@ -80,6 +80,7 @@ class ColumnRenderer(Renderer):
             self._write_sample()
 
     def finish(self) -> None:
+        """Write what is left. A result without rows prints nothing, unless it is to be read back (`lossless`)."""
         if self._is_sampling and (self._since is not None or self._settings.lossless):
             self._write_sample()
         if not self._is_sampling and (tail := self._tail()):
@@ -89,7 +90,7 @@ class ColumnRenderer(Renderer):
         widths = self._settings.widths[: len(self._names)]
         widths += [0] * (len(self._names) - len(widths))
         self._widths = widths
-        self._wraps = [abs(width) or self._settings.wrap for width in widths]
+        self._wraps = [abs(width) or self._settings.wrap for width in widths]  # where cells are wrapped; 0 for never
         self._heading = [
             lines(name, wrap, self._settings.word_wrap)[0] for name, wrap in zip(self._names, self._wraps, strict=True)
         ]

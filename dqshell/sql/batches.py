@@ -12,6 +12,8 @@ up to the word VALUES, or a form, such as `DELETE FROM t WHERE id = ?` (see sqlt
 This must change nothing except the time. So we combine only statements that change rows inside a transaction, and only
 after one of the same kind was run there alone, with all checks. If one of them fails, none is applied, and all are run
 again one by one, so that the error names a single statement and its line.
+
+The "counters" are SQL functions such as changes(), whose values depend on the statements before them.
 """
 
 from __future__ import annotations
@@ -72,7 +74,8 @@ class CombinedStatements(SplitStatement):
     texts  the SQL that is sent, with the same effect. INSERTs into one table become one with many rows where that means
            the same, which takes half the time
     kinds  the keys of the kinds whose batch size is adjusted by the time that this batch takes
-    done   how many statements are finished. After a failure, that is 0, or 1 if there is nothing to roll back to
+    done   how many statements are finished: all after a success, and 0 if they must be run again one by one. It stays
+           1 if `Combiner.run` raises an error
     """
 
     def __init__(self, statements: Sequence[SplitStatement], texts: Sequence[str], kinds: set[str]) -> None:
@@ -103,7 +106,7 @@ class Combiner:
 
     def __init__(self) -> None:
         self._kinds: dict[str, _Kind] = {}  # by head or form
-        self._is_harmless: bool | None = None  # whether the schema allows batches, once that was checked
+        self._is_harmless: bool | None = None  # whether the schema allows batches (see _is_hazard); None until checked
         self._alone = 0  # this many of the next statements must run one by one
         self._counters: Counters | None = None  # of the session
 
@@ -213,12 +216,14 @@ class Combiner:
         return [*texts, last]
 
     def _has_first_upsert(self, head: str, rows: list[str]) -> bool:
+        """Whether one of these rows has ON CONFLICT DO UPDATE, although no such statement of its kind has run alone."""
         if not head or self._kinds[head].has_upsert:
             return False
         return any(is_upsert(Statement(head + row)) for row in rows)
 
     @staticmethod
     def _joins(kind: _Kind, rows: int, session: Session) -> bool:
+        """Count these rows, and return whether INSERTs of this kind may become one INSERT with many rows."""
         kind.seen += rows
         if kind.can_join is None and kind.target is not None and kind.seen >= _MIN_INSERTS_TO_JOIN:
             kind.can_join = can_join(session, kind.target)

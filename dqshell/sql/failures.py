@@ -118,7 +118,7 @@ class Failures:
             self.interrupted = True
         goes_on = self._executor.options.keeps_going and not is_interrupt
         if self._in_script:
-            self._executor.session.load.stopped_by(error)
+            self._executor.session.load.stopped_by(error)  # may warn of the likely cause, if a large load has failed
             self._resuming.failed()
             place, how_to_go_on = self._how_to_go_on(error, place, goes_on and not self._is_about_to_stop())
             error = for_a_script(error, how_to_go_on)
@@ -126,13 +126,17 @@ class Failures:
 
     def _is_about_to_stop(self) -> bool:
         """Whether an interrupt is waiting, which ends the input before its next item."""
-        if forget():
-            note()
+        if forget():  # takes the interrupt, if there is one
+            note()  # and puts it back
             return True
         return self._console.environment.is_ending
 
     def _how_to_go_on(self, error: Error, place: InputPlace | None, goes_on: bool) -> tuple[InputPlace | None, str]:
-        """Return the place to report for any error of a script, and advice on running the rest of the input."""
+        """Return the place to report for any error of a script, and advice on running the rest of the input.
+
+        `goes_on`: the input continues after this error. `error.stays` means that a part of the item was done, and is
+        not undone.
+        """
         position = self._position
         is_resumable = error.exit_code in _RESUMABLE or isinstance(error, LoadStopped)
         if goes_on:
@@ -203,7 +207,7 @@ class Failures:
             return False
         environment.has_lost_output = True
         error = Error(f"cannot write {failure.filename}: {reason_of(failure)}")
-        ran, place = self._executor.ran, self._position.place
+        ran, place = self._executor.ran, self._position.place  # `ran`: the statement that has just been completed
         if ran is not None:
             error = self._executor.after_running(ran, error)
         elif in_statement and self._executor.one_transaction is None:

@@ -54,7 +54,7 @@ class OneTransaction:
         self._has_noted_skip = False
         # The input so far, for a second attempt; None if there can be none.
         self._kept: list[Run] | None = [] if session().exactly_once else None
-        self._kept_for = session()
+        self._kept_for = session()  # the session on which that input was run
         self._size = 0  # characters of SQL so far
         self.failed_at: InputPlace | None = None  # of an earlier statement that failed in the second attempt
 
@@ -67,7 +67,10 @@ class OneTransaction:
         self._kept = None
 
     def begin(self) -> None:
-        """Begin the transaction, unless it has begun."""
+        """Begin the transaction, unless it has begun.
+
+        If an error has ended it since, it is marked as lost, so that later statements are not committed one by one.
+        """
         if not self.has_begun:
             self.run(Statement("BEGIN IMMEDIATE"), ())
             self.has_begun = True

@@ -65,7 +65,7 @@ class DialectDetector:
 
     def __init__(self) -> None:
         self._has_begun = False  # whether there was anything but comments, or very many of them
-        self._size = 0
+        self._size = 0  # characters of the comments at the beginning
         self._dialect = ""  # according to the comments at the beginning
         self._is_for_sqlite = False
 

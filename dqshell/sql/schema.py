@@ -123,7 +123,10 @@ def _signature(session: Session, entry: SchemaObject) -> str:
 
 
 def closed(sql: str) -> str:
-    """The statement in a form in which a final comment cannot swallow the semicolon."""
+    """The statement in a form in which a final comment cannot swallow the semicolon.
+
+    As in sqlite3, a CREATE TABLE whose name is in quotes also gets IF NOT EXISTS.
+    """
     for prefix in ("CREATE TABLE '", 'CREATE TABLE "'):  # as for SQLite's own tables
         if sql.startswith(prefix):
             sql = "CREATE TABLE IF NOT EXISTS " + sql[len("CREATE TABLE ") :]

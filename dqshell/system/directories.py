@@ -137,7 +137,11 @@ def how_to_mend(error: OSError) -> str | None:
 
 
 def _permission_advice(path: str, directory: str) -> str | None:
-    """The chown or chmod that gives the user access to `path` in our `directory` again; None if none is safe."""
+    """The chown or chmod that gives the user access to `path` in our `directory` again; None if none is safe.
+
+    `ours` are the steps of the path that the user owns. If root owns a step below the first of them, the advice is
+    chown. If the user owns the last step that exists, and that is in `directory`, it is chmod.
+    """
     user = os.geteuid()
     owners = {step: owner for step in _ancestors(path) if (owner := _owner(step)) is not None}
     ours = [step for step in owners if owners[step] == user]

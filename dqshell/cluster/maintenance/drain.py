@@ -51,7 +51,8 @@ def drain(
 ) -> DrainResult:
     """Carry out a plan of `plan.drain`. A node that has a marker already keeps that one.
 
-    `gate` may raise Refused. It is called after the first probe of the cluster that follows the marking.
+    `gate` checks the further conditions of `drain --strict`, and may raise Refused. It is called when the node is
+    marked, and the cluster was probed again.
 
     After an error whose exit code says that nothing was changed, marker and record are as before. Raises as
     `change.carry_out` does; ConfigurationError if the record cannot be written; Error if the node must not go down.
@@ -72,7 +73,7 @@ def drain(
             admin.probe_with_leader()
             if gate is not None:
                 gate(admin, node)
-            admin.approval_of(plan).check(admin.view)
+            admin.approval_of(plan).check(admin.view)  # raises if the cluster is no longer as it was approved
         except BaseException:
             take_back()
             raise
@@ -107,7 +108,8 @@ def _record(plan: Plan, node: Member) -> DrainRecord:
 def _mark(admin: ClusterAdmin, node: Member, marker: DrainMarker) -> None:
     """Set the marker, unless the node has one.
 
-    Raises Refused if a rolling restart finds somebody else's, because it recognises a restart by the loss of its own.
+    A rolling restart sees that a node has restarted by the loss of the marker that it has set. So if `marker` is of a
+    rolling restart, and the node has another one, this raises Refused.
     """
     present = admin.marker_of(node)
     if present is None:
@@ -117,10 +119,11 @@ def _mark(admin: ClusterAdmin, node: Member, marker: DrainMarker) -> None:
 
 
 def _judge(admin: ClusterAdmin, plan: Plan, node: Member) -> DrainResult:
-    """Raises Error if the node must not go down, unless forced.
+    """Judge the finished drain. Raises Error if the node must not go down, unless forced.
 
     Probes the members again, because somebody who had not seen the marker may have changed them. A node that was
-    marked later does not matter: that drain has seen our marker, and stops.
+    marked later does not matter: that drain has seen our marker, and stops. The dangers are those of a plan without
+    steps, after which the node goes down. `plan.leaves` is the id of that node.
     """
     forget_connections(admin.target.network)  # a node that takes no new ones must not count
     try:

@@ -9,6 +9,10 @@ undraining 10.0.0.1:9001 gives both their roles back, in this order:
 
 If the node gets no vote back, a test write shows whether it has caught up (see catch_up_check.py). Where an application
 chooses the roles, only those that the drain itself has changed are restored. The rolling restart uses this, too.
+
+A member `is_managed` if its application chooses the roles. It `keeps_role` if the application has its own copy of the
+role, and would not learn of one that we assign. `record.changed` has the ids of the members whose role the drain has
+changed.
 """
 
 from __future__ import annotations
@@ -43,8 +47,10 @@ def wait_until_back(admin: ClusterAdmin, node: Member) -> None:
 
 
 def has_lent_vote(node: Member, members: Sequence[Member]) -> bool:
-    """Whether a member holds this node's vote without its application's knowledge. As the leader, that one sends no
-    heartbeats (see plan.may_lend_vote)."""
+    """Whether a drain has given this node's vote to another member, without the application's knowledge.
+
+    If that member leads, it sends no heartbeats (see plan.may_lend_vote).
+    """
     record = drain_records.find(node, members)
     return node.keeps_role and record is not None and bool(record.changed)
 
@@ -67,7 +73,7 @@ class Undrain:
     marker         the drain marker that the node still has, or None
     is_early       the node has not restarted since it was drained
     unaware        voters whose application may not know that they vote, and whose vote cannot be taken back
-    has_caught_up  True if it leads, gets its vote back, or was seen to; False if it was seen to lag; otherwise None
+    has_caught_up  True if it leads, gets its vote back, or has the test write; False if it lags; None if unknown
     """
 
     def __init__(
@@ -98,7 +104,7 @@ class Undrain:
         self.has_caught_up: bool | None = node.leads or (self.role == VOTER and node.role != VOTER) or None
 
     def _take_votes_back(self, roles: Mapping[int, int]) -> plans.Plan:
-        """Reverse a drain by an earlier version, which has changed roles without the application's knowledge.
+        """Reverse a drain by an earlier dqshell, which has changed roles without the application's knowledge.
 
         The member that got the vote does not know of it, so it gets its former role back. The drained one would not
         learn of a vote either, so the application chooses the next voter.
@@ -127,9 +133,9 @@ class Undrain:
         return not self.has_caught_up and self.role != SPARE
 
     def carry_out(self, admin: ClusterAdmin, check: CatchUpCheck | None, awaits_application: bool = False) -> None:
-        """Raises as `change.carry_out` does.
+        """Undrain the node. Raises as `change.carry_out` does.
 
-        `check`: None for no test write. `awaits_application`: wait until that is back, too.
+        `check`: None for no test write. `awaits_application`: also wait until the application is back on the node.
         """
         address = self.node.address
         _log.info("undraining %s", address)

@@ -5,8 +5,11 @@
     view, members = admin.members()             # waits for a leader that a majority of the voters names
     admin.perform(plan.remove(members, node))
 
-Its members combine the answers of the nodes (the View), the user's preferences for leaders (the Policy), and this
-machine's records of drained nodes. It asks the user nothing: InteractiveAdmin, in commands/framework/, adds that.
+Each Member that it returns combines the answers of the nodes (the View), the user's preferences for leaders (the
+Policy), and this machine's records of drained nodes. A drained node has a "drain marker": a special weight, which also
+encodes who has drained it, and when.
+
+ClusterAdmin asks the user nothing: InteractiveAdmin, in commands/framework/, adds that.
 """
 
 from __future__ import annotations
@@ -59,7 +62,9 @@ class ClusterAdmin:
         self.is_proven = True
 
     def probe_with_leader(self, patient: bool = False) -> View:
-        """The cluster, with a leader that a majority names. `patient`: wait for a majority.
+        """The cluster, with a leader that a majority names.
+
+        It always waits for an election. If no majority of the voters even answers, it fails at once, unless `patient`.
 
         Raises NoLeader, Refused (there are several clusters, or a member has an unknown role).
         """
@@ -135,6 +140,11 @@ class ClusterAdmin:
         return [self._with_marker(member, members) for member in members]
 
     def _with_marker(self, member: Member, members: Sequence[Member]) -> Member:
+        """Add the drain marker to a member that has one, and whether this user has drained it on this machine.
+
+        `member.weight` is DRAINED_WEIGHT for any marker. If the member is `replaced`, that weight belongs to another
+        node at its address. A marker `is_rolling` if a rolling restart has set it.
+        """
         if member.weight != DRAINED_WEIGHT or member.replaced:
             return member
         seen = next(node for node in self.view.nodes if node.address == member.address)
@@ -202,7 +212,9 @@ class ClusterAdmin:
 def _with_old_lists(view: View) -> list[str]:
     """The members that seem to be of another cluster only because their list of members is older than the leader's.
 
-    They are recognised by that list, which has both the leader's id and their own.
+    A node `is_stranger` if its list is not that of the expected cluster, and `is_replaced` if it does not seem to be
+    the member that is listed at its address. If the old list was taken for the expected one, the leader is the stranger
+    instead. Such members are recognised by their list, which has both the leader's id (`named_id`) and their own.
     """
     found = []
     for leader in (node for node in view.nodes if node.claims_to_lead):

@@ -5,6 +5,10 @@ once that node goes down, too. `remedy` marks 10.0.0.3:9001 as online in a copy 
 again. That plan has no dangers, so the advice is "Start 10.0.0.3:9001 first."
 
 _CURES lists the possible repairs. All combinations of those that apply are tried, the smallest first.
+
+A member is `silent` if it does not answer but may be running, and `unusable` if it answers but cannot be asked, as when
+it rejects our certificate. It is `cut_off` if it is a voter that answers but does not name the leader, and `replaced`
+if another node runs at its address. `plan.leaves` is the id of the member that goes down after the steps.
 """
 
 from __future__ import annotations
@@ -33,7 +37,7 @@ class _Cure(NamedTuple):
     text: str
     concerns: Callable[[Member], bool]
     cured: Callable[[Member], Member | None]
-    takes_down: bool = False  # members that still count for the quorum
+    takes_down: bool = False  # the action stops members that still count for the quorum, so it goes one at a time
 
     def effect(self, members: Members) -> Members:
         after = [self.cured(one) if self.concerns(one) else one for one in members]

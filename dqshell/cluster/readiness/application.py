@@ -64,6 +64,12 @@ def wait_after_restore(database: str, target: Target, listener: Listener) -> Non
 
 
 def _wait(target: Target, listener: Listener, addresses: Collection[str], must_be_new: bool) -> None:
+    """Poll the table of members until the application counts none of these as offline. Raises TimedOut, NoLeader.
+
+    With `must_be_new`, also wait for a heartbeat that is younger than this wait. If none comes, or the table cannot be
+    read, or a half-done upgrade keeps the members from serving (`must_wait`), the wait ends without an error. With
+    `must_be_new`, a warning then says what was not checked.
+    """
     application = target.network.application
     if application is None or not application.has_heartbeats:
         return

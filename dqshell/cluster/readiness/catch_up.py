@@ -48,7 +48,7 @@ from .hanging_write import IF_IT_HANGS, noted_if_it_hangs
 
 _log = Logger(__name__)
 
-# Times the duration of a copy to wait before the next one, because the node makes copies in memory.
+# The pause between two copies is this many times as long as a copy took, because the node makes copies in memory.
 _PAUSE_TO_COPY_RATIO = 5
 _SCHEMA_VERSION_MODULUS = 1 << 31  # after so many, the schema version begins anew
 _NO_DATABASE_CODE = 1002  # dqlite's code
@@ -72,7 +72,11 @@ def may_crash_on_copy(address: str, target: Target) -> bool:
 
 
 def why_unsafe(address: str, database: str, target: Target, listener: Listener) -> str:
-    """Why the node must not be asked for a copy while it may lag; "" if it may be. Raises DatabaseError."""
+    """Why the node must not be asked for a copy while it may lag; "" if it may be. Raises DatabaseError.
+
+    On the releases that may crash, a copy is safe only if the database has never become smaller. Its `Shape`, which has
+    its size and whether it was ever vacuumed, tells that.
+    """
     if not may_crash_on_copy(address, target):
         return ""
     with target.session(database, listener, readonly=True, create=True) as session:
@@ -87,7 +91,8 @@ def wait_until_caught_up(
 ) -> None:
     """Wait until the node at `address` has applied everything that is committed now. The `database` must exist.
 
-    Ask `why_unsafe` before; or pass `first_page`, which reads that page of the node's copy with checks of its own.
+    Each attempt asks the node for a copy, so call `why_unsafe` first. Or pass the function `first_page`, which returns
+    the first page of the node's copy, and makes its own safety checks.
     Raises TimedOut, NoLeader, ReadCutOff if the node dies.
     """
     written, shape = _make_test_write(database, target, listener)
@@ -130,7 +135,7 @@ def has_stored_test_write(
         while not any(one.pages == {1} and _version_in(one.header) in written for one in tail.read()):
             if not countdown.keep_waiting(f"waiting for {address} to catch up"):
                 return False
-            if tail.has_gap:
+            if tail.has_gap:  # the test write may have arrived where `tail` cannot see it
                 written.add(_make_test_write(database, target, listener, waits_for_lock)[0])
     _log.info("%s has stored the test write, so it has caught up", address)
     listener.waiting("")
@@ -145,7 +150,10 @@ def not_caught_up(address: str, target: Target, why: str) -> TimedOut:
 
 
 def has_version(first_page: bytes, version: int) -> bool:
-    """Whether a database has this schema version, or a later one."""
+    """Whether a database has this schema version, or a later one.
+
+    The version wraps around, so "later" means ahead by less than half of its range.
+    """
     if len(first_page) < HEADER_SIZE:
         return False
     return (_version_in(first_page) - version) % _SCHEMA_VERSION_MODULUS < _SCHEMA_VERSION_MODULUS // 2

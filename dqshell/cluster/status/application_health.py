@@ -10,6 +10,8 @@ that table says, although dqlite is healthy. `judge` gets the table (see applica
     a member that is out of service             it is evacuated, for example: its workloads were moved away
 
 monitoring/examination.py adds these findings to those of `health`. A "cure" is the advice that goes with a finding.
+
+A member `is_pending` if it has not finished joining. A node whose `role` is None is not in dqlite's list.
 """
 
 from __future__ import annotations
@@ -266,7 +268,7 @@ def _why_offline(members: Sequence[ListedMember], found: MemberFindings, view: V
     assert found.application is not None
     they_answer = plural(len(members), "Its node answers", "Their nodes answer")
     leader = next((member for member in found.members if is_same(member, view.leader)), None)
-    # Each round also stamps the leader's own row. If that is old by its own clock, no clock is to blame.
+    # Each round of heartbeats also updates the leader's own row. If that is old by its own clock, no clock is to blame.
     if leader is not None and leader.is_overdue:
         return f"{they_answer}, but {_about_silent_leader(leader, found.application, view)}"
     offset = _latest_heartbeat(members).clock_offset

@@ -36,7 +36,7 @@ _TEXTS = {
 
 @dataclass(eq=False)
 class ClusterEvent:
-    """A change from `before` to `after`.
+    """A change from `before` to `after`. What these two hold depends on the `kind`:
 
         JOINED, LEFT, ROLE  roles
         LOST, BACK          the reason why the node does not answer, or does not count as a voter
@@ -44,7 +44,7 @@ class ClusterEvent:
 
     `node` is an address, or None for LEADER. `seconds`: how long there was no leader before, if known.
     `unreached`: the sentence for a leader that is gone only for this machine. `is_cut_off`: the node that is lost or
-    back has answered all the time, but did not follow the leader. `absence`: see Node.absence.
+    back has answered all the time, but did not follow the leader. `absence`: the words for how the node is lost.
     """
 
     kind: str

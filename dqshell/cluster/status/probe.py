@@ -163,7 +163,11 @@ def _names(view: View, network: Network) -> dict[str, str]:
 
 
 class _Round:
-    """One round of questions: to some nodes, and to all members that they name. See `probe_nodes` for the arguments."""
+    """One round of questions: to some nodes, and to all members that they name. See `probe_nodes` for the arguments.
+
+    The `Census` sorts the nodes that answer into members of `cluster` (`own`) and strangers. If another cluster has
+    taken its place, as after a rebuild, the census may move to that `successor`.
+    """
 
     def __init__(
         self,
@@ -335,6 +339,9 @@ def _merged(nodes: Sequence[Node], known: Sequence[ServerInfo]) -> View:
     """Combine the answers: who are the members, who leads, and who is not what its address says.
 
     `known`: the members from before, in case none of them answers.
+
+    The "authority" is the node whose list of members counts: the leader, or without one, the node that `believed`
+    chooses.
     """
     leader = leader_of(nodes)
     by_address = {node.address: node for node in nodes}

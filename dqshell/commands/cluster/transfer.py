@@ -65,9 +65,9 @@ def transfer(
     plan = moving.plan(view, voter, expected=expect_leader, away_from=away_from, policy=admin.policy)
     before, chosen = admin.known_members(), plan.next_leader.address
     result = partial(admin.result, before=before, leader=chosen, leaderless_ms=None)
-    if plan.is_done:
+    if plan.is_done:  # there is nothing to move
         return result(f"{chosen} leads already", steps=[], after=before)
-    admin.warn_if_taken_back([(chosen, VOTER)])
+    admin.warn_if_taken_back([(chosen, VOTER)])  # warns if the application would demote that voter
     move = plan.in_words("would move" if admin.dry_run else "moves")
     text = f"{move}; {moving.consequence(plan.leader.address, target.network, admin.dry_run)}"
     step = TransferStep(plan.next_leader.id or 0, chosen, plan.leader.id or 0)
@@ -91,7 +91,7 @@ def transfer(
     if plan.is_done:
         now = plan.leader.address
         return result(f"{now} leads already", steps=[], after=admin.known_members(), leader=now)
-    approval.begin_transfers()
+    approval.begin_transfers()  # from here on, a change of the leader does not cancel the approval
     with under_approval(approval, target, console, admin.policy):
         leader, gap = moving.move(plan, target, console, anywhere=voter is None, policy=admin.policy)
     moved = result(
@@ -130,7 +130,7 @@ def _from_present_leader(shown: TransferPlan, admin: InteractiveAdmin, is_named:
     leader = view.leader.address
     wanted = shown.next_leader.address if is_bound else None
     if leader != shown.leader.address:
-        if shown.is_guarded:
+        if shown.is_guarded:  # by --expect-leader
             raise Refused(f"{leader} leads, not {shown.leader.address}", advice=TRY_AGAIN)
         if not is_named:
             wanted = leader  # any other voter was good enough

@@ -41,12 +41,12 @@ def chosen_database(call: Call, word: str | None, *usage: str) -> str:
         advice = f"Type:\n  {shell_command('dqshell', *usage)}\n{call.which_databases()}"
         raise InterfaceError("name the database, because none is configured", advice=advice)
     if not call.at_prompt:
-        call.environment.choices.opened = database
+        call.environment.choices.opened = database  # so that suggested commands can name the same one
     return database
 
 
 def is_database(call: Call, word: str) -> bool:
-    """Whether this is the name of the configured database, of one that was used before, or of a model.
+    """Whether this is the name of the configured database, of one that was used before, or of a Juju model.
 
     The answer differs from one home directory to the next. So it may choose a hint, but never an action.
     """
@@ -61,7 +61,7 @@ def typed_options(call: Call, *names: str) -> list[str]:
     """The words of those of these options that the user has typed, for a corrected command."""
     words = []
     for name in names:
-        if name in call.values.get(ORDER, ()):
+        if name in call.values.get(ORDER, ()):  # the names of the options that were typed
             flag, value = f"--{name.replace('_', '-')}", call.values[name]
             for one in value if isinstance(value, (list, tuple)) else [value]:  # the option may be repeated
                 words += [flag] if one is True else [flag, str(one)]

@@ -1,4 +1,8 @@
-"""List the models of a Juju controller, and run one query on all of them."""
+"""List the models of a Juju controller, and run one query on all of them.
+
+Juju keeps each model, which is a group of deployed applications, in a database of its own. The controller's database
+lists them.
+"""
 
 from __future__ import annotations
 
@@ -72,7 +76,7 @@ def _query_all(call: Call, all_models: Sequence[JujuModel], query: str) -> ExitC
                 except ProgrammingError as error:
                     failures.append(f"{label}: {error.message}")
                 if call.must_be_fresh:
-                    session.confirm()
+                    session.confirm()  # raises unless the rows are known to be current
                 elif doubt := session.doubt():
                     console.notice(f"the rows of {label} may be out of date: {doubt}")
     finally:

@@ -74,7 +74,11 @@ def _closest(word: str, known: Iterable[str], similarity: float = 0.75) -> str:
 
 
 def is_no_sql(argument: str) -> bool:
-    """Whether this argument is a single word that cannot be a whole statement."""
+    """Whether this argument is a single word that cannot be a whole statement.
+
+    `is_to_be_run` tells whether a text begins like SQL or a dot-command. With the added " x", it accepts any verb of
+    SQL.
+    """
     if argument.upper() in ("SELECT", "UPDATE", "DELETE"):  # forgotten quotes, or as in `member update`
         return True
     is_word = re.fullmatch(r"(?!--)[\w./~:\[\]-]+", argument) and not is_to_be_run(f"{argument} x")

@@ -70,7 +70,7 @@ def _take_sample(kine: Kine, previous: Sample | None) -> Sample:
             ids = ((id, size) for id, size in newest(kine, earlier) if id <= compaction.revision)
             sample.activity.add(kine.rows(ids))
     except Error as error:
-        if error.survives or isinstance(error, Interrupted):
+        if error.survives or isinstance(error, Interrupted):  # `survives`: the connection is fine, so it is no outage
             raise
         return Sample(clock.monotonic(), error=error.message)
     return sample

@@ -36,7 +36,7 @@ def mistakes(call: Call, path: str) -> list[str]:
 def mistakes_of_machine(call: Call, path: str) -> tuple[list[str], list[str]]:
     """The mistakes in the machine's file, and what this user may not read, and so cannot check.
 
-    That is no mistake: the file, or a key that it names, may be meant for root alone.
+    A lack of permission is no mistake: the file, or a key that it names, may be meant for root alone.
     """
     try:
         file = read(path)
@@ -45,7 +45,7 @@ def mistakes_of_machine(call: Call, path: str) -> tuple[list[str], list[str]]:
     findings = list(_findings(call, file))
     file.problems += [finding.problem for finding in findings if not finding.is_denied]
     found = file.messages()
-    file.problems = [finding.problem for finding in findings if finding.is_denied]
+    file.problems = [finding.problem for finding in findings if finding.is_denied]  # replaced, to word them separately
     return found, file.messages()
 
 
@@ -81,7 +81,7 @@ def _findings(call: Call, file: ConfigFile) -> Iterator[_Finding]:
             call.prompt.check_theme(str(file.shell["theme"]))
         except ValueError as error:
             yield _Finding((f"theme: {error}", ("shell", "theme")))
-    alone = Configuration(file)
+    alone = Configuration(file)  # only this file, not merged with the other one
     for name in file.clusters:
         raise_if_interrupted()
         yield from _findings_of_cluster(call, file, alone, name)

@@ -11,6 +11,8 @@ tools/recovery/ plans and writes that. This module leads the user through it:
     5. Replace the directory, keep the old one as DIR.before-TIME for --undo, and print the next steps.
 
 A "drill" is the recovery of a copy, for practice, which becomes a separate cluster beside the one that still works.
+
+In the code, a "home" is a `NodeDirectory`.
 """
 
 from __future__ import annotations
@@ -189,6 +191,10 @@ def _possible_losses(recovery: Recovery) -> list[str]:
 
 
 def _show_plan(call: Call, recovery: Recovery, dry_run: bool) -> None:
+    """On a terminal, the major lines go to stdout, and the others are only details. Elsewhere, the plan is the output
+    of a dry run, unless a format was chosen. In the remaining cases it is told in messages, and a real run marks
+    losses, doubts and obstacles as caveats.
+    """
     console = call.console
     caveats = _possible_losses(recovery) + recovery.doubts
     major = recovery.lines(with_minor=dry_run) + recovery.doubts
@@ -247,8 +253,8 @@ def _read_settled_home(console: Console, place: DataPlace, dry_run: bool) -> Nod
             console.notice(f"an interrupted undo of {place.shown} is finished now")
             return _read_home(console, place)  # the application's files may name other members now
         return home
-    last = recover_directory.unreported(place.path)
-    copies = recover_directory.copies_before(place.path)
+    last = recover_directory.unreported(place.path)  # the last entry of a recovery that never printed its steps
+    copies = recover_directory.copies_before(place.path)  # the old directories DIR.before-TIME
     if last is None or not copies:
         return home
     interrupted = f"an earlier recovery of {place.shown} was interrupted after it had replaced the directory"
@@ -298,7 +304,7 @@ def _repeat_steps(call: Call, recovery: Recovery) -> None:
 
 
 def _explain_steps(console: Console, recovery: Recovery) -> None:
-    shown, machine = recovery.target.shown, recovery.machine
+    shown, machine = recovery.target.shown, recovery.machine  # `machine` is set only for an archive
     places_files = machine is not None and machine.saved is not None and not recovery.is_drill
     if machine and places_files:
         console.notice(
@@ -319,7 +325,7 @@ def _undo(call: Call, directory: str, dry_run: bool) -> None:
     if not dry_run:
         recover_directory.put_back(directory)
     _check_no_mount_point(directory)
-    recovered = recover_directory.interrupted_undo(directory)
+    recovered = recover_directory.interrupted_undo(directory)  # where such an undo has put the recovered data
     copies = recover_directory.copies_before(directory)
     if not (recovered or copies) or (dry_run and recover_directory.is_half_exchanged(directory)):
         raise _nothing_to_undo(directory)

@@ -132,7 +132,7 @@ def _report_flaws(console: Console, node: FileNode) -> None:
     for caveat in node.damage_caveats():
         console.caveat(caveat)
     if node.unknown:
-        console.caveat(f"left out: {cannot_read(node.unknown)}")
+        console.caveat(f"left out: {cannot_read(node.unknown)}")  # objects whose definitions this SQLite cannot read
 
 
 def _report_moment(console: Console, log: Log, database: str, index: int) -> None:
@@ -195,7 +195,10 @@ class OfflineDatabase:
 
 
 def _ask_the_others(console: Console, cluster: str | None, unsafe: bool, home: NodeDirectory) -> None:
-    """Raise Refused if the cluster runs on other machines. The changed log could replace their newer data."""
+    """Raise Refused if the cluster runs on other machines. The changed log could replace their newer data.
+
+    It only warns with --unsafe, or if no member has an address of this machine, because the directory is then a copy.
+    """
     members = home.directory.members
     application = application_of(home.owner, home.directory, home.shown, cluster)
     console.progress("asking the other members")

@@ -14,6 +14,10 @@ Only a jump backwards or a call repeats an instruction, so the program is cut in
 
 Conditions count as always true. A loop that advances no cursor and no coroutine, such as that of a recursive query,
 has no bound. https://www.sqlite.org/opcode.html describes the instructions.
+
+An instruction has the operands p1 to p4. For one that works on a cursor, p1 is that cursor. For a call, it is the
+register that has the address to return to, and so identifies the subroutine or coroutine. p2 is usually the address to
+jump to.
 """
 
 from __future__ import annotations
@@ -125,7 +129,7 @@ class Program:
 
     def _repeats(self, jump: Instruction, target: int) -> bool:
         """Whether this jump makes a loop of its own."""
-        if target > jump.address or (jump.opcode, target) == ("Rewind", 1):  # the latter stands for "never empty"
+        if target > jump.address or (jump.opcode, target) == ("Rewind", 1):  # Rewind to 1 means "never empty"
             return False
         if any(one.opcode == "Return" for one in self._code[target : target + 2]):  # it leaves its subroutine
             return False
@@ -158,6 +162,7 @@ class Program:
     # How often they run.
 
     def _count(self, instruction: Instruction) -> float:
+        """The most times that an instruction runs in the whole query."""
         return self._runs_of_innermost([block for block in self._blocks if block.has(instruction.address)])
 
     def _runs_of_innermost(self, blocks: Sequence[_Block]) -> float:
@@ -175,6 +180,7 @@ class Program:
         return runs
 
     def _work_out(self, block: _Block) -> float:
+        """The most times that a block runs in the whole query, by the table at the top of this file."""
         if block.kind == "once":
             return 1
         if block.kind == "coroutine":
@@ -247,6 +253,7 @@ class Program:
         return 0
 
     def _rows_of(self, cursor: int, equal_columns: int = 0) -> float:
+        """The most rows that a cursor meets; with `equal_columns`, for one value of so many columns of its index."""
         if roots := self._roots(cursor):
             return max(self._sizes.stored_rows(root, equal_columns) for root in roots)
         if searches := self._find("VFilter", p1=cursor):
@@ -258,6 +265,7 @@ class Program:
         return sum(self._count(one) for one in self._find(*_INSERTS) if one.p1 in cursors)
 
     def _roots(self, cursor: int) -> list[int]:
+        """The root pages of the tables or indexes that a cursor is opened on; none for a temporary or virtual one."""
         openings = self._find("OpenRead", "ReopenIdx", p1=cursor)
         if any(opening.p3 for opening in openings):
             raise Unbounded("it reads a temporary or an attached database")
@@ -265,7 +273,7 @@ class Program:
 
     def _argument_bytes(self, search: Instruction) -> float:
         """The size of a table function's first argument, if that is a literal or a stored value; otherwise infinity."""
-        register = search.p3 + 2
+        register = search.p3 + 2  # VFilter has its plan at p3, then the number of arguments, then the arguments
         widest = 0.0
         for one in reversed(self._code[: search.address]):
             if one.opcode == "String8" and one.p2 == register:

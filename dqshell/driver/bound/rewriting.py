@@ -27,7 +27,10 @@ _UNKNOWN_VALUE = "abs(0)"  # SQLite can search an index for it, but cannot concl
 
 
 def stand_in(value: Value) -> str:
-    """The SQL that replaces a parameter with this value."""
+    """The SQL that replaces a parameter with this value.
+
+    Only integers and printable texts of moderate length are written as literals. Any other value counts as unknown.
+    """
     if isinstance(value, int):
         return str(int(value))
     if isinstance(value, str) and len(value) < _MAX_LITERAL_CHARACTERS and " ".join(value.split()).isprintable():
@@ -36,7 +39,7 @@ def stand_in(value: Value) -> str:
 
 
 def rows_in_values(insert: Statement) -> int:
-    """The rows of an INSERT without a query, or a few more."""
+    """The number of rows in an INSERT ... VALUES, or a few more: each outer pair of parentheses counts as one."""
     return max(sum(word == "(" for word in outside_parentheses(tokens(insert.sql))), 1)
 
 

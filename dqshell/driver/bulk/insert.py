@@ -61,7 +61,7 @@ class Bulk:
         pending     rows that wait to be sent
         doubtful    rows after the settled ones whose COMMIT had no answer
         stopped_at  the bad row that raised the error
-        fell_short  whether good rows before that one are not applied
+        fell_short  whether some good rows before that one were not applied either
 
     While the server works, the next rows are encoded and `meanwhile` is called. It may do a little other work, must not
     raise or wait, and returns whether more work is left.
@@ -214,7 +214,7 @@ class Bulk:
                 raise
             self._commit_halves(packs, bad.error)
         except BaseException as error:
-            if not came_after_commit(error):
+            if not came_after_commit(error):  # an interrupt may come when the batch is applied already
                 raise
             self._account_for(batch)
             raise without_statement(error) from None
@@ -229,7 +229,7 @@ class Bulk:
             halves = [packs[0].part(0, middle)], [packs[0].part(middle, packs[0].count - middle)]
         else:
             batch = self._batch(packs)
-            batch.bad[0, 0] = error
+            batch.bad[0, 0] = error  # the first row of the first pack, which is the only one
             self._account_for(batch)
             return
         for half in halves:
@@ -274,7 +274,7 @@ class Bulk:
                 if not batch.sent:
                     block.discard()
         except IntegrityError as error:  # of the COMMIT
-            if batch.check or not self._references:
+            if batch.check or not self._references:  # with a `check`, this was the second attempt already
                 raise BadRow(error) from None
             # Committing the batch in halves would separate rows from their parents.
             batch.check = partial(self._refuse_orphans, error)

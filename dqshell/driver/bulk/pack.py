@@ -158,7 +158,7 @@ class OneRequest(BulkWork):
         try:
             connection.exec(sql, reply_timeout=reply_timeout())
         except DatabaseError as error:
-            if error.survives:
+            if error.survives:  # the connection is still usable
                 self._take_back(connection)
             raise
 

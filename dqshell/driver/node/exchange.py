@@ -94,7 +94,7 @@ def _traced(stream: Stream, address: str) -> Stream:
 class Cleaner(Protocol):
     """Discards results that nobody reads, on servers that must send each to its end (see cut_results.py)."""
 
-    overdue: int
+    overdue: int  # the number of a request whose result was already skipped for as long as is allowed
 
     def close(self, connection: Any, failure: Error | None) -> None:
         """The connection was closed with unread results. Call its `close_socket` when they are dealt with.
@@ -132,7 +132,7 @@ class Exchange:
         self.cleanup: Cleaner | None = None
         self.is_streaming = self.was_unacknowledged = False
         self._stream = _traced(stream, address)
-        self._step = timeout  # `timeout` is changed for single requests
+        self._step = timeout  # the lasting value of `timeout`, which callers change for single requests
         self._silence: Silence | None = None
         self._request_size = 0
         self._reader = FrameReader()
@@ -280,7 +280,10 @@ class Exchange:
         self._greeting = b""
 
     def _write(self, data: memoryview, reply_timeout: Patience | None) -> None:
-        """Send all of the data, or close the connection."""
+        """Send all of the data, or close the connection.
+
+        `_stream.has_asked` means that the last attempt to send may have succeeded, although `sent` does not count it.
+        """
         sent = 0
         silent = 0.0
         try:
@@ -298,7 +301,7 @@ class Exchange:
                 lost = self._lost(error)
                 # From the first byte on, the node may have got the whole request.
                 raise self._broken(lost if sent or self._stream.has_asked else NotSent(lost.message)) from None
-            # A handler often raises just after a system call, whose count is then lost. It may have sent the rest.
+            # A signal handler often raises just after a send, whose count is then lost. It may have sent the rest.
             if not isinstance(error, Error) and self._stream.has_asked and len(data) - sent <= MAX_SEND_BYTES:
                 self._may_be_incomplete = True
             else:
@@ -319,7 +322,7 @@ class Exchange:
                 silent = 0.0 if reply_timeout else clock.monotonic() - begun
                 if silent > self.timeout and not was_late and self._stream.has_news():
                     # This process was stopped (Ctrl-Z, a frozen machine), and the answer arrived in the meantime.
-                    was_late, silent = True, self.timeout - 0.01
+                    was_late, silent = True, self.timeout - 0.01  # allows one more, short wait
                 self._receive(reply_timeout, silent)
             if not self._ahead:  # this answers the last request, so all have arrived
                 self._reset_at_end(False)
@@ -343,7 +346,7 @@ class Exchange:
         return frame
 
     def _receive(self, reply_timeout: Patience | None, silent: float) -> None:
-        moment = getattr(reply_timeout, "moment", 0.0)
+        moment = getattr(reply_timeout, "moment", 0.0)  # seconds for which an interrupt waits for the answer
         while True:
             wait = self._wait(reply_timeout, silent)
             try:
@@ -378,7 +381,10 @@ class Exchange:
 
     def _watch(self, reply_timeout: Patience | None, silent: float, is_sent: bool) -> float:
         """Check the network after `silent` seconds without data. Returns how many of them count, since a slow link is
-        not a silent node. Raises ConnectionDropped."""
+        not a silent node. Raises ConnectionDropped.
+
+        If the silence lasts, an inquiry tests on other connections whether the answer was lost (see silence.py).
+        """
         silence = self._silence = self._silence or Silence(
             self._stream.tcp, self._step, min(silent, CHECK_INTERVAL_SECONDS)
         )

@@ -15,6 +15,12 @@ name, and otherwise once a second.
 After a change, the whole schema is read again when a statement needs it (typed_columns.py). A dump would need that for
 each of its tables, which takes quadratic time. So a write to a table that this session has just created reads only the
 part of the schema that it can reach (sqltext/side_effects.py).
+
+A "guarded" table is one whose writes are checked for such values.
+
+The same rewriting avoids another limit of servers, so it is done here, too: a result whose column names are too long
+for one page gets short ones, and we put the real names back. `wide` knows which tables may have such names, or very
+wide rows.
 """
 
 from __future__ import annotations
@@ -176,12 +182,16 @@ class DeclaredTypes:
     # Queries.
 
     def _prepare_query(self, connection: Connection, sql: str, behind: Sequence[str]) -> Sequence[str]:
+        """Decide whether a query must be rewritten, and if so, note the names of its columns in `_result_names`.
+
+        Returns the leading queries of `behind` that need no rewriting.
+        """
         self._check_if_due(connection, "\n".join([sql, *behind]))
         typed = self._whole_schema(connection)
         # Queries that are sent along cannot be rewritten, so they end before the first one that needs it.
         if behind:
             behind = list(takewhile(lambda sql: not (long_names(sql) or typed.wide.may_give_long_names(sql)), behind))
-        if typed.are_none and not typed.wide.may_give_long_names(sql):
+        if typed.are_none and not typed.wide.may_give_long_names(sql):  # `are_none`: there is no typed column
             return behind
         if sql not in self._result_names and long_names(sql) is None:
             if len(self._result_names) == _MAX_CACHE_ENTRIES:
@@ -298,6 +308,7 @@ class DeclaredTypes:
         return table
 
     def _guard(self, connection: Connection, statement: Statement, is_open: bool) -> None:
+        """Before a write, give each guarded table that it can reach the triggers that check its values."""
         table = self._table_of(statement)
         typed = self._schema_for_write(connection, table)
         if self.may_have_side_effects:

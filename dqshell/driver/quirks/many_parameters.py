@@ -3,7 +3,7 @@
 Such a server binds NULLs if there are more, and an ORM may look up 500 keys at a time. So `WHERE id IN (?, ?, ...)`
 with 7, 8, ... is sent as `WHERE id IN ((7), (8), ...)`. The statement must keep its meaning:
 
-    a literal could become                      so
+    a literal could become                      what prevents that
     the name of a table                         the server first compiles the statement with its parameters
     a part of the next word or number           it has parentheses
     the number of a column, in ORDER BY 1       an integer there is a sum

@@ -70,7 +70,7 @@ class _NetworkTest:
         with self.connect() as first:
             kind = identify(first)
             self._ask_small(first)
-            first.foresee((_LARGE_QUERY, 0))
+            first.foresee((_LARGE_QUERY, 0))  # sends it now; `ask` below only reads the answer
             clock.sleep(self.seconds)
             with self.connect() as second:
                 self._ask_small(second)
@@ -88,7 +88,11 @@ class _NetworkTest:
         connection.ask(_SMALL_QUERY)
 
     def _conclusion_if_idle(self, kind: Releases) -> str:
-        """What it means that this kind of node has answered others."""
+        """What was lost, given that the node has answered our test queries; "" if it may still be working.
+
+        An answer `is_made` if it is a dump or the rest of a frame, which any node finishes before it answers others.
+        For a query, the same holds only on releases that answer nothing else while they run one (RUNS_ALONE).
+        """
         if self.awaited.is_made:
             return _LOST
         # A write may be waiting for a lock, or for the voters.

@@ -32,7 +32,7 @@ class Witness:
 
     def __init__(self, address: str, members: Sequence[ServerInfo], network: Network) -> None:
         self.address = address
-        self._lock = threading.Lock()  # by this name, which gevent may have patched since the import
+        self._lock = threading.Lock()  # looked up only now, because gevent may have patched it since the import
         self._connection: Connection | None = None
         self._is_closed = False
         with suppress(Error):  # no thread is left

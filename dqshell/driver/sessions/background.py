@@ -13,6 +13,8 @@ Each session has a `Keeper`, which does this work for it. One thread of the proc
 unread result or a transaction that may expire, and ends when there are none. The program and the threads never use a
 connection at the same time: each holds the keeper's lock. To "read on" means to store the rows that have arrived in the
 temporary file, from which the program fetches them later.
+
+A "snapshot" here is not that of Raft, but SQLite's: the state of the database that an open read transaction sees.
 """
 
 from __future__ import annotations
@@ -119,6 +121,11 @@ class Keeper:
             self._lock.release()
 
     def _read_to_end(self, pages: Iterator[Page]) -> None:
+        """Discard the pages, for at most `limits.discard` seconds.
+
+        If the time runs out, the last request is marked as `overdue`. Then the cleanup of the connection does not wait
+        as long again for the same result (see node/cut_results.py).
+        """
         link = self._state.link
         deadline = Deadline(link.limits.discard)
         for _ in pages:
@@ -132,7 +139,7 @@ class Keeper:
             self.skip(pages)
         except BaseException as interrupt:
             if type(interrupt) in (Cancelled, Interrupted):  # from our own handler
-                note()
+                note()  # so the next wait raises the interrupt again
                 return
             self._interrupt = interrupt
             self._state.link.listener.warning(
@@ -175,6 +182,10 @@ class Keeper:
 
     @property
     def _has_unread_results(self) -> bool:
+        """Whether the node may still have rows to send, and its release needs them read to the end.
+
+        Only the connections to such releases have a `cleanup`.
+        """
         connection = self._state.link.connection
         return connection is not None and connection.cleanup is not None and connection.has_unread_results
 
@@ -186,7 +197,7 @@ class Keeper:
 
     def look(self) -> None:
         """Start the work that is due, or stop being watched if there will be none. The watcher calls this."""
-        self.idle.watch_others()
+        self.idle.watch_others()  # starts or stops watching what other clients write during our transaction
         if self._is_working or not self._lock.acquire(timeout=_PAUSE_SECONDS):
             return
         try:
@@ -213,7 +224,7 @@ class Keeper:
                 clock.sleep_uninterrupted(_PAUSE_SECONDS)
             with self:
                 if not self._has_unread_results:
-                    self.idle.act()
+                    self.idle.act()  # warns of the idle transaction, or rolls it back, if that is due
         finally:
             with self:
                 self._is_working = False

@@ -24,7 +24,8 @@ CHANGING_ACTIONS = ("CASCADE", "SET NULL", "SET DEFAULT")  # the other actions m
 class Cascades:
     """Finds the tables that lose or change rows through the actions of their foreign keys.
 
-    `query` runs SQL with parameters, and returns its rows. Names are folded. All methods raise DatabaseError.
+    `query` runs SQL with parameters, and returns its rows. Names of tables must be given in lower case (`fold`).
+    All methods raise DatabaseError.
     """
 
     def __init__(self, query: Callable[[str, Params], Sequence[Sequence[Any]]]) -> None:
@@ -45,7 +46,10 @@ class Cascades:
         return self._tables_reached(fold(delete.target.name), rows, params, with_clause)
 
     def is_like(self, copy: str, table: str) -> bool:
-        """Whether `copy` has at least half of the columns of `table`, and is not one of its children."""
+        """Whether `copy` has at least half of the columns of `table`, and is not one of its children.
+
+        foreign_keys.py asks this of a table that was filled from `table`, to tell whether it is a copy of it.
+        """
         keys = self._schema.foreign_keys_to(table)
         # If the table refers to itself, its copy refers to it with the same columns.
         if _referring_columns(keys, copy) - _referring_columns(keys, table):

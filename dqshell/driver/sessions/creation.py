@@ -52,9 +52,10 @@ _MAX_TRIAL_STEPS = 1_000_000  # of SQLite's virtual machine: some 10 ms. A state
 class Creation:
     """Guards against creating `database` by mistake.
 
-    `allowed`: True runs anything. None tells the listener before the database is created. False refuses to run anything
-    in a database that does not exist. `known` looks names up before they are opened; without it, any name is opened.
-    Session calls these arguments `create` and `databases`. `is_settled`: nothing must be checked any more.
+    If `allowed` is True, anything is run. If it is None, the listener is told before the database is created. If it is
+    False, nothing is run in a database that does not exist: the listener's `creates` raises the refusal. `known` looks
+    names up before they are opened; without it, any name is opened. Session calls these arguments `create` and
+    `databases`. `is_settled`: no further check is needed.
     """
 
     def __init__(
@@ -68,7 +69,7 @@ class Creation:
         self.is_settled = allowed is True
         self._known = known
         self._kept: list[str] = []  # statements that began a transaction on a bare connection
-        self._other = ""  # the database that this server would open instead
+        self._other = ""  # the database that a server before 1.15.0 would open instead of this one
         self.behind: Sequence[Input] = ()  # the next statements of the script, if known
 
     @property
@@ -108,6 +109,7 @@ class Creation:
         return None
 
     def _announce(self, only_if_risky: bool = False) -> None:
+        """Tell the listener that the database is about to be created. It may refuse that by raising an error."""
         link = self._link
         risk = risk_of_another_database(link.kind, link.members, link.network)
         if only_if_risky and not risk and not self.is_forbidden:

@@ -11,6 +11,10 @@ was not is run on the next leader, but only if the cluster caused the failure.
 
 For example, if an INSERT is refused because its node has lost the leadership, it is sent to the next leader. If the
 connection breaks after it was sent, the caller gets OutcomeUnknown. `Session.run` makes one `Run` for each statement.
+
+A "verdict" is the final error, which has the outcome. An exception is "from the program" if it belongs to the program
+that uses the driver, such as KeyboardInterrupt. It keeps its class, and gets the verdict attached. A commit "token" is
+a row that a transaction writes, so that we can find out later whether it was applied (see exactly_once/).
 """
 
 from __future__ import annotations
@@ -128,7 +132,7 @@ class Run:
             return
         self._state.check()
         if self._state.transaction.is_lost:
-            self._state.transaction.offer(self._statement)
+            self._state.transaction.offer(self._statement)  # a new BEGIN, for example, ends that state
 
     def _on_a_leader(self, params: Params | BulkWork) -> Result:
         """Try one leader after another, as long as it is certain that nothing was applied."""
@@ -155,13 +159,17 @@ class Run:
                 if not retries.allow(error, self._statement, state.transaction, sender.is_committing):
                     return self._fail(error, params)
                 self._prepare_retry(error)
-                if self._attempts.objection():
+                if self._attempts.objection():  # the statement may have stopped its node
                     return self._fail(error, params)
             retries.pause()
 
     def _connection(self, is_retry: bool) -> Connection:
         """The connection to the leader, if the statement may run on it. Raises NoLeader, NotApplied, Refused,
-        LoadStopped."""
+        LoadStopped.
+
+        During a large load, `state.load` may demand a pause. It is made between transactions, before a statement that
+        `lasts`: one that may change something beyond the connection, or begins or ends a transaction.
+        """
         state, statement = self._state, self._statement
         state.temporary.check(statement)
         then = ""
@@ -172,7 +180,7 @@ class Run:
             state.load.wait()
             state.check()
             connection = state.ready(then)
-        if state.link.strangers and statement.writes:
+        if state.link.strangers and statement.writes:  # named servers that are not among the members
             state.link.check_strangers()
         return connection
 
@@ -180,6 +188,7 @@ class Run:
         self._state.retry_rule.failed(error, connection, self._statement, params, self._sender.had_changes)
 
     def _note_end(self, params: Params | BulkWork, rows_changed: int = 0) -> None:
+        """Tell the retry rule how long the statement has taken, now that its last row has arrived."""
         connection = self._state.link.connection
         if connection is not None:
             begun = min(self._sender.begun, connection.last_sent)  # a query may have been sent in advance
@@ -204,7 +213,11 @@ class Run:
             del verdict, error  # the traceback has these variables, and that cycle would keep a dropped session's locks
 
     def _with_objection(self, verdict: DatabaseError, cause: DatabaseError) -> DatabaseError:
-        """Do not advise the user to run again what we would not. After a crash, nobody leads who could be asked."""
+        """Add the retry rule's objection to the error, so that the user is not advised to repeat what we would not.
+
+        This is skipped if the statement has timed out, or may have crashed its node. After a crash, there is no leader
+        that the rule could ask.
+        """
         objection = ""
         if isinstance(verdict, NotApplied) and not cause.may_have_crashed and not isinstance(cause, TimedOut):
             with suppress(NoLeader):
@@ -229,7 +242,10 @@ class Run:
             state.temporary.ran(statement, state.link.connection, state.transaction.is_open)
 
     def _after_failure(self, error: Error) -> None:
-        """Protect the statements that follow, if they rely on this one."""
+        """Protect the statements that follow, if they rely on this one.
+
+        An error `survives` if it leaves the connection usable.
+        """
         self._log_outcome(error)
         self._state.counters.failed(error)
         if self._statement.makes_temporary and (not error.survives or isinstance(error, TimedOut)):

@@ -113,7 +113,11 @@ def one_by_one(query: Query) -> Queries:
 
 
 def _listing(schema: str, names: Sequence[str]) -> str:
-    """A query for what a schema has under these names, with a row for each column of a table."""
+    """A query for what a schema has under these names, with a row for each column of a table.
+
+    The columns are looked up only for stored tables. `hidden` is 2 for a column that is computed when it is read.
+    pragma_index_xinfo has rows for a table only if that is WITHOUT ROWID, so only then is there a collation.
+    """
     arguments = f"CASE WHEN s.rootpage > 0 THEN s.name END, {text_literal(schema)}"
     return f"""SELECT s.type, s.tbl_name, CASE WHEN s.type <> 'table' THEN s.sql END, c.name, c.pk, k.coll, k."desc"
         FROM {quoted(schema)}.sqlite_master AS s

@@ -50,7 +50,11 @@ def is_lookup(step: PlanStep, table: StoredTable) -> bool:
 
 
 def upper_bound(step: PlanStep, source: QuerySource, size: int, context: LoopContext) -> Loop:
-    """The most rows that the loop can find: one for a lookup by primary key, and otherwise the whole table."""
+    """The most rows that the loop can find: one for a lookup by primary key, and otherwise the whole table.
+
+    A lookup finds more than one row if it is for a list of keys. A condition whose operator is "" was not understood,
+    so it may have such a list.
+    """
     assert source.table is not None
     may_have_list = any(condition.operator in ("IN", "") for condition in (*context.conditions, *source.tests))
     rows = 1 if is_lookup(step, source.table) and not may_have_list else max(size, 1)
@@ -60,7 +64,12 @@ def upper_bound(step: PlanStep, source: QuerySource, size: int, context: LoopCon
 def measured(
     step: PlanStep, source: QuerySource, size: int, samples: Samples, context: LoopContext, listed: float
 ) -> Loop:
-    """The likely rows, according to samples. `listed`: how many values an IN searches the index for."""
+    """The likely rows, according to samples. `listed`: how many values an IN searches the index for.
+
+    `samples.found` and `samples.passing` both estimate how many rows of the table meet some tests. The literal tests
+    give the rows that the index can find at all. The terms with values from other loops narrow those down to `visited`,
+    and the remaining tests leave a `share` of them.
+    """
     table = source.table
     assert table is not None
     # The index is searched for literal values, which can be tried out, or for values from other loops.
@@ -106,7 +115,11 @@ def _answers(table: StoredTable, column: str, operator: str, condition: Conditio
 
 
 def rows_per_value(source: QuerySource, columns: list[str], size: int, samples: Samples, context: LoopContext) -> float:
-    """How many rows a search of these columns finds, for values that come from the loops around it."""
+    """How many rows a search of these columns finds, for values that come from the loops around it.
+
+    `spread.average` is the number of rows for an average value. `spread.skew` says how many times more share the value
+    of a random row. It is 1 if all values are equally frequent.
+    """
     assert source.table is not None
     if not all(map(source.table.has, columns)):
         return GUESSED_ROWS  # an index on an expression

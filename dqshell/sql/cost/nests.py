@@ -59,11 +59,12 @@ class _Nest:
     rows: float = 1  # the combinations of rows that pass the innermost loop
     loops: tuple[PlanStep, ...] = ()  # for a subquery, its own loops
     sources: tuple[QuerySource, ...] = ()
-    once: QueryCost = field(default_factory=QueryCost)
+    once: QueryCost = field(default_factory=QueryCost)  # work that is done only once, such as an automatic index
     repeated: QueryCost = field(default_factory=QueryCost)  # the part that a LIMIT can cut short
-    for_each_result: QueryCost = field(default_factory=QueryCost)
+    for_each_result: QueryCost = field(default_factory=QueryCost)  # subqueries among the result columns
 
     def enter(self, loop: Loop) -> None:
+        """Add a loop inside the others: it runs once for each of the `rows` so far."""
         visited = max(loop.visited, 1)  # even a search that finds nothing is work
         self.repeated.add(QueryCost(visited, peak=visited), max(self.rows, 1), self.loops)
         self.rows = min(self.rows * loop.passed, _MAX_ESTIMATED_ROWS)
@@ -96,6 +97,7 @@ class CostModel:
         return work
 
     def _recursion(self, parent: PlanStep, wanted: float) -> QueryCost:
+        """The work of a recursive common table. Without a LIMIT, its rounds are unknown, and count as one."""
         self._made[parent.label] = QueryCost(result=1)  # each round reads one row of the table itself
         limits = [each.select.limit for each in self._outline.sources.values() if each.select.label == parent.label]
         rounds = min([wanted, *limits])
@@ -108,6 +110,11 @@ class CostModel:
         return work
 
     def _nest(self, parent: PlanStep, outside: LoopContext, wanted: float) -> QueryCost:
+        """The work of the join below `parent`, if no more than `wanted` rows are taken from it.
+
+        `filters` counts the conditions that may reject rows, and that no index has answered so far. `step.says(X)`
+        means that the step's line in the plan has the words X.
+        """
         selects = self._selects(parent)
         conditions = tuple(condition for select in selects for condition in select.conditions)
         filters = _filters(conditions)
@@ -175,6 +182,7 @@ class CostModel:
         nest.sources += self._ungrouped_sources(label)
 
     def _loop(self, step: PlanStep, following: PlanStep, context: LoopContext) -> Loop:
+        """Estimate one run of the loop `step`. The `following` step may be the subquery of its IN."""
         source = self._outline.sources.get(step.label)
         if step.branches:
             rows = sum(self._loop(branch, PlanStep(""), context).visited for branch in step.branches)
@@ -266,6 +274,9 @@ def _sorted(rows: float, wanted: float, sorts: list[PlanStep]) -> float:
 
 
 def _filters(conditions: Sequence[Condition]) -> int:
-    """How many conditions may reject any number of rows. `a <> b` does not count, as most rows meet it."""
+    """How many conditions may reject any number of rows. `a <> b` does not count, as most rows meet it.
+
+    BETWEEN counts twice, because an index answers it with two terms.
+    """
     doubtful = [each for each in conditions if not (each.other and each.operator in ("<>", "!="))]
     return sum(2 if condition.operator == "BETWEEN" else 1 for condition in doubtful)

@@ -9,6 +9,9 @@ same content in a new file, as VACUUM does. Each copy shows one moment. dump.py 
 A node sends a result of less than 4 KB only after its query has ended. If it cannot deliver a larger one, because we
 were killed or cut off, that query never ends, and crashes the node later (releases.DIES_OF_READERS). So the pages of
 the database are read in pieces below that size.
+
+A long read transaction is dangerous, too. So `with_lock`, the server first copies everything into temporary tables
+while we hold the write lock (`store` in locked_copy.py), and we read those. They are the "stored" pages or rows.
 """
 
 from __future__ import annotations
@@ -123,7 +126,7 @@ def _read_pieces(leader: Connection, pages: int, page_size: int) -> Iterator[lis
     offsets = range(0, pages * page_size, length)
     for first in range(0, len(offsets), _PIECES_PER_ROUND_TRIP):
         requests = [request_for(offset) for offset in offsets[first : first + _PIECES_PER_ROUND_TRIP]]
-        leader.foresee(*[(request, 0) for request in requests])
+        leader.foresee(*[(request, 0) for request in requests])  # sends them all; the loop only reads the answers
         pieces: list[object] = []
         for request in requests:
             [row] = _query(leader, request.sql, request.params).fetchall()
@@ -189,7 +192,7 @@ class _RowCopy:
         objects, columns, queries = self._plan()
         tables = zip(queries, store(leader, queries), strict=True)
         stored = [f"SELECT {', '.join(query.columns)} FROM {table}" for query, table in tables]
-        if _fetch_all(leader, stored[0]) != settings:
+        if _fetch_all(leader, stored[0]) != settings:  # they include schema_version
             raise Error("the schema was changed just as the copy began, so none was made", advice="Run it again.")
         self._build(objects, columns, stored)
 

@@ -5,7 +5,10 @@ one after the backup, a restore would lock it out. So members.py edits a tempora
 the old entry of node2 from the table of trusted certificates, and inserts the present one. A Roster is what one
 database says about the members; `saved` is that of the backup, and `live` that of the cluster.
 
-The copy runs them with the application's triggers, and without its foreign keys. So nothing cascades by itself: rows
+A `Pair` is one member, as the backup lists it and as the cluster does. A `TrustTable` describes the table of trusted
+certificates. If it has a `link`, the certificates themselves are in another table, and a third one connects the two.
+
+The statements run on the copy with the application's triggers, and without its foreign keys. So nothing cascades: rows
 that depend on a replaced certificate are deleted here if we know their table. In any other table they are left
 dangling, and member_readback.py then reports that the schema is not one that we know.
 """
@@ -68,8 +71,8 @@ class CertificateEdits:
         names = {entry.name for entry in added}
         names |= {old.name for old, new in pairs if new.name in names}
         if len(added) >= len(pairs):
-            # All members have new certificates. A renamed member's old one cannot be found by name, so all go, except
-            # those of members that have left. In other cases, an old one may have been deleted by accident, and stays.
+            # All members have new certificates. A renamed member's old one cannot be found by name, so all old ones go,
+            # except for members that have left. Otherwise one that the cluster lacks stays: that may be an accident.
             left = {member.name for member in saved.members} - {old.name for old, _ in pairs}
             names |= set(former.values()) - left
         return [key for key, name in former.items() if name in names]

@@ -28,7 +28,10 @@ from ...sqltext.tokens import read_tokens
 
 
 def try_schema(leader: Connection, statements: Sequence[str], path: str, database: str, readonly: bool) -> bool:
-    """Returns False if `readonly` has prevented a part. Temporary objects end with the connection. Raises Error."""
+    """Try the CREATE statements of the file `path` on the leader. Raises Error if one of them fails.
+
+    Returns False if `readonly` has prevented a part of the test. The temporary objects end with the connection.
+    """
     special = [sql for sql in statements if _must_be_made(sql)]
     needed = _with_all_they_name(special, statements)
     leader.exec("PRAGMA temp_store=MEMORY")
@@ -61,6 +64,7 @@ def _is_index(sql: str) -> bool:
 
 
 def _must_be_made(sql: str) -> bool:
+    """Whether compiling is not enough: it is a virtual table, or an index with more than plain columns."""
     definition = Definition(sql)
     if not _is_index(sql):
         return definition.is_virtual

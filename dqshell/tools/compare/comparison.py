@@ -83,7 +83,7 @@ class _NodeCopy(DatabasePages):
             self.put(page, (number - 1) * size)
         # The database may have shrunk in the WAL. Only the header of its newest first page has the real size.
         del self.hashes[page_count(os.pread(self.file.fileno(), size, 0)) :]
-        self._learn(1, len(self.hashes))
+        self._learn(1, len(self.hashes))  # lets `read` return all these pages
 
 
 class NodeComparison:
@@ -149,7 +149,7 @@ class NodeComparison:
             except (Interrupted, NoLeader, ProgrammingError):
                 raise
             except DatabaseError as error:  # of the leader, which may have lost the leadership
-                if deadline.has_passed or not may_ask_another(error):
+                if deadline.has_passed or not may_ask_another(error):  # our request may have crashed it
                     raise
             clock.sleep(_COPY_PAUSE_SECONDS)
 
@@ -235,7 +235,7 @@ class NodeComparison:
                     try:
                         node.take(connection, self._database, self._progress, options=self._options)
                     except DumpUnsafe as error:
-                        if has_leader or not error.is_temporary:
+                        if has_leader or not error.is_temporary:  # a node without a leader may be safe to ask later
                             raise
 
             if leader is None:

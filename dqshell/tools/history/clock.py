@@ -7,8 +7,10 @@ Entries have no time, but other things do:
     many rows           hold the time at which they were written, in a column like created_at
 
 Between these, entries are spread evenly. If entry 100 wrote created_at = 12:00, and its segment ends with entry 110 at
-12:10, then entry 105 is estimated at 12:05. An archive has a time for the last entry that each of its runs has copied.
-There, an entry simply gets that time, unless it or an earlier entry of the same run tells a better one.
+12:10, then entry 105 is estimated at 12:05.
+
+An archive (a PackedFolder) notes the time of each copy that `dqshell archive` has made. There, an entry simply gets the
+time of the copy that brought it, unless it or an earlier entry of the same copy tells a better one.
 """
 
 from __future__ import annotations
@@ -52,7 +54,7 @@ class EntryClock:
 
     def time(self, event: LogEvent, changes: Iterable[Change] = ()) -> float:
         """Estimate the time of an entry that has changed these rows, and set `is_exact`."""
-        begin, end = self._log.bounds(event.index)
+        begin, end = self._log.bounds(event.index)  # the times of its segment; the first one has no `begin`
         segment = self._log.segment_of(event.index)
         times: dict[_Column | None, float] = {}
         for change in changes:

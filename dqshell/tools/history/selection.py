@@ -7,7 +7,10 @@ finds the entry for `--at` in the same way.
 
 A *step* is one entry with its changed rows and its time. Two kinds of rows are hidden unless the user asks for them:
 *noise*, which is the heartbeat updates of an application such as LXD, and the commit tokens that dqshell itself writes
-to the table SESSIONS. A `PackedFolder` is an archive, of which only the needed part is opened.
+to the table SESSIONS, to find out whether a COMMIT without an answer was applied. `log.ends` has the last entry of each
+segment, and `log.times` the time by which it was written.
+
+A `PackedFolder` is an archive, of which only the needed part is opened.
 """
 
 from __future__ import annotations
@@ -115,6 +118,9 @@ class Selection:
 
         Entries can only be read forwards. So we begin `wanted` transactions before the end, and if the filters leave
         too few of these, again much earlier.
+
+        If only a part of an archive is open, and that has too few transactions, the result is None. Then `open` tries
+        again with a larger part.
         """
         is_partly_open = self.since is None and isinstance(log.files, PackedFolder) and log.files.has_before(log.first)
         if is_partly_open:  # the part before the snapshot is known only together with the earlier entries
@@ -223,7 +229,7 @@ class Selection:
 
     def _search(self, changes: Sequence[Change], index: int, hidden: HiddenEntries) -> list[Change]:
         """Return the changes that match the search. Notes their entry if rows that the log lacks may match."""
-        vague = [change for change in changes if change.change == UNKNOWN and change.key is None]
+        vague = [change for change in changes if change.change == UNKNOWN and change.key is None]  # of unknown rows
         if not self._seeks_rows:  # for a whole table, "rows may have been deleted" is a result
             vague = [change for change in vague if not change.table]
         matching = [change for change in changes if change not in vague and self._is_sought(change)]

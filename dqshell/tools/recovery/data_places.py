@@ -41,7 +41,7 @@ from .recover_directory import is_put_aside
 _DATA = re.compile(
     r"([0-9]{16}-[0-9]{16}|snapshot-[0-9]+-[0-9]+-[0-9]+)(\.packed)?|open-[0-9]+|metadata[12]|dqlite-lock", re.ASCII
 )
-# Files that tell the owner.
+# Files that tell which application and which node a directory belongs to.
 _COMPANION_FILES = {"info.yaml", "cluster.yaml", "server-info", "sandbox.json"}
 _COMPANION_FILES |= {split(application.beside)[1] for application in applications.ALL if application.beside}
 
@@ -120,7 +120,7 @@ def _places_inside(archive: _Archive, shown: str, wanted: str) -> list[DataPlace
     matching = [path for path in paths if f"{path}/".startswith(f"{wanted.rstrip('/')}/")]
     if not matching:
         raise _no_data(wanted)
-    # A subfolder without a term of its own has files that were moved there from the directory around it.
+    # A subfolder without metadata files is no data directory: its files were moved there from the one around it.
     whole = {folder for folder, name in map(split, archive.parts) if name in METADATA}
     around = tuple(f"{path}/" for path in matching if paths[path] in whole)
     matching = [path for path in matching if paths[path] in whole or not path.startswith(around)]

@@ -81,7 +81,8 @@ def inspect(
     """Inspect a directory. `library`: returns the version of libdqlite on this machine, or "". `cluster`: the
     application that the user named.
 
-    Raises OSError if the directory cannot be read.
+    In the code, `reason` says why a node seems to be running on the directory, and `left_behind` why its node has
+    stopped getting changes. Each is "" if nothing shows that. Raises OSError if the directory cannot be read.
     """
     owner = owner_of(place.files)
     with stable_files(place.files) as (files, reason), closing(DatabaseCopies()) as copies:
@@ -106,7 +107,7 @@ def inspect(
     notes = [explain_note(finding, directory) for finding in [*directory.notes, *unknown_files(directory)]]
     notes += check_both_missing(directory, owner, member)
     notes += _note_if_left_behind(left_behind)
-    by_release: list[tuple[Diagnosis, bool]] = []
+    by_release: list[tuple[Diagnosis, bool]] = []  # findings that are fatal only with some releases of dqlite
     if not any(finding.kind == DELETED for finding in directory.damage):  # otherwise, its remedy names the release
         by_release += check_deletions(directory, library)
     if directory.snapshot:

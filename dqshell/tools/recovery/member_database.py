@@ -28,6 +28,8 @@ def copy_database(path: str) -> bytes:
     """The content of an SQLite file between two transactions, without the remains of deleted rows.
 
     A file that is not sound is returned as it is. Raises OSError, MachineError.
+
+    The query before `backup` takes the read lock, and gives up after _BUSY_SECONDS.
     """
     with closing(sqlite3.connect(":memory:")) as memory:
         try:
@@ -54,7 +56,10 @@ def is_sound_database(content: bytes) -> bool:
 
 
 def values_in(content: bytes) -> Iterator[bytes]:
-    """Yield the texts and blobs of a sound SQLite file, in which a long one is split. Raises OSError, MachineError."""
+    """Yield the texts and blobs of a sound SQLite file. Raises OSError, MachineError.
+
+    A search of the file's bytes would not do, because a long value is split over several pages there.
+    """
     with _opened(content) as database:
         try:
             tables = [name for (name,) in database.execute(_TABLES)]

@@ -108,7 +108,7 @@ class PackedFolder(Folder):
         # The databases are rebuilt from the newest snapshot before the first wanted entry.
         base = max([snapshot.index for snapshot in snapshots if snapshot.index <= first], default=0)
         if not base and snapshots:
-            last = max(last, snapshots[0].index)  # which tells what older pages contained
+            last = max(last, snapshots[0].index)  # up to the first snapshot, which tells what older pages contained
         begin = next((position for position, segment in enumerate(run) if segment.last >= base), len(run))
         begin = max(begin - 1, 0)  # one more segment, for its time
         chosen = [segment for segment in run[begin:] if segment.first <= last]

@@ -39,7 +39,11 @@ class Parting:
 
 
 def find_parting(one: DataDirectory, other: DataDirectory) -> Parting | None:
-    """Where two logs have parted at a recovery. None if nothing speaks against their being of one cluster."""
+    """Where two logs have parted at a recovery. None if nothing speaks against their being of one cluster.
+
+    `entries` has the term and a checksum of each entry, by index. `recovered_at` is the index of the last entry that
+    seems to be from a recovery. A recovery raises the term by TERM_STEP, which is a million.
+    """
     shared = sorted(one.entries.keys() & other.entries.keys())
     # Terms are not enough: dqlite's own recovery, and dqshell's up to 0.5.0, use one that the old members may use, too.
     index = next((index for index in shared if one.entries[index] != other.entries[index]), None)
@@ -50,7 +54,7 @@ def find_parting(one: DataDirectory, other: DataDirectory) -> Parting | None:
     if index == 1:  # they have never been one cluster
         return None
     if max(one.recovered_at, other.recovered_at) >= index:
-        return Parting(index, is_certain=index > shared[0])
+        return Parting(index, is_certain=index > shared[0])  # otherwise they may have parted before the overlap
     # An only voter commits by itself: it may be a first node that was set up anew, or put back from an early copy.
     if one.members != other.members and any(_is_alone_at(side, index) for side in (one, other)):
         return Parting(index, is_certain=False)
@@ -68,7 +72,10 @@ def _is_alone_at(directory: DataDirectory, index: int) -> bool:
 
 
 def _seem_apart(one: DataDirectory, other: DataDirectory) -> bool:
-    """Whether the terms or the members suggest a recovery whose entry is gone."""
+    """Whether the terms or the members suggest a recovery whose entry is gone.
+
+    The members suggest it if both sides share some, and yet one side has a majority of voters without those.
+    """
     if one.last.term // TERM_STEP != other.last.term // TERM_STEP:
         return True
     if not (one.configuration and other.configuration):

@@ -26,7 +26,7 @@ REPLACED = ".replaced"
 COPIED = "dqshell-copied"
 """Marks a recovered directory whose files are all in their place."""
 
-# A data directory without a term has no node's data: its disk may have been mounted since the copy.
+# The copy is repeated if the data directory has no metadata file: a disk may have been mounted there since.
 _COPY_DATA = (
     "new=$1 data=$2 old=$3; shift 3",
     'if ! ls "$new"/metadata? >/dev/null',
@@ -77,7 +77,10 @@ def make_private(recovered: str, owner: str) -> str:
 
 
 def copy_data(recovered: str, place: str, replaced: str) -> str:
-    """The command that makes the content of `place` that of the `recovered` directory."""
+    """The command that makes the content of `place` that of the `recovered` directory.
+
+    If `recovered` lies inside `place`, further arguments for `find` keep it from being moved away.
+    """
     spared: tuple[str, ...] = ()
     if is_inside(recovered, place):
         top = Path(os.path.realpath(recovered)).relative_to(os.path.realpath(place)).parts[0]

@@ -8,9 +8,13 @@ their directories:
     target     the directory that is replaced: the source if possible, or else that of another kept node
     after      node2 as the only voter, so that it leads at once, and node1 as a stand-by, which gets the data from it
 
-A NodeDirectory is a directory that was read, with its node. `plan` returns a Recovery, from which the command shows
-the losses (losses.py), the `dangers` that make it refuse, and the `doubts`, which are only warnings. `carry_out` then
-writes the target (recover_directory.py).
+A NodeDirectory, or "home", is a directory that was read, with its node. `plan` returns a Recovery, from which the
+command shows the losses (losses.py), the `dangers` that make it refuse, and the `doubts`, which are only warnings.
+`carry_out` then writes the target (recover_directory.py).
+
+The target may also be a folder of `dqshell archive`. Then `machine` plans how the member's other files, such as its
+certificates, get onto this machine. They are in the tar file MEMBER. `answers.sign_of_life` says what shows that the
+old cluster is still running, or is "".
 
 A "drill" is the recovery of a copy under new addresses while the real cluster works. It is allowed because neither
 cluster calls the other.
@@ -199,7 +203,7 @@ class Recovery:
 
     @property
     def running(self) -> list[str]:
-        """Reasons to believe that a node runs on this machine right now, which must not."""
+        """Reasons to believe that a node is running on this machine, which forbids the recovery."""
         target = self.target
         # Without a lock file, only its address shows that a node uses the directory itself, and not a copy.
         has_lock = os.path.exists(os.path.join(target.path, LOCK))
@@ -221,7 +225,11 @@ class Recovery:
     @property
     def dangers_of_a_real_run(self) -> list[str]:
         """Those of the `dangers` that do not fail a dry run. People rehearse with a copy while the cluster is in use,
-        and often without its certificates."""
+        and often without its certificates.
+
+        These are the members' `objection`, unless it is that the node's own directory would split the cluster; and, for
+        a copy that no node uses, also the nodes that run on this machine.
+        """
         if not self.objection or (self.splits_the_cluster and not self.is_of_a_copy):
             return []
         if not self.is_of_a_copy or why_running(self.target.path, ()):
@@ -316,7 +324,7 @@ class Recovery:
         return lines
 
     def texts(self) -> dict[str, str | None]:
-        """The files of go-dqlite's app that change."""
+        """The new content of the files of go-dqlite's app that change, by name; None for one that is removed."""
         target = self.target
         had_info = target.saved and INFO in map(os.path.basename, target.saved.files)
         if not (had_info or belongs_to_app(target.directory, target.owner)):

@@ -130,7 +130,7 @@ class TableComparison:
 
     def _refuse_taken_names(self, table: str, saved: Sequence[SchemaObject]) -> None:
         """A table that was renamed has kept the names of its indexes and triggers."""
-        needed = {(item.kind == "trigger", fold(item.name)) for item in saved}  # only triggers have names of their own
+        needed = {(item.kind == "trigger", fold(item.name)) for item in saved}  # triggers have a separate namespace
         taken = [
             f"the {item.kind} {named(item.name)}" + (f" of {named(item.table)}" if item.table != item.name else "")
             for item in self._live_objects
@@ -153,7 +153,7 @@ class TableComparison:
                 "Give the table its present columns in a copy of the file, with sqlite3, and restore from that copy.",
             )
         if saved.hidden_rowid and not live.hidden_rowid:
-            return table.columns[1:]
+            return table.columns[1:]  # without the rowid, which comes first
         return table.columns
 
     def _differences(self, saved: Table, live: Table) -> Iterator[str]:

@@ -74,6 +74,12 @@ class MergeFinder:
                         self.rows[row] = merge
 
     def _merge_of(self, table: CurrentTable, row: UndoneRow) -> MergedColumns | None:
+        """The columns that a row gets back if it is merged; None if it cannot be.
+
+        Only a row that was merely updated can be merged, and only if the log shows no later change of these columns.
+        `timestamps.moving` are columns like updated_at that triggers set, and `timestamps.others` are all other columns
+        that triggers set. The latter are among the `columns` only if nothing else was updated.
+        """
         ours = [change for _, change in row.changes]
         if not all(change.before and change.after for change in ours):
             return None
@@ -147,7 +153,10 @@ class MergeFinder:
         return text
 
     def _signs_of_identity(self, table: CurrentTable, row: UndoneRow, column: str) -> Iterator[str]:
-        """Yield conditions on a row, each of which shows that it is still the same one."""
+        """Yield conditions on a row, each of which shows that it is still the same one.
+
+        Each natural key that no other row shares is such a sign. If there is none, all other values must be unchanged.
+        """
         ignored = {column, *self.rows[row].columns, *self._later.timestamps[table.name].moving}
         others = only(row.before, table.columns.keys() - ignored)
         if not others:

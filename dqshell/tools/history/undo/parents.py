@@ -40,14 +40,17 @@ class Check(NamedTuple):
 
 
 class ParentChecks:
-    """Collects the checks of parent rows. Rows are named by SQL expressions, as `label` returns them."""
+    """Collects the checks of parent rows. Rows are named by SQL expressions, as `label` returns them.
+
+    A `Reference` is a foreign key: the `columns` of its `child` table refer to the columns `to` of its `parent`.
+    """
 
     def __init__(self, identity: RowIdentity, current: CurrentDatabase, application: Application | None) -> None:
         self._identity = identity
         self._current = current
         self._application = application
-        self._required: list[tuple[str, Reference, UndoneRow, int]] = []  # each with its name, and from which entry
-        self._names: dict[tuple[Reference, Sequence[Value], int], str] = {}
+        self._required: list[tuple[str, Reference, UndoneRow, int]] = []  # name, reference, parent, since
+        self._names: dict[tuple[Reference, Sequence[Value], int], str] = {}  # of the parents; "" if none has the key
         self.needs: list[tuple[str, str]] = []  # the first row of a pair fails if the second does
 
     def depend_on(self, child: str, reference: Reference, key: Sequence[Value], since: int) -> bool:
@@ -91,7 +94,7 @@ class ParentChecks:
         for name, reference, parent, since in self._required:  # `depend_on_parents` adds to this list
             table = self._current.table(parent.table)
             assert table
-            if broken := self._identity.parent_break(reference, parent, since, end):
+            if broken := self._identity.parent_break(reference, parent, since, end):  # it may be another row by now
                 yield name, Check(broken.why, is_uncertain=broken.is_uncertain)
             if name not in compared:
                 compared.add(name)

@@ -12,6 +12,11 @@ with +1. If the counts of each version add up to 0, the row is as it was.
 Two side effects get only a notice. Triggers may add rows to *growing* tables, such as an audit log. And *moving*
 timestamps, such as updated_at, may get a new time. Each of these has its own rows in undo_written, with the column's
 name in `stamp`. script.py calls this module, and describes the other temporary tables.
+
+In those tables, `what` names a row, and `why` is the finding about it. undo_stays has the findings from before the
+changes, and undo_differs those from after them. `plan.changed` has the tables whose rows are undone, and `plan.shadows`
+those in which virtual tables store their data. `plan.first` and `plan.last` are the statements that change the schema
+before and after the rows.
 """
 
 from __future__ import annotations
@@ -122,7 +127,7 @@ class ResultCheck:
         """Yield the statement that finds rows which have changed, although they are no part of the undo."""
         if not self._watched:
             return
-        # Their timestamps may move on. But one that is NULL, such as deleted_at, says that something has not happened.
+        # A moving timestamp may change, but not from or to NULL: a NULL in deleted_at says that a row is not deleted.
         kind = "(stamp IS NULL OR version = 'NULL')"
         yield (
             "INSERT OR IGNORE INTO undo_differs SELECT what, ': a trigger or a foreign key changes it, too' "
@@ -187,12 +192,16 @@ class ResultCheck:
             for one in plan.changed
             if not one.is_log and not all(row.changes_only(plan.timestamps[row.table].moving) for row in one.rows)
         ]
-        # If the transactions have changed nothing else, these count.
+        # If the transactions have changed nothing but logs and timestamps, then those count.
         where = f"stamp IS NULL AND name IN ({', '.join(names)})" if names else "1"
         return f"EXISTS ({_net_versions(where)})"
 
     def verdict(self) -> Iterator[str]:
-        """List all findings, roll back if they forbid the undo, and drop the temporary objects."""
+        """List all findings, roll back if they forbid the undo, and drop the temporary objects.
+
+        The rollback is done by a trigger, which the DELETE of the findings fires. In a partial undo, it ignores the
+        findings about rows. An extra finding whose `what` is NULL tells it that nothing was restored.
+        """
         # If a whole undo was held back by its checks, every row differs, and to list them all would hide the reason.
         only_then = "" if self._partial else " WHERE NOT EXISTS (SELECT 1 FROM undo_stays)"
         yield f"INSERT OR IGNORE INTO undo_stays SELECT * FROM undo_differs{only_then};"
@@ -235,6 +244,7 @@ def _verdict_trigger(message: str, condition: str = "1") -> str:
 
 
 def _net_versions(condition: str) -> str:
+    """The query for the versions in undo_written that meet the condition, and whose counts do not add up to 0."""
     return (
         f"SELECT name, what, stamp, sum(count) net FROM undo_written WHERE version NOT NULL AND {condition} "
         "GROUP BY name, what, stamp, version HAVING net != 0"

@@ -42,7 +42,10 @@ class StrayRecords:
         self._chunks.append(chunk)
 
     def suspicious_lines(self, records: Records) -> Iterator[int]:
-        """Yield the lines of the suspicious records. `records` is the reader that splits them into fields."""
+        """Yield the lines of the suspicious records. `records` is the reader that splits them into fields.
+
+        A Record is a tuple that begins with the number of its line. With fewer than three records, none is suspicious.
+        """
         ends = [record for chunk in self._chunks for record in _records_between(chunk, chunk.count - 2, chunk.count)]
         last = ends[-2:]
         if len(last) < 2 or len(self._first) < 2 or last[0][0] == self._first[0][0]:

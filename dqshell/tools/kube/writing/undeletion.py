@@ -13,6 +13,8 @@ controllers derive, such as pods, is left to them. A deletion that is still in p
 
 `kine` is the cluster's table. `source` is the one that has the old rows: the same table, a backup, or one that was
 rebuilt from a raft log. The steps are collected in a Draft, which plans.py completes.
+
+An object `is_terminating` if its deletion has begun, and it still exists. `lasting` leaves out leases and events.
 """
 
 from __future__ import annotations
@@ -86,7 +88,7 @@ def undeletion(
     compacted = {other for other, removal in vanished.items() if removal.is_compaction}
     if key.path in CONTAINERS and (former.since or name in compacted):
         _check_readable(former.state)
-        if former.since <= complete_after() or former.state.is_terminating:
+        if former.since <= complete_after() or former.state.is_terminating:  # the source lacks its beginning
             what = f"compaction has removed a part of what was in {key}"
             if not (is_last and _is_useful_in_part(key, present)):
                 raise PartlyInSource(what, advice=advice)
@@ -151,7 +153,11 @@ def _is_active(row: Row | None) -> bool:
 
 
 def _former(kine: Kine, source: Kine, name: str, present: ObjectState | None) -> _Former | None:
-    """Return the object as it last existed. Another source than the cluster may be from before the deletion."""
+    """Return the object as it last existed. Another source than the cluster may be from before the deletion.
+
+    It tries these in turn: for a container that was created again, the earlier one before its deletion; the object that
+    is still alive in another source; the object before its last deletion; and the present one, if it is being deleted.
+    """
     if present and not present.is_terminating and (former := _before_deletion(source, name)):
         return former
     row = source.latest(name)
@@ -279,7 +285,7 @@ def _bring_back_declared(draft: Draft, source: Kine, formers: list[ObjectState])
     for former in formers:
         if not is_derived(former, source):
             _bring_back(draft, former)
-        elif former.key.path in REVISIONS:
+        elif former.key.path in REVISIONS:  # such as old ReplicaSets, which their controller cannot make again
             revisions.append(former)
     uids = draft.new_uids()
     for revision in revisions:
