@@ -64,6 +64,12 @@ def wait_after_restore(database: str, target: Target, listener: Listener) -> Non
 
 
 def _wait(target: Target, listener: Listener, addresses: Collection[str], must_be_new: bool) -> None:
+    """Poll the table of members until the application counts none of these as offline. Raises TimedOut, NoLeader.
+
+    With `must_be_new`, also wait for a heartbeat that is younger than this wait. If none comes, or the table cannot be
+    read, or a half-done upgrade keeps the members from serving (`must_wait`), the wait ends without an error. With
+    `must_be_new`, a warning then says what was not checked.
+    """
     application = target.network.application
     if application is None or not application.has_heartbeats:
         return
@@ -85,9 +91,9 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
         else:
             unheard = must_be_new and _longest_silence(members) > waited
             problem = "it has answered no heartbeat since its restart" if unheard else found.unchecked
-            may_pass = unheard or not found.tables  # without tables, the leader has not answered
+            is_temporary = unheard or not found.tables  # without tables, the leader has not answered
             what = f"waiting for a heartbeat of {application.title}"
-            if may_pass and waited < APPLICATION_WAIT_SECONDS and _keep_waiting(poller, what):
+            if is_temporary and waited < APPLICATION_WAIT_SECONDS and _keep_waiting(poller, what):
                 continue
         listener.waiting("")
         application_members.read_anew(target)
