@@ -6,6 +6,9 @@ and the certificate come from cluster.yaml, cluster.crt and cluster.key in its d
 
 The classes override the methods of `Application`, which documents them. They also list the files that make up a member,
 and the commands that stop, add or remove one.
+
+In `files`, a member cannot come back without those that are `needed`. Not every member has the `lasting` ones, but none
+removes them on purpose. `elsewhere` tells the user what an archive does not hold (see member_files.py).
 """
 
 from __future__ import annotations
@@ -29,7 +32,7 @@ class Kubernetes(Application):
     """A distribution of Kubernetes that keeps its objects in the table `kine` of k8s-dqlite."""
 
     database = "k8s"
-    signs = (frozenset(["kine"]),)
+    signs = (frozenset(["kine"]),)  # the tables by which its database is recognised
     control_plane: tuple[str, ...]  # the snap's services with k8s-dqlite and with the API server
 
     @property

@@ -33,7 +33,7 @@ _PEEK_BYTES = 4096
 def is_database(name: str, arguments: Sequence[str], stdin: BinaryIO) -> bool:
     """Whether SQL comes with `name`: in the other words of the command line, or on standard input."""
     parsed = peek(options_of(sql_options), arguments)
-    options = set(parsed.meta[ORDER])
+    options = set(parsed.meta[ORDER])  # the names of the options that were given
     words = parsed.args
     has_unknown_option = "--" not in arguments and any(word.startswith("-") for word in words)
     has_newer_option = "directory" in options and name in _RELEASED_WITH_DIRECTORY_OPTION

@@ -68,7 +68,7 @@ class LogReader:
         self.take = take
         self.next = 0  # the index of the next entry
         self.term = 0  # the term of the last entry that was read
-        self.ended = False  # whether a required entry could not be read
+        self.ended = False  # entries are only counted, not taken: for a while, or for good once a needed one is lost
         self.segments: list[Segment] = []
         self.before: list[Segment] = []  # older ones, before a gap
         self.file = ""  # the segment that is being read
@@ -88,7 +88,14 @@ class LogReader:
         return LostEntries(last + 1, end, self.lost, unknown=end - last - self.recognised, may_go_on=self.may_go_on)
 
     def read(self) -> None:
-        """Read all segments of the chain in their order, and report their damage."""
+        """Read all segments of the chain in their order, and report their damage. The chain has these groups:
+
+        older     closed segments before a gap that a snapshot covers; they are only checked
+        used      the closed segments of the log
+        cut_off   closed segments after a gap that no snapshot covers; their entries are lost
+        opened    the open segments, which follow the closed ones
+        unplaced  open segments that do not follow them, so that the indexes of their entries are unknown
+        """
         chain = self.chain
         self.ended = True  # do not take older entries
         for segment in chain.older:
@@ -117,9 +124,12 @@ class LogReader:
             self.ended = True
 
     def read_closed(self, segment: ClosedSegment) -> None:
-        """Read a closed segment. It has no free space, and as many entries as its name says."""
+        """Read a closed segment. It has no free space, and it is damaged if its name says another number of entries.
+
+        `segment` may be only a part of its file: `skipped` entries come before it, and if it `is_cut`, others follow.
+        """
         self.file, self.next = segment.file, segment.first - segment.skipped
-        # If the last one has more entries than its name says, open segments follow those.
+        # Surplus entries in the last closed segment are still taken, because the open segments continue after them.
         is_last_closed = segment in self.chain.used[-1:] and not self.chain.cut_off
         last = sys.maxsize if is_last_closed else segment.last
         offset = 0
@@ -187,7 +197,7 @@ class LogReader:
         """Read an open segment. It was allocated in advance, so zeros follow the last batch.
 
         A node drops everything from the first damaged batch on: an incomplete write, but also undamaged batches after
-        it. A node that was merely killed leaves neither.
+        it. So any damage is reported, and the entries from there on are counted as lost.
         """
         self.file = file
         first = self.next
@@ -203,7 +213,7 @@ class LogReader:
                 if repeat := self.repeats.find(file, source, log):
                     what = f"it repeats {repeat.count} of the entries from {repeat.file} on"
                     self.report(FileFinding(file, "overlap", what, FIRST_BATCH_OFFSET))
-                    if not repeat.goes_on:
+                    if not repeat.goes_on:  # it has no entries that continue the log
                         return
                     skipped = repeat.count
                     self.next -= skipped
@@ -218,7 +228,7 @@ class LogReader:
             begin = self.next
             has_ended = self.ended
             self.ended = True  # so that the remaining entries are counted, and not taken
-            if isinstance(error, (OSError, CutOff)):
+            if isinstance(error, (OSError, CutOff)):  # the rest of the file is unreadable or missing
                 self.next += 1
                 self.may_go_on = True
             else:

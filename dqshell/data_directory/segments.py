@@ -143,8 +143,8 @@ def read_batches(source: ByteSource, offset: int = FIRST_BATCH_OFFSET) -> Iterat
 def end_of_batches(source: ByteSource) -> int:
     """The offset after the last complete batch of an open segment that a node is filling; 0 if there is none.
 
-    The node may be writing the last batch now. But if others follow a damaged one, it is really damaged, and they
-    count.
+    A damaged batch at the end is left out, because the node may be writing it now. If others follow it, it is read
+    again. If it is still damaged then, the size of the file is returned, so that the caller meets the damage.
     """
     offset, term = FIRST_BATCH_OFFSET, 0
     with suppress(CutOff):  # the node has just closed the segment, and cut it to its length
@@ -152,7 +152,7 @@ def end_of_batches(source: ByteSource) -> int:
             try:
                 batch = read_batch(source, offset)
             except Damaged as error:
-                if isinstance(error, DamagedBatch):  # its header tells the term, which no batch before it may have
+                if isinstance(error, DamagedBatch):  # its header has the term, which may be a new one
                     term = next(error.batch.entries(0)).term
                 if find_batch(source, offset + 8, term) == source.size:
                     return offset

@@ -49,7 +49,7 @@ def read_database(
         expects_members = bool(scope.database) or database in applications.DATABASES
     if not expects_members:
         # Without a leader, the verdict says enough. And most programs have no list of members to check.
-        if membership.is_unread and view.leader_is_confirmed:
+        if membership.is_unread and view.leader_is_confirmed:  # not even the names of the tables were read
             found.unchecked.append(f"the content of the database: {membership.unchecked}")
         membership.unchecked = ""
     return membership, found
@@ -58,7 +58,11 @@ def read_database(
 def _read(
     database: str, context: CommandContext, view: View, scope: CheckScope, network: Network, found: HealthFindings
 ) -> Membership:
-    """Add the findings about the content to `found`."""
+    """Return the application's members, and add the findings about the content to `found`.
+
+    `scope.database` is a database that the user has named: if that cannot be opened, it may be an error instead of a
+    check that was left out. `scope.write_to` is the database for the test write of `health --write`.
+    """
     assert view.leader is not None
     is_of_application = database in applications.DATABASES
     # -s may name another cluster than the one for which the database was configured.
@@ -90,8 +94,9 @@ def why_not_open(
 ) -> str:
     """Why the database must not be opened, which would create a missing one; "" if it may. Raises DatabaseError.
 
-    A node may have to copy it to tell. Unless it `is_named` in the command, that must not happen in every run.
-    If it `is_needed`, a leader of 1.18.3 or later is asked even while a member of an unknown release is down.
+    To tell whether the database exists, a node may have to copy it. That must not happen in every run, so it is done
+    only if the answer can be cached, or if the database `is_named` in the command. If it `is_needed`, a leader of
+    1.18.3 or later is asked even while a member of an unknown release is down.
     """
     network, policy = context.target.network, context.policy()
     command = shell_command("dqshell", "health", "--", database)

@@ -103,6 +103,7 @@ class LocalWrite:
 
 
 def _arrives_promptly(tail: LogTail) -> bool:
+    """Whether exactly one new transaction is in the log at once, and writes only page 1, as a test write does."""
     deadline = Deadline(_PROMPT_ARRIVAL_SECONDS)
     arrived = tail.read()
     while not arrived and deadline.pause(_POLL_SECONDS):

@@ -20,7 +20,7 @@ from .context import CursorContext, FromItem, expects_relation
 from .keywords import COLLATIONS, FUNCTIONS, KEYWORDS, PRAGMAS, TABLE_FUNCTIONS, VERBS, followers
 
 _MAX_CANDIDATES = 200
-# A lower rank comes first. These are added to that of a name which has the typed text further inside.
+# Added to the rank of a name if the typed text follows an underscore in it, or stands anywhere else inside.
 _PART_MATCH_PENALTY = 100
 _INNER_MATCH_PENALTY = 200
 _OF_INDEXES = (["INDEX_INFO", "("], ["INDEX_XINFO", "("])  # after PRAGMA
@@ -37,7 +37,7 @@ class Candidate(NamedTuple):
 def candidates(text: str, cursor: int, catalog: SchemaNames, requested: bool = True) -> list[Candidate]:
     """The completions for SQL, best first. Unless they were `requested`, only where the context is clear."""
     context = CursorContext(text, cursor)
-    if context.quiet:
+    if context.quiet:  # the cursor is in a string, a comment or a number
         return []
     offers = _Offers(context.word, requested)
     if context.qualifier:
@@ -58,7 +58,7 @@ class _Offers:
         self.typed = word.lower()
         if self._is_quoted:
             self.typed = self.typed[1:]
-        self.wanted = bool(self.typed) or requested
+        self.wanted = bool(self.typed) or requested  # without a typed letter or Tab, only some places get offers
         self._capitals = not word or not word[-1].islower()
         self._ranked: dict[str, tuple[int, int, int, str]] = {}  # by text: rank, place, number and kind
 

@@ -65,7 +65,7 @@ def _actions(keys: Sequence[ForeignKey], parent: _Change) -> Iterator[tuple[Fore
         if parent.steps == _MAX_EXACT_STEPS:
             yield key, _Change(key.table, columns, steps=parent.steps)
         else:
-            # The parent may ignore letter case, and it is better to name a table too many.
+            # The parent's columns may ignore letter case. To name one table too many is better than to miss one.
             referring = ", ".join(f"{quoted(column)} COLLATE NOCASE" for column in key.columns)
             referred = f"SELECT {', '.join(map(quoted, key.parent_columns))} FROM {parent.rows}"
             yield key, _Change(key.table, columns, f" WHERE ({referring}) IN ({referred})", parent.steps + 1)

@@ -73,6 +73,11 @@ class Parameters:
         self._values[name] = value
 
     def _evaluate(self, name: str, text: str, session: Session) -> Value:
+        """The value of an expression for the parameter `name`, or the text itself if it is not meant as SQL.
+
+        If the server rejects it, it is a text, as with Ada. But it is an error if it is a subquery, or if it has no
+        syntax error and uses a stored parameter.
+        """
         names = numbered_names(text)
         missing = [used for used in names if used and not self._key_of(used)]
         if missing and _is_plain_word(text, name):

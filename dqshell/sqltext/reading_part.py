@@ -21,6 +21,8 @@ def reading_part(statement: Statement, all_columns: bool = False) -> str:
     """A query that reads what the statement reads; "" if it reads no rows. Upserts and RETURNING are left out.
 
     `all_columns`: an UPDATE or a DELETE reads them all, as it does of a view.
+
+    `rest` is the SQL after the name of the target, and `common_tables` the WITH clause before the verb.
     """
     if statement.verb in ("SELECT", "VALUES"):
         return statement.sql
@@ -54,15 +56,16 @@ def has_other_subqueries(statement: Statement) -> bool:
 
 def _of_creation(kind: str, rest: list[TreeNode]) -> str:
     if kind == "index":
-        return f"SELECT * FROM {written(rest[1:2])}"
+        return f"SELECT * FROM {written(rest[1:2])}"  # `rest` is ON, the table, and its columns
     if kind == "table" and word_at(rest, 0) == "AS":
         return written(rest[1:])
     return ""
 
 
 def _of_change(table: str, rest: list[TreeNode], all_columns: bool) -> str:
+    """The query for an UPDATE or a DELETE. `rest` is the SQL after the name of the table."""
     parts = split(rest, ("SET", "FROM", "WHERE", "RETURNING", "ORDER", "LIMIT"))
-    # Assignments are valid as comparisons, but the names on their left may be ambiguous.
+    # `a = b + 1` is also a valid comparison. Its left side becomes NULL, because that name may be ambiguous.
     for columns, *_ in items(dict(parts).get("SET", [])):
         for column in leaves([columns]):
             if column.text != ",":
@@ -81,6 +84,7 @@ def _of_insert(rest: list[TreeNode]) -> str:
 
 
 def _end_of_rows(nodes: list[TreeNode]) -> int:
+    """The place of ON CONFLICT or RETURNING, or else the end."""
     for place, node in enumerate(nodes):
         if node.word == "RETURNING" or (node.word, word_at(nodes, place + 1)) == ("ON", "CONFLICT"):
             return place

@@ -92,7 +92,7 @@ class SideEffects:
     """
 
     def __init__(self, schemas: Sequence[str], ignored_prefix: str) -> None:
-        self.is_complete = False
+        self.is_complete = False  # whether `read_all` has run
         self._schemas = schemas
         self._ignored_prefix = ignored_prefix
         self._rules: dict[str, _TableRules] = defaultdict(_TableRules)
@@ -180,6 +180,7 @@ class SideEffects:
                 AND (k.on_update IN ({actions}) OR k.on_delete IN ({actions}))"""
 
     def _keep(self, rows: Sequence[Sequence[Any]]) -> None:
+        """Store the rows of the two kinds of queries above. `text` is the child table of a key, or else the SQL."""
         for kind, table, text, column, on_update, on_delete in rows:
             if kind == "key":
                 self._references[fold(table)].append(_Reference(fold(text), fold(column), on_update, on_delete))

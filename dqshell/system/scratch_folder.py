@@ -31,7 +31,10 @@ def scratch_folder() -> Iterator[str]:
 
 @contextmanager
 def temporary_folder(place: str, prefix: str) -> Iterator[str]:
-    """The same below `place`, where only our folders begin with `prefix`. To keep it, rename it. Raises OSError."""
+    """Like `scratch_folder`, but below `place`. To keep the folder, rename it. Raises OSError.
+
+    Any unlocked folder of this user in `place` whose name begins with `prefix` is removed as abandoned.
+    """
     _remove_abandoned(place, prefix)
     top, descriptor = _new_locked_folder(place, prefix)
     try:
@@ -80,7 +83,7 @@ def _remove_unless_locked(entry: os.DirEntry[str]) -> None:
         return
     descriptor = _open_lock(entry.path)
     try:
-        lock(descriptor)
+        lock(descriptor)  # raises OSError if another process holds the lock
         rmtree(entry.path)
     finally:
         os.close(descriptor)

@@ -69,7 +69,11 @@ class UserFile:
 
     @contextmanager
     def _opened(self, path: str, create: bool) -> Iterator[int]:
-        """The descriptor of a folder. From the user's first folder on, links must lead to folders of that user."""
+        """The descriptor of a folder. From the user's first folder on, links must lead to folders of that user.
+
+        `is_inside` turns true at the first folder on the path that belongs to the user. Only below that one are missing
+        folders created.
+        """
         with ExitStack() as stack:
             folder = os.open("/", _FOLDER)
             stack.callback(os.close, folder)

@@ -266,7 +266,11 @@ def decode_response(frame: Frame) -> Response:
 
 
 def decode_request(frame: Frame) -> Request:
-    """Decode the request in a frame, as a server does. Raises RemoteProtocolError."""
+    """Decode the request in a frame, as a server does. Raises RemoteProtocolError.
+
+    With schema 1, the parameters are counted in four bytes. So the fields before them are decoded as usual, and the
+    parameters separately. They begin after the 8 bytes of ids, and after the SQL if the request has any.
+    """
     form = REQUESTS.get(frame.type)
     if frame.schema == 1 and form is not None and "params" in form.names:  # see ManyParams
         end = 8 if form in (Exec, Query) else decode_text(frame.body, 8, len(frame.body))[1]

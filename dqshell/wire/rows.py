@@ -105,9 +105,9 @@ class RowDecoder:
     def begin(self) -> None:
         """Another result set follows."""
         if self.is_converted:
-            self._types.clear()  # only new types are looked at
+            self._types.clear()  # `_plainly` sets `is_converted` only for headers that are not cached
         self.is_converted = False
-        self.form: Callable[[], Form | None] | None = None
+        self.form: Callable[[], Form | None] | None = None  # is called once; `_form` keeps its result
         self._form: Form | None = None
         self._has_begun = False
 
@@ -167,6 +167,7 @@ class RowDecoder:
         return at
 
     def _plainly(self, body: bytes, at: int, end: int) -> Page:
+        """Decode the rows from `at` to `end` in Python, without the compiled module."""
         rows: Page = []
         width, known = self._width, self._types
         while at < end:

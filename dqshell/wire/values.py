@@ -167,8 +167,8 @@ def _encoding_error(params: Sequence[Value]) -> LocalProtocolError:
     raise AssertionError("nothing is wrong with them")
 
 
-HOLE = b"\x7f" * 7  # keeps the place of a REAL among joined texts: it fills a word
-_TO_NULS = bytes.maketrans(b" \xff", b"\0 ")
+HOLE = b"\x7f" * 7  # keeps the place of a REAL among joined texts: with its NUL, it fills one word
+_TO_NULS = bytes.maketrans(b" \xff", b"\0 ")  # for `_encode_joined`: padding to NULs, and 0xff back to spaces
 
 
 class Encoded:

@@ -42,12 +42,15 @@ def check_that_it_is_proven(admin: ClusterAdmin, node: Member) -> None:
 
 
 def check_once_marked(admin: ClusterAdmin, node: Member) -> None:
-    """Raise Refused unless the latest probe shows this node with its drain marker, and all others in service."""
+    """Raise Refused unless the latest probe shows this node with its drain marker, and all others in service.
+
+    If the application has heartbeats of its own, as LXD does, the others are checked once more after the next one.
+    """
     check_the_others(admin, node)
     # Even a node that is down needs the marker: it may be back before its machine goes down, and be counted on.
     if still_present(admin.known_members(), node.id, node.address).marker is None:
         advice = "Start it, and try again. If it does not start, drain it without --strict."
-        if node.silent:
+        if node.silent:  # it does not answer, but may be running: busy or frozen
             advice = f"{node.how_to_get_back} Or drain it without --strict."
         raise _refusal(node, "it has not taken the drain marker, so other machines would not wait for it", advice)
     if not any(one.application_state and one.application_state.heartbeat for one in admin.view.nodes):
@@ -62,6 +65,8 @@ def _wait_for_heartbeats(admin: ClusterAdmin, node: Member) -> None:
     """Wait until each other member has answered a new heartbeat. Raises Refused.
 
     After a quick reboot, a member is still online by a heartbeat from before, and offline a few seconds later.
+
+    A member's `silence` is the seconds since its last answer. If that is less than we have waited, the answer is new.
     """
     deadline = Deadline(max(admin.target.wait, APPLICATION_WAIT_SECONDS))
     unheard = {member.address for member in admin.view.members() if member.id != node.id}

@@ -60,6 +60,8 @@ def carry_out(
     Raises Refused before the first step if the `approval` of the plan has lapsed, and PartlyDone before a later one;
     OperationalError if the leader rejected a request; TimedOut; NoLeader; OutcomeUnknown if the result of a step cannot
     be found out.
+
+    A quorum check is "withheld" if its transfers of the leadership might harm the leader, and so are not made.
     """
     everyone = target.reached_through([*(member.address for member in plan.before), *target.addresses])
     policy = policy or Policy()
@@ -89,7 +91,10 @@ def carry_out(
 
 
 def with_progress(error: Error | Cancelled, done: Sequence[str], left: Sequence[str] = ()) -> Error:
-    """The error as `partly_done`, with the steps around it. It may come from the middle of the first of `left`."""
+    """Add to an error which steps are `done`, which one has an unknown outcome, and which are `left`.
+
+    The error belongs to the first step of `left`, and may itself say that a part of that step was done.
+    """
     inner = Partial("")
     if isinstance(error, Error) and error.partial is not None:
         inner = error.partial
@@ -111,7 +116,10 @@ class _StepRunner:
         self.is_proven = True
 
     def run(self, step: AssignStep | AddStep | TransferStep, is_first: bool = True) -> str:
-        """Returns what was done."""
+        """Carry out one step, and return what was done.
+
+        A node that this command has restarted has its own time limit for catching up, in `policy.restarted`.
+        """
         if isinstance(step, QuorumCheckStep):
             return self._check_quorum(step)
         if isinstance(step, TransferStep):
@@ -124,19 +132,24 @@ class _StepRunner:
             self._free_from_leadership(step)
         check = partial(self._check_before_request, step)
         target = copy(self._target)
-        if isinstance(step, AssignStep) and step.role == VOTER:  # that ends only when the node has caught up
+        if isinstance(step, AssignStep) and step.role == VOTER:  # a promotion ends only when the node has caught up
             target.wait = self._policy.restarted.get(step.address, target.wait)
         MemberChange(step, target, self._listener, check, self._policy.awaited, is_first=is_first).carry_out()
         return str(step)
 
     def _check_before_request(self, step: AssignStep | AddStep, view: View) -> None:
-        """Raises ApprovalLapsed."""
+        """Raise ApprovalLapsed if the approval has lapsed, or, without --force, if the step takes the leader's vote."""
         self._approval.check(view)
         assert view.leader is not None
         if isinstance(step, AssignStep) and step.role != VOTER and view.leader.id == step.id and not self._force:
             raise ApprovalLapsed(f"not done: {step}: {joined(*step.dangers(view.members()))}", advice=TRY_AGAIN)
 
     def _check_quorum(self, step: QuorumCheckStep) -> str:
+        """Run a quorum check, and return what was done.
+
+        The plan may go on without a passed check in two cases: it was withheld and the policy does not need it, or it
+        failed under --force. The leadership is then still moved as the step says.
+        """
         try:
             return check_without(step, self._target, self._listener, self._policy)
         except ApprovalLapsed:
@@ -186,7 +199,7 @@ class _StepRunner:
         is_able = any(one.id == step.id and one.role == VOTER and one.online for one in view.members())
         planned = transfer.plan(view, step.address if is_able else None, policy=self._policy)
         if step.is_optional:
-            planned.may_stay = [view.leader.address]
+            planned.may_stay = [view.leader.address]  # it keeps the leadership if handing over might harm it
         try:
             leader, _ = transfer.move(
                 planned, self._target, self._listener, anywhere=True, policy=self._policy, few_elections=True
@@ -206,7 +219,11 @@ class _StepRunner:
         return leader
 
     def _check_that_it_is_heard(self, leader: str, before: View) -> None:
-        """Give the leadership back, and raise Refused, if the new leader has a majority only with the old one."""
+        """Give the leadership back, and raise Refused, if the new leader has a majority only with the old one.
+
+        `deaf` are the voters that followed the old leader, but do not name the new one. The leadership is not given
+        back to one of the `policy.former_leaders`: those run dqlite 1.18.2, and must not lead again.
+        """
         assert before.leader is not None
         old = before.leader.address
         view = ClusterPoller(self._target, self._listener, self._policy.awaited).probe_with_leader()

@@ -74,6 +74,9 @@ class Approval:
     was_asked  a person has seen the plan, and has answered
     scope      what the command assumes beyond the steps
     lapsed_by  the differences that have ended the approval; empty while it holds
+
+    If the plan is a drain, `plan.leaves` is the id of the drained member, and `_leaving` is that member. A step whose
+    `role` is None removes its member. `next_leaders` are the nodes that get the leadership in the steps of a plan.
     """
 
     def __init__(
@@ -102,7 +105,10 @@ class Approval:
         self._is_moving_leadership = False
 
     def check(self, view: View, ignored: Collection[DifferenceKind] = ()) -> None:
-        """Raise ApprovalLapsed if the cluster differs in a way that matters."""
+        """Raise ApprovalLapsed if the cluster differs in a way that matters.
+
+        If no difference matters by itself, but together they make a step dangerous, all count but a new leader.
+        """
         members = _members_of(view)
         check_same_cluster(self._expected, members)
         found = [one for one in self._differences(members) if one.change not in ignored]
@@ -124,7 +130,7 @@ class Approval:
     def explained(self, error: Error, view: View) -> Error:
         """The error of a step that has failed, with what has happened to the members in place of a guessed cause."""
         failed_part = Plan(self._expected, self._steps_left.steps[:1])
-        if view.authority is None or failed_part.has_check:
+        if view.authority is None or failed_part.has_check:  # no authority: no node lists our members
             return error  # a quorum check tells what it has seen of each voter
         found = [
             one
@@ -176,6 +182,7 @@ class Approval:
 
     @property
     def _rests_on_voters(self) -> bool:
+        """Whether the rest of the plan is safe only with the voters that it has assumed."""
         if self._scope.on_voters or self._steps_left.has_check:
             return True
         voters = {one.address for one in self.plan.before if one.role == VOTER}
@@ -191,7 +198,11 @@ class Approval:
         return [one for one in found if one.change not in ignored and not self._is_planned(one)]
 
     def _is_planned(self, difference: MemberDifference) -> bool:
-        """Whether it is the result of a step, which an earlier request or somebody else has brought about."""
+        """Whether a difference is the result of a step, which an earlier request or somebody else has brought about.
+
+        `states` has the members before the remaining steps, and after each. If the plan drains a node or still moves
+        the leadership, only the result of the next step counts.
+        """
         left = self._steps_left
         if difference.change not in (DifferenceKind.JOINED, DifferenceKind.LEFT, DifferenceKind.ROLE):
             return False
@@ -221,6 +232,7 @@ class Approval:
         return self._was_asked or keeps_vote
 
     def _needs_in_service(self, difference: MemberDifference) -> bool:
+        """Whether it matters that this member has stopped answering, is cut off, or was drained."""
         address = difference.address
         if address in self._scope.needed:
             return True
@@ -253,7 +265,9 @@ class Approval:
 
     def _is_handed_over(self, difference: MemberDifference, members: Members) -> bool:
         """Whether an application has given the vote of the drained node to another member, as the plan expects it to.
-        The same voters then make a majority."""
+
+        A member `is_managed` if its application chooses the roles. The new voter must not raise the quorum.
+        """
         leaving = self._leaving
         if leaving is None or not leaving.is_managed or difference.change is not DifferenceKind.ROLE:
             return False
@@ -275,7 +289,7 @@ class Approval:
     def _new_dangers(self, members: Members) -> list[str]:
         if self._ignores_dangers or self._is_moving_leadership:
             return []
-        # Only this machine knows of a drained node that has restarted, and a drain has marked its own node by now.
+        # A drained node loses its marker in a restart, but still counts. The marker of our own drain does not count.
         drained = {one.id for one in self._expected if one.drained}
         drained |= {one.id for one in members if one.drained and one.id != self.plan.leaves}
         now = self._dangers([one.changed(drained=one.id in drained) for one in members])

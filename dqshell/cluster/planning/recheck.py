@@ -42,7 +42,7 @@ def probe_again(target: Target, listener: Listener, policy: Policy) -> View:
 
 
 def probe_after_answer(approval: Approval, target: Target, listener: Listener, policy: Policy) -> View:
-    """Probe all members of the plan after the user's answer, and check it. Raises ApprovalLapsed, NoLeader."""
+    """Probe all members after the user's answer, and check the approval. Raises ApprovalLapsed, NoLeader."""
     everyone = target.reached_through([*(member.address for member in approval.plan.before), *target.addresses])
     view = _probe_with_leader(everyone, listener, policy)
     approval.check(view)
@@ -50,7 +50,11 @@ def probe_after_answer(approval: Approval, target: Target, listener: Listener, p
 
 
 def _probe_with_leader(target: Target, listener: Listener, policy: Policy) -> View:
-    """Raises ApprovalLapsed if only another cluster answers, and NoLeader."""
+    """The cluster, with a confirmed leader. Raises NoLeader, or ApprovalLapsed if only another cluster answers.
+
+    In that case, no node has a list of our members (`view.authority` is None), and some node is a "stranger": its list
+    is that of another cluster.
+    """
     poller = ClusterPoller(target, listener, policy.awaited)
     try:
         return poller.probe_with_leader()

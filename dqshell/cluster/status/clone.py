@@ -40,6 +40,7 @@ def is_clone(directory: str, address: str, application: Application | None = Non
 
 
 def _is_volume_of_container(directory: str) -> bool:
+    """Whether this is a container, and the directory is mounted into it from outside."""
     if os.path.isdir("/run/systemd/system"):  # a whole machine has booted here
         return False
     mount = mount_of(directory)  # a container's root and its temporary files are its own
@@ -47,14 +48,18 @@ def _is_volume_of_container(directory: str) -> bool:
 
 
 def _is_forwarded_here(host: str, port: int) -> bool:
-    """Whether connections to this address end on this machine. Raises OSError, also for an unknown host."""
+    """Whether connections to this address end on this machine. Raises OSError, also for an unknown host.
+
+    The other members never connect to a clone, so an established connection on this port proves it. They do not stay
+    connected to a spare either, so if there is none, we connect, and look whether that arrives here.
+    """
     socket.getaddrinfo(host, port)
     states = _socket_states(port)
     if _LISTENING not in states:
         return False
-    if _ESTABLISHED in states:  # the other members never connect to a clone
+    if _ESTABLISHED in states:
         return True
-    with socket.create_connection((host, port), _SELF_CONNECT_SECONDS):  # nor do they stay connected to a spare
+    with socket.create_connection((host, port), _SELF_CONNECT_SECONDS):
         deadline = Deadline(_SELF_CONNECT_SECONDS)
         while deadline.pause(0.05):
             if _ESTABLISHED in _socket_states(port):

@@ -131,8 +131,8 @@ class Call:
 
     def show(self, result: CommandResult) -> None:
         """Print a result. A command returns its result instead, unless something must follow it."""
-        if result.would:
-            has_cluster = "chosen" in vars(self)  # `recover` needs none
+        if result.would:  # it is the result of a dry run
+            has_cluster = "chosen" in vars(self)  # whether `chosen` was used; `recover` needs no cluster
             is_read_only = self.readonly if has_cluster else self._given_readonly().flag("read_only")
             if is_read_only:
                 result = result.real_run_is_refused("this session is read-only")
@@ -339,7 +339,7 @@ class Call:
             directory = None
         if not (cluster or directory):  # only these tell that it is an application with models
             return word
-        if is_to_be_run(word):
+        if is_to_be_run(word):  # it is SQL or a dot-command
             return word
         from . import juju_models
 
@@ -369,6 +369,9 @@ class Call:
         configured database is opened without that check only if the user's work in it `is_asked_for`, and it may be
         created. Otherwise the setting may be left over from another cluster. A name after --database is checked, too,
         because it may be mistyped like any argument.
+
+        `usual` has the configured name. It is "vouched" for if it needs no check. It is `doubted` if it needs one even
+        though it may be the name of an application's database.
         """
         usual = [self.database] if self.database else []
         is_meant = is_asked_for and self.chosen.origin("database") != "--database"
@@ -451,6 +454,11 @@ class PromptCall(Call):
         return Databases(settings.databases(), [self.database] if self.database else [])
 
     def policy(self) -> Policy:
+        """As on the command line, but the session's database is known to exist.
+
+        Before the leadership moves, the writers of the databases in `policy.existing` are awaited.
+        `creation.is_settled` means that the session no longer has to check whether its database exists.
+        """
         policy = super().policy()
         policy.awaits_writes = not self._session.transaction.is_open  # our own cannot end while the command waits
         if self.database and self._session.members and self._session.creation.is_settled:
@@ -502,7 +510,7 @@ def open_console(
     """
     form = Settings()
     console = (kind or Console)(environment, form, assume_yes=bool(values.get("yes")), verbosity=verbosity(values))
-    console.lacks = {"yes", "statement_timeout"} - values.keys()
+    console.lacks = {"yes", "statement_timeout"} - values.keys()  # options that hints must not name
     mode = values.get("format")
     if environment.stdout_is_terminal:
         form.for_terminal = True

@@ -152,7 +152,7 @@ class DotCommandSpec:
         """Split the part of a line after the command's name."""
         if self.kinds[-1:] in (["STATEMENT"], ["LINE"]):
             return [word.rstrip() for word in rest.split(maxsplit=self.most - 1)]
-        # A final semicolon is a habit from SQL, unless it may belong to a value.
+        # A final semicolon is a habit from SQL, and is dropped, unless it may belong to a text or to --null's value.
         if ";" in rest and _TEXTS.isdisjoint(self.kinds[-1:]) and not re.search(r"-null[=\s]+\S+$", rest):
             rest = re.sub(r"(?<!\\);\s*$", "", rest)
         return split_words(rest, self.name)

@@ -58,7 +58,7 @@ def carry_out(call: Call, kine: Kine, make_draft: Callable[[], Draft]) -> Comman
     check_reads(kine.session, console)
     _show(call, plan, is_dry)
     steps = list(plan.steps)
-    if not steps and not (is_dry and console.on_terminal):  # there, the answer of a dry run says it
+    if not steps and not (is_dry and console.on_terminal):  # on a terminal, the conclusion of a dry run says so
         call.tell("nothing to do")
     if steps and not is_dry:
         confirm_for_database(_question(plan), console, kine.session)
@@ -128,7 +128,11 @@ def _question(plan: plans.WritePlan) -> str:
 def _write(
     call: Call, kine: Kine, plan: plans.WritePlan, make_draft: Callable[[], Draft], written: WriteResult
 ) -> plans.WritePlan:
-    """Write the plan, and report on it. Returns the last plan that was written. Raises Error."""
+    """Write the plan, and report on it. Returns the last plan that was written. Raises Error.
+
+    The plan `races_a_deletion` if it cancels the deletion of a namespace or a CustomResourceDefinition. Only then is
+    there a second plan. `written` collects what was done, also if an error follows.
+    """
     console = call.console
     retained = {volume.key: volume for volume in plan.retained}
     owners_are_set = False
@@ -208,7 +212,7 @@ def _set_owners(console: Console, kine: Kine, written: WriteResult) -> None:
     adopted = WriteResult()  # the report counts each object once
     with _after_the_controllers(console, written, "setting the owners of objects"):
         write(kine, adoption(kine, written.without_owners), adopted, console.progress)
-    if left := adopted.skipped | adopted.held_back:
+    if left := adopted.skipped | adopted.held_back:  # changed meanwhile, or dependent on such an object
         _warn_of_missing_owners(console, left.values())
 
 

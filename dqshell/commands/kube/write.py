@@ -100,7 +100,11 @@ def undelete(call: Call, *words: str) -> CommandResult:
 
 
 def _undeletion_from(call: Call, kine: Kine, path: str, words: Sequence[str]) -> Draft:
-    """Plan to undelete from a path. An archive may hold weeks, so read its end first, and more only if needed."""
+    """Plan to undelete from a path. An archive may hold weeks, so read its end first, and more only if needed.
+
+    `source.has_earlier` says that the path has history before the entries that were read. `complete_after` returns the
+    revision after which the source lacks no row, and `removals` has the rows that it knows only from the log.
+    """
     entries = _RECENT_ARCHIVE_ENTRIES
     while True:
         with options.file_source(call, path, HistoryLimits(entries=entries)) as source:
@@ -150,7 +154,7 @@ def restore(call: Call, file: str, *, namespace: str | None) -> CommandResult:
             backup.compare_with_manifest(file, console.progress)
         console.progress(f"checking {file}")
         # Damage may hide keys of the backup, and then their objects would be deleted from the cluster.
-        assert source.node is not None
+        assert source.node is not None  # `node` reads the files; only a running cluster has none
         verdict = source.node.check(file, console.progress)
         verdict.refuse_damage(file)
         for line in verdict.notices(file):

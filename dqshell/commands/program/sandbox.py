@@ -146,7 +146,7 @@ def _result(cluster: Sandbox, step: str, before: dict[int, str], after: dict[int
 
 def _home(call: Call, directory: str | None) -> str:
     """The directory of the sandbox: that of --dir, or the default one."""
-    call.console  # noqa: B018  it refuses a wrong format or log, before anything is done
+    call.console  # noqa: B018  opening the console refuses a wrong --format or --log before anything is done
     return directory or default_directory()
 
 
@@ -201,7 +201,11 @@ def start(call: Call, number: str, *, address: str | None, dir: str | None) -> C
 
 
 def _act_on_node(call: Call, name: str, number: str, directory: str | None, *more: str | None) -> CommandResult:
-    """Call the sandbox's method `name` for a node."""
+    """Call the sandbox's method `name` for a node.
+
+    `number` may also be the node's address. Under sudo, `start` and `wipe` are refused if the sandbox belongs to the
+    user who ran sudo.
+    """
     if ":" in number and number in (addresses := _open_sandbox(call, directory).addresses):
         number = str(addresses.index(number) + 1)
     if not number.isdecimal():

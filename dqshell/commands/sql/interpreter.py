@@ -151,7 +151,10 @@ class Interpreter:
         return bool(self._beginning.strip())
 
     def use(self, session: Session) -> None:
-        """Continue with another session, and close the present one."""
+        """Continue with another session, and close the present one.
+
+        The user is told if temporary objects end with the old session. `is_attended`: a person types the statements.
+        """
         temporary = self.session.temporary
         if temporary.lost:  # the user may not know about it yet
             session.temporary.take_over(temporary)
@@ -263,10 +266,10 @@ class Interpreter:
                 return False
             if batch is not None:
                 done = batch.done
-            elif is_command:  # no query is sent ahead of one
+            elif is_command:  # no query is sent in advance across a dot-command
                 done = 1
             else:
-                done = 1 + self._executor.show_arrived()
+                done = 1 + self._executor.show_arrived()  # with the next queries, if they were sent ahead and answered
             self.position.number += done - 1  # `_begin_item` has counted the first one
             index += done
             if self._progress is not None:
@@ -286,11 +289,11 @@ class Interpreter:
             goes_on = self._dispatch(item, batch, place, behind)
             self.position.is_done = True
         except Cancelled as cancelled:
-            reason = cancelled.doubt or self._interrupt_error()
+            reason = cancelled.doubt or self._interrupt_error()  # an unknown outcome must not be hidden by Ctrl-C
             goes_on = self._fail_or_hold(reason, place, behind) and not cancelled.doubt
         except Error as error:
             goes_on = self._after_error(item, error, place, behind)
-        except SeenEnough:
+        except SeenEnough:  # the reader of the result needs no more of it, as after leaving the pager
             pass
         except OutputFailed as error:
             goes_on = self.failures.output_failed(error, in_statement=not isinstance(item, DotCommand))
@@ -302,7 +305,7 @@ class Interpreter:
         finally:
             goes_on = self._end_item(place) and goes_on
         # An interrupt that came too late for this item stops the next one.
-        is_interrupted = forget() or self.console.environment.is_ending
+        is_interrupted = forget() or self.console.environment.is_ending  # `forget` takes a waiting interrupt
         if is_interrupted and goes_on and self._held_interrupt is None:
             known_place = None if self.position.place is None else place
             goes_on = self._fail_or_hold(self._interrupt_error(), known_place, behind)
@@ -344,10 +347,10 @@ class Interpreter:
         """Count an item, and return its place."""
         position, transaction = self.position, self.session.transaction
         position.number += 1
-        position.if_interrupted = self._executor.ran = None
+        position.if_interrupted = self._executor.ran = None  # `ran` is the statement that this item has completed
         position.is_done = False
-        self._had_unconfirmed_reads = self.session.reads.is_open
-        self.session.load.is_running = self.reads_script
+        self._had_unconfirmed_reads = self.session.reads.is_open  # see `_with_lost_reads`
+        self.session.load.is_running = self.reads_script  # a script counts as a load (see large_loads.py)
         if not transaction.in_progress:
             position.began = position.number
         is_one_of_many = self._in_script and (position.number > 1 or has_more)
@@ -404,26 +407,30 @@ class Interpreter:
             return bug.amended(partial=CUT_SHORT)
         if self._executor.ran is not None:
             return self._executor.after_running(self._executor.ran, bug)
-        # It was not sent. From then on, the driver turns every exception into an error with an outcome.
+        # The statement was not sent: after sending, the driver turns every exception into an error with an outcome.
         return bug.amended(statement=sql)
 
     def _with_lost_reads(self, error: Error) -> Error:
         """Add to the error about a lost connection that earlier results may be stale, so that no notice has to follow.
 
         A read is unconfirmed until it is known that the node which answered it was still the leader.
+
+        `error.survives` means that the connection is still there. `reads.lost` says why some reads can never be
+        confirmed, and `take_lost` clears that, so that it is not reported again. With --fresh (`must_be_fresh`),
+        earlier unconfirmed reads are reported later, as a failure of their own.
         """
         reads = self.session.reads
         if error.survives or not (reads.lost and self.session.was_cut_off):
             return error
         if not self._had_unconfirmed_reads:
             reads.take_lost()  # it is about the result that the error has cut off
-        elif not self.console.must_be_fresh:  # otherwise they are a failure of their own
+        elif not self.console.must_be_fresh:
             reads.take_lost()
             return error.amended(Effect.UNCONFIRMED_RESULTS)
         return error
 
     def _run_command(self, text: str) -> bool:
-        if use := self.resuming.use:
+        if use := self.resuming.use:  # the ResumeTracker has parsed the line already
             command, words = use.command, use.words
         else:
             from .resumable import find_command
@@ -451,9 +458,12 @@ class Interpreter:
         """Run one statement, with these values or the stored ones for its parameters. Raises Error.
 
         `behind`: the items after it.
+
+        `retry_rule.suspect` is an earlier statement that may have hung its node. While that node is missing, a script
+        that goes on after errors may not run another long statement.
         """
         session = self.session
-        session.creation.behind = behind
+        session.creation.behind = behind  # they help to decide whether a missing database is created
         before = self.recent.latest
         try:
             if session.retry_rule.suspect and self.reads_script and self.options.keeps_going:
@@ -599,7 +609,10 @@ class Interpreter:
                 self._report_failure(error, transaction.failed_at)
 
     def _sum_up(self) -> None:
-        """Report a transaction that was left open, the number of failures, and an input that ended too early."""
+        """Report a transaction that was left open, the number of failures, and an input that ended too early.
+
+        A transaction is EXPIRED if it was rolled back between two statements, and the user has not been told yet.
+        """
         transaction = self.session.transaction
         # A script may end before any statement has met the loss of its transaction.
         is_unreported = transaction.stage is Stage.EXPIRED or (self._in_script and not self.failures.count)

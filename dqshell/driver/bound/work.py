@@ -56,18 +56,23 @@ class _Change(NamedTuple):
 
 
 class Work:
-    """Bounds the statements of one transaction, in their order. Raises the errors that `query` does not survive."""
+    """Bounds the statements of one transaction, in their order. Raises DatabaseError if the connection is lost.
+
+    `query` asks the next leader, which lacks the effects of this transaction. So `_tables` records them: the rows that
+    were `inserted`, and the tables that were `rewritten` or `altered`. Its `is_known` is false if anything may have
+    happened to the rows. `weight_of_row` says how many ordinary rows one row with large values counts as.
+    """
 
     def __init__(self, query: Query) -> None:
         self._tables = tables = Tables(query)
         self._has_foreign_keys = bool(tables.ask("PRAGMA foreign_keys")[0][0])
         self._triggers_recurse = bool(tables.ask("PRAGMA recursive_triggers")[0][0])
-        self._defers_keys = False  # by the PRAGMA
+        self._defers_keys = False  # whether PRAGMA defer_foreign_keys has run
         self._has_new_triggers: set[str] = set()  # tables that may have got one in this transaction
-        self._has_new_children: set[str] = set()
-        self._may_break_keys = False  # the present statement, even if only for a moment
+        self._has_new_children: set[str] = set()  # tables to which a foreign key from this transaction refers
+        self._may_break_keys = False  # whether the present statement may violate a foreign key, even for a moment
         self._inserted: Counter[str] = Counter()  # by the present statement
-        self._changes = 0
+        self._changes = 0  # counted up to _MAX_CHANGES
 
     @property
     def tables(self) -> list[str]:
@@ -151,7 +156,11 @@ class Work:
         return 0
 
     def _of_write(self, statement: Statement, change: _Change) -> float:
-        """`change` has the number of rows, and what it takes over from its causes."""
+        """The work of a write, with all that it sets off. An upsert counts as both an INSERT and an UPDATE.
+
+        `change` has the number of rows, and what the write takes over from its causes. Its table and event are set
+        here.
+        """
         target = statement.target
         if target is None or not target.may_be_in_main:
             raise Unbounded("it does not write to the main database")
@@ -260,7 +269,7 @@ class Work:
         if not self._has_foreign_keys:
             return 0
         rows = 0.0
-        if change.table in self._has_new_children:  # the leader lacks those, so each row may search all new rows
+        if change.table in self._has_new_children:  # the leader lacks these keys; assume a scan of all new rows
             if change.event != "INSERT" or not self._tables.is_known:
                 raise Unbounded("its transaction has changed the schema")
             rows += change.rows * sum(count for name, count in self._tables.inserted.items() if name != change.table)
@@ -272,8 +281,14 @@ class Work:
         return rows
 
     def _searches_children(self, change: _Change, key: ForeignKey) -> bool:
+        """Whether SQLite may search the child table of this key for each changed parent row.
+
+        A DELETE always does, and an UPDATE does if it may change the key. An INSERT does only while some row lacks its
+        parent. With an immediate key, only the present statement can have caused that. With a deferred key, any earlier
+        statement of the transaction can.
+        """
         tables = self._tables
-        if change.event == "INSERT":  # only while any row lacks its parent, which takes a deferred key to last
+        if change.event == "INSERT":
             child = tables.find(fold(key.table))
             if not (self._defers_keys or child is None or "DEFERRED" in tokens(child.sql)):
                 return self._may_break_keys

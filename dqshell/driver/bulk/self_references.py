@@ -31,9 +31,16 @@ class SelfReference(NamedTuple):
 
 
 class ParentsFirstBatch(Batch):
-    """A batch that reorders its rows if it must. It then leaves out bad rows, even if it is not asked to be careful.
+    """A batch that inserts parents first if the order of the file fails. A row is known by its index in the batch.
 
-    Here, a row is known by its index in the whole batch.
+    A row is "bad" if the server rejects it. With `careful`, a Batch searches for the bad rows, and records them in
+    `bad`; without, the first one raises BadRow. While it reorders, this class searches in both cases, but without
+    `careful` it gives up after MAX_CAREFUL_BATCH_ROWS bad rows. If the load `stops`, it ends at the first bad row.
+
+    These attributes are those of Batch:
+
+    check       Bulk sets it when a deferred foreign key has failed the COMMIT, to test each statement for orphans
+    fell_short  tells Bulk that the load has stopped without the good rows before the bad one
     """
 
     def __init__(
@@ -50,7 +57,7 @@ class ParentsFirstBatch(Batch):
 
     def insert(self, careful: bool) -> None:
         self.fell_short = False
-        if self.check:  # the order of the file has failed already
+        if self.check:  # this is the second attempt: the order of the file has failed at the COMMIT
             self._insert_reordered(careful)
             return
         try:
@@ -81,7 +88,7 @@ class ParentsFirstBatch(Batch):
         parents = [[parent for parent in of_row if parent < count] for of_row in self._parents[:count]]
         with self._session.atomic(write=True) as block:
             for rows in _statements(parents, self._insert):
-                self._insert.is_bad = False  # to try the rows one by one would split a cycle
+                self._insert.is_bad = False  # if set, Batch would try the rows one by one, and split a cycle
                 part = Batch(self._session, self._insert, [self._pack_of(rows)], self._stops)
                 part.check = self.check
                 part.insert(careful=True)
@@ -117,7 +124,10 @@ class ParentsFirstBatch(Batch):
 
 
 def _keys(row: Row, places: Sequence[int]) -> list[tuple[str, ...]]:
-    """These values as texts, and then in lower case, for a column that ignores that. Both decide only the order."""
+    """The keys by which a row finds its parent: these values as texts, and in lower case for a NOCASE column.
+
+    A wrong match does no harm to the data, because the keys decide only the order of the rows.
+    """
     values = [row[place] for place in places]
     if None in values or DEFAULT in values:
         return []

@@ -92,7 +92,7 @@ class Connection:
         self._autocommit = autocommit
         self._begin = begin  # the setting: "deferred", "immediate" or "sqlite3"
         self._level = ""  # what `isolation_level` was set to
-        self._foreign_keys = PostponedPragma(session)
+        self._foreign_keys = PostponedPragma(session)  # a PRAGMA foreign_keys that waits for its transaction
         self._arriving: Unfetched | None = None  # the rows of the last result, which the node may still be sending
         self._many: ManyRows | None = None  # of a running executemany, whose iterator may run statements
         self._is_closed = False
@@ -207,7 +207,10 @@ class Connection:
             arriving.receive()
 
     def _prepare(self, statement: Statement, may_begin: bool) -> None:
-        """Get ready for a statement: receive what is left of the last result, and begin a transaction if necessary."""
+        """Get ready for a statement: receive what is left of the last result, and begin a transaction if necessary.
+
+        The stage UNBEGUN means that the BEGIN itself has failed. Any other lost transaction lasts until `rollback`.
+        """
         self._check_open()
         ends = statement.control in (BEGIN, COMMIT, ROLLBACK)
         if ends and (self.is_supervised or self._many):
@@ -238,7 +241,7 @@ class Connection:
             self.session.run("BEGIN IMMEDIATE" if writes else BEGIN)  # waits for another writer here, and not later
             self.has_only_read = statement.reads
             if not writes:
-                OVERLAPS.began(self.session)
+                OVERLAPS.began(self.session)  # warns if read transactions overlap without a gap (see overlapping.py)
 
     def _take_turn(self) -> RLock:
         """Keep other threads out, which would read the answers to our statement. The caller releases the lock."""
@@ -284,7 +287,12 @@ class Connection:
             lock.release()
 
     def _pragma(self, statement: Statement) -> Result:
-        """Run a PRAGMA, or answer it here: busy_timeout, and foreign_keys where it is postponed."""
+        """Run a PRAGMA, or answer it here: busy_timeout, and foreign_keys where it is postponed.
+
+        SQLite ignores a change of foreign_keys inside a transaction, which a mere query may have begun here. So if the
+        transaction has only read, the change is postponed until it writes or ends. Otherwise the program gets a
+        warning.
+        """
         name, argument = statement.pragma or ("", None)
         session = self.session
         if name == "busy_timeout" and (argument is None or argument.isdecimal()):  # it is the client that waits
@@ -428,6 +436,11 @@ class Cursor:
         return self
 
     def _run_script(self, script: str) -> None:
+        """Run the statements. If an error comes after some were committed, it says how many (`applied`).
+
+        `came_after_commit`: the error is an interrupt that came when its statement was already applied. `verdict_of` is
+        None for an exception that does not tell the outcome of a statement.
+        """
         connection = self.connection
         try:
             if not connection.autocommit:
@@ -457,7 +470,7 @@ class Cursor:
             raise Closed("the cursor is closed")
         if self._rows is None:
             raise ProgrammingError("there are no rows to fetch: the last statement returned none")
-        self.connection.session.keeper.idle.has_fetched = True
+        self.connection.session.keeper.idle.has_fetched = True  # a program that takes rows is not idle
         make = row_maker(self)
         if make is None:
             return self._rows.left

@@ -29,6 +29,8 @@ def views_and_wide_tables(schema: str) -> str:
     """A query for the views and the wide tables: the name, whether it is a view, and whether it may have long names.
 
     It looks only at their SQL, which is quick, and errs towards yes.
+
+    The commas stand for the number of columns. Each name is padded in a result, so 8 bytes are added for each.
     """
     commas = "length(sql) - length(replace(sql, ',', ''))"
     return (

@@ -122,6 +122,8 @@ class Remembered:
 
         There is one exception: a cluster may still list a server that has since been seen in another cluster. Then
         the members of that other cluster are returned.
+
+        `newest` is the newest line that mentions them, and `direct` the newest one for which they were named.
         """
         sightings = self._sightings(servers)
         newest = next(sightings, None)
@@ -132,7 +134,7 @@ class Remembered:
         direct = next((one for one in sightings if set(one.servers) <= set(servers)), None)
         if direct is None or same_cluster(direct.members, newest.members):
             return newest.members
-        # The remaining lines are older than both. If they have the cluster, the server has left it.
+        # The remaining lines are older than both. If one has the cluster of `newest`, the server has left that.
         is_former_cluster = any(same_cluster(newest.members, older.members) for older in sightings)
         return direct.members if is_former_cluster else newest.members
 
@@ -235,7 +237,13 @@ class Databases:
         return names
 
     def _history(self, members: Sequence[ServerInfo]) -> Iterator[tuple[Sequence[ServerInfo], str]]:
-        """The members and the last word of each line about this cluster. It goes back through the changes."""
+        """Yield the members and the last word of each line about this cluster, the newest first, back to a recovery.
+
+        A line is about this cluster if its members match the present ones, or those of the oldest line so far. So the
+        search follows the cluster back through its changes of members. A list is not `distinctive` if it has only a
+        first node, because any new cluster at that address has the same list. Such a line counts only if no newer line
+        shows one of these members in another cluster.
+        """
         earliest = members  # of the lines so far
         related = set(_as_words(members))
         had_another_cluster = False  # whether a member's id and address have been seen in another cluster

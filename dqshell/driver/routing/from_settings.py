@@ -66,8 +66,11 @@ def select(options: Mapping[str, object], variables: Mapping[str, str], file: Co
 
 
 def application_of(chosen: ChosenSettings, variables: Mapping[str, str]) -> Application | None:
-    """The application of the chosen cluster, by its name or its transport. It has a `home` if its files here were
-    used."""
+    """The application of the chosen cluster, by its name or its transport; None if there is none.
+
+    If the servers come from a profile, which means from the application's files on this machine, the result also knows
+    where these files are.
+    """
     transport = chosen.text("transport") or "tcp"
     if chosen.name is None and transport in ("tcp", "tls"):
         return None

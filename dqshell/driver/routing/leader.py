@@ -10,6 +10,9 @@ connections, and asks often only where an election can be won: at the voters tha
 For example, A says that B leads. B is asked at once, names itself, and its connection is returned. If B is dead, the
 search keeps asking until a new leader answers, or the time is over. A "verdict" is the last answer or error of one
 node; no_leader.py makes the error from them.
+
+The `census` sorts the nodes that answer by their lists of members: into our `own`, and "strangers", whose list is that
+of another cluster. A stranger is never taken as the leader, and the leader that it names is ignored.
 """
 
 from __future__ import annotations
@@ -194,11 +197,11 @@ class Search:
         for address in [named, *listed]:
             if address and address not in self._candidates:
                 self._candidates[address] = _Candidate(address)
-        if not named:  # the head start has not paid, so all others are asked now
+        if not named:  # this node knows no leader, so the others need not wait for its head start
             for other in self._candidates.values():
                 if other.verdict is None:
                     other.due = 0.0
-        elif is_news:  # followers go on naming a dead leader for seconds
+        elif is_news:  # only a new name is asked at once, because followers name a dead leader for seconds
             leader = self._candidates[named]
             leader.due, leader.pause = 0.0, _FIRST_PAUSE_SECONDS
 
@@ -232,7 +235,10 @@ class Search:
         return len(verdicts) == len(self._candidates) and not answering
 
     def _ask(self, address: str, connection: Connection | None) -> None:
-        """Ask one node. Runs in its own thread, so a node that hangs delays nothing else."""
+        """Ask one node. Runs in its own thread, so a node that hangs delays nothing else.
+
+        `foresee` sends requests in advance, so that their answers cost one round trip together.
+        """
         begun = clock.monotonic()
         server = None
         error: Error | None = None

@@ -47,7 +47,11 @@ def check_servers(
 def _is_of_another_cluster(
     answer: Answer, leader: str, members: Sequence[ServerInfo], answers: Mapping[str, Answer]
 ) -> bool:
-    """A different list alone proves nothing: a removed node keeps its old list, but cannot elect a leader with it."""
+    """A different list alone proves nothing: a removed node keeps its old list, but cannot elect a leader with it.
+
+    If the server names another leader, it counts if it still lists itself, or if its list is not of our cluster. If it
+    names none, it counts if a majority of its voters is among the `answers`, and has the same list.
+    """
     if not answer.members:
         return False
     if keys(answer.members).isdisjoint(keys(members)):

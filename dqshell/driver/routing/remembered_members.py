@@ -24,7 +24,7 @@ from .network import Network
 
 _log = Logger(__name__)
 
-_SILENCE_SECONDS = 1.0  # then other members than the named ones are asked. A machine that is off gives no answer
+_SILENCE_SECONDS = 1.0  # how long to wait for the named servers. A machine that is off gives no answer
 
 
 def remember(
@@ -33,6 +33,8 @@ def remember(
     """Store the members that the leader lists: under the named `servers` if one is a member, else under the leader.
 
     A removed node still leads to its former cluster while it runs, but its address may soon have another one.
+
+    A named server also counts as a member if the `census` of the search has seen it follow this leader.
     """
     if network.remembered is None:
         return
@@ -50,7 +52,10 @@ def remembered_cluster(network: Network, cluster: KnownCluster) -> KnownCluster 
 
 
 def still_belong(servers: Sequence[str], before: Sequence[ServerInfo], now: Sequence[ServerInfo]) -> bool:
-    """Whether the servers are still members. A tunnel or a second address may be that of any, so then all must be."""
+    """Whether the named servers, which were among the members `before`, are still among the members `now`.
+
+    If no member had their address, as with a tunnel, they may stand for any member. Then all must still be there.
+    """
     return keys(_members_at(servers, before) or before) <= keys(now)
 
 
@@ -71,6 +76,8 @@ def search_with_others(
 
     `tell` gets a notice if those were needed. Returns None if none are remembered, or there is no leader so far.
     Raises NoLeader if nobody answers.
+
+    The `verdicts` of a search have the last answer or error of each node, and none for a node that is still silent.
     """
     remembered = remembered_cluster(network, cluster)
     if remembered is None:

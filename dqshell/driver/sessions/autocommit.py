@@ -47,11 +47,11 @@ def in_own_transaction(
         if statement.changes_rows and not (statement.yields_rows or commits_apart):
             return send(f"{_BEGIN}; ", then_commit=True)
         if statement.yields_rows:
-            with Unsent(connection):
+            with Unsent(connection):  # if the connection fails here, the statement counts as not sent
                 connection.exec(_BEGIN)
             result = send()  # reads all rows
         else:
-            result = send(f"{_BEGIN}; ")  # SQLite would also store anything behind it as a part of an index's SQL
+            result = send(f"{_BEGIN}; ")  # no COMMIT here: SQLite would store it in the SQL of a new index
         commit()
         return result
     except DatabaseError as error:

@@ -33,7 +33,7 @@ _MAX_KEPT_STATEMENTS = 2000
 
 
 class QuickRuns:
-    """The statements that have just finished quickly, and the last batch if it has.
+    """The statements that have just finished quickly, and the last batch of a bulk insert if that was quick.
 
     All runs are forgotten after a write whose effect is unknown, because it may have made them slow. A quick write
     counts as known if its SQL has run before, as in a loop. Only its own rows are counted, not those of its triggers.
@@ -41,7 +41,7 @@ class QuickRuns:
 
     def __init__(self) -> None:
         self._runs: dict[int, tuple[float, int]] = {}  # when each has ended, and `_rows_changed` before it
-        self._writes: dict[int, None] = {}  # the SQL of recent ones
+        self._writes: dict[int, None] = {}  # the hashes of the SQL of recent writes, as an ordered set
         self._rows_changed = 0
         self._batch: BulkWork | None = None
 
@@ -111,7 +111,7 @@ class Changes:
         self._inserts: dict[str, int] = {}  # the place of each INSERT of plain values, whose runs are added up
 
     def add(self, statement: Statement, parts: Sequence[tuple[str, int]]) -> None:
-        """`parts`: what was sent for the statement."""
+        """Record a write. `parts` has the SQL that was sent for the statement, and how often each text has run."""
         if not self.is_complete and statement.changes_rows:
             return
         for sql, times in parts:

@@ -72,8 +72,11 @@ class State:
         reads        the chance to confirm that they were current
 
     `declared` knows which values the server converts, and `commits` watches large commits. `unsafe`: do not check
-    whether a statement crashes the server. `look_back` is called with each new connection. `retry_rule` and `load`
-    decide whether work may go on after its node has failed.
+    whether a statement crashes the server. `look_back` is called with each new connection, to settle in-doubt
+    transactions. `retry_rule` and `load` decide whether work may go on after its node has failed.
+
+    `link.is_bare` means that no database is open on the connection yet, because opening would create it. `link.delay`
+    is about the time of a round trip.
     """
 
     def __init__(self, link: Link, *, unsafe: bool, readonly: bool) -> None:
@@ -107,7 +110,7 @@ class State:
         if not connection.is_valid():
             self.lose(NotSent("the connection was closed", node=connection.address), was_idle=True)
         elif clock.monotonic() - connection.last_used >= _CHECK_AFTER_IDLE_SECONDS:
-            connection.is_checking = True
+            connection.is_checking = True  # the running query is our own, and not the user's
             try:
                 self._check_after_pause(connection)
             except DatabaseError as error:
@@ -125,7 +128,7 @@ class State:
         if may_read:
             self.declared.look(connection)
         else:
-            connection.reset_session()
+            connection.reset_session()  # despite its name, this only checks that the node still leads
 
     def follow_members(self, begun: float) -> None:
         """After a statement that has `begun` at this time, ask for the members if that is due. They are needed when
@@ -141,7 +144,7 @@ class State:
                 self.drop_if_closed(error)
             except Cancelled:  # the statement has succeeded, so the interrupt is for whatever comes next
                 self.drop_if_closed(NotSent("interrupted", node=connection.address))
-                note()
+                note()  # makes the interrupt pending again
 
     def ready(self, then: str = "", is_for_reading: bool = False) -> Connection:
         """Return the connection, and make a new one if necessary. For the arguments, see Link.get. Raises NoLeader,
@@ -164,6 +167,10 @@ class State:
 
         The voters are asked only while a connection is made, when this costs no time, and where a later check cannot be
         certain (see stale_reads.ReadCheck).
+
+        `vote.doubt` waits for the voters, and returns "" if a majority has named the leader. KEEPS_TRANSACTIONS is a
+        flaw of dqlite 1.18.2: a transaction that was left open on a former leader hides later commits. There, a vote
+        alone never confirms a read.
         """
         link = self.link
         vote, link.vote = link.vote, None
@@ -220,7 +227,10 @@ class State:
         self.link.network.lost_locks.forget(connection.address, self.link.database)
 
     def drop(self, reason: str, quietly: bool = False) -> None:
-        """Close the connection. `quietly`: we chose to, so it needs no notice."""
+        """Close the connection. `quietly`: we chose to, so it needs no notice.
+
+        A connection `is_orphaned` if its node may not learn that it was closed.
+        """
         connection = self.link.connection
         self.has_written = False
         self.link.drop(reason, quietly)

@@ -123,6 +123,9 @@ class Tcp:
 
         Returns whether data has moved since the last call, as it does on a slow link. Raises TimeoutError, as the
         kernel would much later, if the peer's machine has acknowledged nothing for `patience` seconds.
+
+        One lost packet proves nothing. So the silence counts only once a packet was retransmitted twice, or three
+        probes in a row had no answer. Four round trips are added to `patience`, for a distant peer.
         """
         before, now, time = self._seen, self.counters(), clock.monotonic()
         self._seen = now

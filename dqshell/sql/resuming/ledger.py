@@ -134,7 +134,10 @@ class Ledger:
         self.place, self.number = place, place.number
 
     def end(self, place: InputPlace | None) -> None:
-        """The item at this place has ended. One that runs a script ends after all the items in that."""
+        """The item at this place has ended. One that runs a script ends after all the items of that script.
+
+        The output of .once or .excel ends with the next item after the one that has opened it.
+        """
         if self.output is not None and self.output.is_for_one_item and self.output.place is not place:
             self.send_to(None)
 
@@ -157,6 +160,10 @@ class Ledger:
             self.obstacle, self.obstacle_at = reason, since
 
     def _make(self, key: Key, what: str, is_guarded: bool = False) -> None:
+        """Record that the current item leaves a ProcessState.
+
+        `is_guarded`: a statement that lacks this state fails by itself, instead of silently doing something else.
+        """
         self.needs.states[key] = ProcessState(self.number, what, is_guarded)
 
     # Statements.
@@ -225,7 +232,7 @@ class Ledger:
     def _note_pragma(self, statement: Statement, name: str, set_again: Callable[[], object] | None) -> None:
         if name in ("auto_vacuum", "page_size") and statement.writes:
             self._make(_PENDING_PRAGMA, f"the PRAGMA at {self.where()}, which only a VACUUM applies")
-        is_ignored = name == "foreign_keys" and self.began
+        is_ignored = name == "foreign_keys" and self.began  # SQLite ignores it inside a transaction
         if set_again is None or is_ignored or not statement.is_local:
             return
         if name == "defer_foreign_keys":
@@ -297,6 +304,11 @@ class Ledger:
         self.computed.use_all(self.number)
 
     def _end_freshness(self) -> None:
+        """The computed parameters can no longer be computed again, so the items that set them are not repeated.
+
+        A parameter that was computed from the data is "fresh" until a statement uses it, or anything is changed. After
+        that, computing it again might give another value (see computed.py).
+        """
         if self._computed is not None:
             for number in self._computed.end_freshness(self.number):
                 self.repeats.pop(number, None)
@@ -311,7 +323,7 @@ class Ledger:
             self.writes(output.path)
 
     def shows(self) -> None:
-        """The item may write results."""
+        """Note that the item may write results. If the output cannot be continued, it becomes a ProcessState."""
         output = self.output
         if output is None or output.place is self.place:
             return

@@ -37,7 +37,7 @@ class ArchiveProblems:
     texts: list[str] = field(default_factory=list)
     has_damaged_file: bool = False  # whether one of its own files cannot be unpacked
     unchecked: list[str] = field(default_factory=list)  # what this machine could not check, which is no problem
-    # What the last moment that was rebuilt tells about the application, to judge the member's files by.
+    # The application and its members' addresses in the newest rebuilt state. The saved files are judged by these.
     application: Application = PLAIN
     addresses: Sequence[str] = ()
 
@@ -92,7 +92,7 @@ def _check_run(
                 subject = f"{note.file} was not checked completely: " if note.file else ""
                 problems.unchecked.append(subject + note.what)
         for finding in directory.damage:
-            if finding.kind != "behind":
+            if finding.kind != "behind":  # that kind means that the metadata file has an older term than the log
                 verdict = " is damaged" if finding.kind in ("corrupt", "cut-off", "format") else ""
                 problems.texts.append(f"{_name_in_archive(files, finding.file)}{verdict}: {finding.what}")
             if finding.kind == "unreadable":
@@ -111,7 +111,7 @@ def _check_files(files: PackedFolder, run: Sequence[ClosedSegment], base: int) -
         except OSError as error:
             if error.errno:  # an error of the system; those for damage have no number
                 raise
-            if segment.last <= base:  # the others are reported with their moments
+            if segment.last <= base:  # damage in later segments is reported when they are replayed
                 yield f"{segment.file}{SUFFIX}: {str(error).rpartition(f'{SUFFIX}: ')[2]}"
             continue
         if not _marks_fit(ends, segment):

@@ -43,7 +43,7 @@ class ArchiveSummary:
 
     @property
     def gaps(self) -> list[tuple[int, int]]:
-        """The first and the last entry of each gap. What comes before a part without a snapshot is one."""
+        """The first and the last entry of each gap. If the first part has no base, all before it is a gap, too."""
         gaps = [(earlier.last + 1, later.first - 1) for earlier, later in pairwise(self.parts)]
         if self.parts[0].base is None:
             gaps.insert(0, (1, self.parts[0].first - 1))
@@ -70,7 +70,7 @@ def summarize_archive(files: PackedFolder) -> ArchiveSummary:
 
 
 def part_of(files: PackedFolder, run: Sequence[ClosedSegment]) -> EntryRange:
-    """Describe a run of segments. Raises OSError."""
+    """Describe a `run`: the segments of one part. Raises OSError."""
     first, last = run[0].first, run[-1].last
     bases = files.bases(run)
     ends = sorted({*run[:_SEGMENTS_AT_EACH_END], *run[-_SEGMENTS_AT_EACH_END:]})

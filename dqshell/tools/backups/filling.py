@@ -89,6 +89,11 @@ class TableFiller:
         return size
 
     def _insert(self, table: str, columns: Sequence[str], prefix: str, rows: Iterable[Row]) -> None:
+        """Insert rows into the table whose name is `prefix` and `table`.
+
+        `around` is the SQL before and after the rows. `careless` saves the savepoints that Bulk needs to leave out a
+        bad row, because here such a row ends the whole transaction.
+        """
         around = self._contents.insert(table, columns, self._encoding, prefix)
         if len(columns) > MAX_PARAMS:
             self._copy_wide(Statement(f"{around[0]}({','.join('?' * len(columns))}){around[1]}"), iter(rows))

@@ -32,7 +32,7 @@ from .unfinished import staged_among
 
 _log = Logger(__name__)
 
-# Foreign keys come first: if they are still off after BEGIN, the connection has both settings.
+# The order matters: `atomic` checks only the first. If a connection has that one, it has got the second, too.
 _SETTINGS = ("PRAGMA foreign_keys=OFF", "PRAGMA ignore_check_constraints=ON")
 # Some builds of SQLite overwrite each freed page, which would make a commit as large as the old data.
 _KEEP_FREED_PAGES = "PRAGMA secure_delete=FAST"
@@ -55,7 +55,7 @@ class RestoringSession:
         self.schema = SchemaReader(self.query)
         self.retry_rule, self.load = session.retry_rule, session.load
         self._session = session
-        session.declared.unguarded = True
+        session.declared.unguarded = True  # do not check values against the declared types of their columns
 
     @property
     def exactly_once(self) -> bool:
@@ -71,7 +71,7 @@ class RestoringSession:
     def set(self, pragma: str) -> None:
         """Run a PRAGMA that only one transaction needs. The session does not report its loss after a reconnect."""
         setting = Statement(pragma)
-        setting.is_local = False
+        setting.is_local = False  # or the session would keep it for later connections
         self._session.run(setting)
 
     def hurry(self, seconds: float) -> None:

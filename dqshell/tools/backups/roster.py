@@ -65,13 +65,13 @@ class Roster:
 
     @property
     def release(self) -> tuple[int, ...]:
-        """Numbers that grow with the release of the newest member: those of the schema, and last that of the API."""
+        """The version of the newest member, as numbers that grow with each release: of the schema, then of the API."""
         newest = max(tuple(member.version.values()) for member in self.members)
         return (max(self.schema, newest[0]), *newest[1:]) if newest else ()
 
     @property
     def oldest_release(self) -> tuple[int, ...]:
-        """The same for the oldest member. The data is upgraded only when the last one is."""
+        """The version of the oldest member. The application upgrades its data only when all members are upgraded."""
         return min((tuple(one.version.values()) for one in self.members if not one.is_pending), default=())
 
     def pem(self, fingerprint: Value) -> str:
@@ -138,7 +138,11 @@ def _read_trusted(query: Query, tables: Tables, trust: TrustTable) -> dict[Value
 
 
 def pair_up(saved: Roster, live: Roster, application: Application) -> list[Pair]:
-    """The members that are in both. What belonged to the first of a pair will belong to the second."""
+    """The members that are in both. What belonged to the first of a pair will belong to the second.
+
+    A member's `row` is its id in the application's table. `unclustered` is the address that the application gives to a
+    server outside any cluster; such a member of the backup matches any address.
+    """
     is_same_cluster = not saved.certificates.keys().isdisjoint(live.certificates)
     unclustered = application.identities.unclustered if application.identities else None
     rules: list[Callable[[ListedMember, ListedMember], bool]] = [

@@ -132,6 +132,9 @@ def differing_offsets(old: bytes | None, new: bytes, number: int) -> OffsetPair 
 
     A page may hold hundreds of cells, of which a transaction changes one. The others usually keep their place and their
     bytes, and to see that takes much less time than to decode them. Returns None if all cells must be decoded.
+
+    `gone` and `come` are the offsets between the common head and tail of the two lists. A cell that keeps its offset
+    may still have been overwritten. Those are added before (`first`) and after (`last`).
     """
     if old is None or number == 1 or len(old) != len(new) or old[0] != new[0] or old[0] not in _TYPES:
         return None

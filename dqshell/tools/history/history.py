@@ -80,10 +80,13 @@ def history(
 
     With `table`, only its changes are yielded, and those that may be its. With `key`, its other rows may be left out.
     With `text`, rows that do not contain it may be left out.
+
+    In a node's directory, estimated times are put in order, for which some steps are held back. A "sieve" passes over
+    the transactions whose raw bytes cannot contain `text` (see sieve.py).
     """
     holds_steps = not isinstance(log.files, PackedFolder)
     sift = None
-    # For a table, an entry without changes is no step. The sieve would make more of them, and so alter the times.
+    # With a table, entries without changes do not reach the clock. The sieve would add such entries, and alter times.
     if text is not None and table is None:
         sift = Sieve(text, most_rows=_LARGE_STEP_CHANGES if holds_steps else inf).sift  # see _with_ordered_times
     reader = _HistoryReader(log, last, database, table, key, sift, progress)
@@ -208,11 +211,16 @@ class _HistoryReader:
         if self._table is not None:
             changes = _changes_in(fold(self._table), changes)
         if self._sift:
-            changes = [change for change in changes if change.change != TIMES]
+            changes = [change for change in changes if change.change != TIMES]  # only for the clock
         return HistoryEntry(event, time, database, changes, self._clock.is_exact, tables)
 
     def _change_finder(self, moment: Moment, index: int, database: str) -> RowChanges | TableTracker:
-        """Return the object that finds the changes of this entry: the fastest that the known pages allow."""
+        """Return the object that finds the changes of this entry: the fastest that the known pages allow.
+
+        RowChanges decodes all tables. Before the first snapshot (`moment.known_from`), some pages are unknown, and it
+        must be told their `parents`: `rows_at` searches the log for them, unless the database was unreadable before.
+        Once all pages are known, a TableTracker can follow the wanted table alone.
+        """
         rows = self._rows.get(database)
         if isinstance(rows, TableTracker):
             return rows
@@ -255,7 +263,7 @@ def _timed_from(log: Log) -> int:
     run = next((run for run in log.files.runs() if run[-1].last >= log.last), None)
     first = run[0].first if run else log.first
     end = first + _MAX_NODE_LOG_ENTRIES  # of the entries that the first copy may have brought
-    spans = zip(log.ends[1:], log.times, log.times[1:], strict=False)
+    spans = zip(log.ends[1:], log.times, log.times[1:], strict=False)  # between each two known times
     vague_ends = [index for index, begin, time in spans if index < end and time - begin > _VAGUE_INTERVAL_SECONDS]
     return max(vague_ends) + 1 if vague_ends else 0
 

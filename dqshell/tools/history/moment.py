@@ -47,7 +47,8 @@ class DamagedSegment(Error):
 class DatabasePages(PageFile):
     """The pages of one database, in `file` or a temporary one. Numbers begin at 1.
 
-    Some may be unknown, if the log begins after they were written.
+    Some may be unknown, if the log begins after they were written. The others are in one of three places: in the file
+    (`_known`), in memory (`_kept`), or still in the log, from which they are fetched on first use (`_deferred`).
     """
 
     def __init__(self, file: BinaryIO | None = None) -> None:
@@ -113,7 +114,7 @@ class DatabasePages(PageFile):
             self._kept.pop(number, None)
 
     def write_run(self, number: int, pages: bytes) -> None:
-        """Write consecutive pages after the first one of the database."""
+        """Write consecutive pages, from `number` on. That must not be page 1, which `write` needs for the page size."""
         self._learn(number, len(pages) // self.page_size)
         self.flush()
         self.put(pages, (number - 1) * self.page_size)
@@ -195,7 +196,11 @@ class Moment(Collector):
         return pages
 
     def _load_snapshot(self) -> int:
-        """Read the best snapshot that is not damaged. Returns the last entry that need not be replayed, or 0."""
+        """Read the best snapshot that is not damaged. Returns the last entry that need not be replayed, or 0.
+
+        If that snapshot is later than `index`, only those of its pages are taken that no entry in between has written.
+        The moment is then incomplete, and the log is replayed from its beginning.
+        """
         for snapshot in self._usable_snapshots():
             self.is_complete = snapshot.index <= self.index
             self._written_later = {
@@ -290,7 +295,7 @@ def earlier_parents(moment: Moment, database: str) -> dict[int, int]:
     for event in moment.log.events:
         if event.frames is None or event.frames.database != database or event.index <= moment.index:
             continue
-        if event.index > moment.known_from:
+        if event.index > moment.known_from:  # from the snapshot on, all pages are known
             break
         written = {number: position for position, number in enumerate(event.frames.numbers)}
         for number, position in written.items():

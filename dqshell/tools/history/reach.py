@@ -54,7 +54,7 @@ def reach_of(files: Folder) -> LogReach | None:
         written = [segment.file for segment in log.used] + open_segments(names)
         if not written:
             written = [snapshot.file for snapshot in bases]
-        if not written or log.cut_off:
+        if not written or log.cut_off:  # `cut_off`: segments follow a gap that no snapshot covers
             return None
         begun = _first_time(files, written[0])
         certain, since = 1, begun
@@ -69,7 +69,7 @@ def reach_of(files: Folder) -> LogReach | None:
 
 
 def _first_time(files: Folder, name: str) -> float:
-    """The earliest time that a file tells. That of an archive has one for each run that added to it."""
+    """The earliest time that a file tells. An archived segment has one for each run of `archive` that added to it."""
     if isinstance(files, PackedFolder) and (marks := files.marks(name)):
         return marks[0].time
     return files.modified(name)

@@ -55,7 +55,7 @@ class TableDecoder:
         self.page_size = page_size
         file, self._connection = scratch_database("mode=rw")
         self._pages = PageFile(file)
-        self._counter = 1 << 31
+        self._counter = 1 << 31  # the change counter that `decode` writes into the file's header
         self._last_page = 0  # of the file, with the overflow pages of the present cells
         self._missing_functions: list[str] = []
         try:
@@ -68,7 +68,7 @@ class TableDecoder:
             table = schema.table(name)
             if table is None:
                 raise UnreadableRows(f"{name}: its definition is that of another table")
-            self._root = min(entry.root for entry in schema.objects() if entry.root)
+            self._root = min(entry.root for entry in schema.objects() if entry.root)  # that of the table
             self._own_pages = int(self._run("PRAGMA page_count")[0][0])  # type: ignore[arg-type]
         except BaseException:
             self.close()
@@ -191,12 +191,16 @@ class Schema:
         self.tables = frozenset(entry.name for entry in self.all.values() if entry.kind == "table")
 
     def swapped(self, new: Schema, written: Container[int]) -> dict[str, SchemaObject]:
-        """The tables of `new` that a restore had staged, by name. Roots do not tell, because auto_vacuum moves them."""
+        """Return the tables of `new` that were staged in this schema, and have been swapped in, by name.
+
+        They are matched by name, because auto_vacuum moves root pages. `written` has the numbers of the pages that the
+        transaction from this schema to `new` has written.
+        """
         names = set(map(own_name, self.staged - new.staged))
         return {
             table.name: table
             for root, table in new.with_rows.items()
-            # After a clean-up, the staged table is gone, too, but the old one is still in its place.
+            # A staged table also disappears if it is only dropped. Then the old table is still in its place.
             if table.name in names and (root in written or table != self.with_rows.get(root))
         }
 

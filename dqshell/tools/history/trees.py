@@ -79,7 +79,7 @@ class Trees:
         trees, each with its former root.
         """
         were_inner = self._earlier_children(written, before)
-        inner = {
+        inner = {  # the children of each written page that is an inner page now
             number: _children_after(before(number), page, number, were_inner.get(number))
             for number, page in written.items()
             if is_inner(page, number)

@@ -70,11 +70,11 @@ def read_consistently(
     attempts = Attempts(session.retry_rule)
     while True:
         session.connect()
-        hard_limit = Deadline(session.limits.statement or inf)  # it ends a transaction, too
+        hard_limit = Deadline(session.limits.statement or inf)  # --statement-timeout is no reason to begin again
         try:
             return _read(session, console, plan, work, pass_on)
         except (NotApplied, NodeUnreachable) as error:
-            is_harmless = may_ask_another(error) or died_in_routine(error)
+            is_harmless = may_ask_another(error) or died_in_routine(error)  # the user's queries are not suspected
             if not (may_begin_again and is_harmless) or hard_limit.has_passed:
                 raise
             attempts.failed(error)
@@ -84,6 +84,7 @@ def read_consistently(
 def _read(
     session: Session, console: Console, plan: Plan, work: Callable[[Queryable, Write], object], write: Write
 ) -> None:
+    """Read once, in the first way of the table at the top that fits."""
     if session.kind.may(DIES_OF_READERS) and not session.transaction.in_progress:
         with closing(_HeldOutput()) as held:
             with session.atomic(write=False):

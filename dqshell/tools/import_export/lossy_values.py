@@ -50,6 +50,12 @@ def lossy_values(kind: str, is_required: bool, settings: Settings) -> Conditions
 
 
 def _numbers(kind: str, mode: str) -> str:
+    """The condition for the numbers that would not come back; _ALL or _NONE if that does not depend on the value.
+
+    A type `needs_fitting` if it is BOOLEAN, DATE, DATETIME or TIMESTAMP, for which an import converts values, or
+    rejects them. It `converts_nothing` if the column can hold 1, 1.0 and '1' as three values. STRICT_ANY is the type
+    ANY of a STRICT table. In each condition, {0} stands for the column.
+    """
     if needs_fitting(kind):
         return _IS_REAL
     if mode in _JSON or not converts_nothing(kind):
@@ -60,6 +66,7 @@ def _numbers(kind: str, mode: str) -> str:
 
 
 def _texts(kind: str, is_required: bool, mode: str) -> Sequence[str]:
+    """The conditions for the texts that would not come back, of which any one is enough."""
     if kind == "BOOLEAN":
         return [_ALL]
     if needs_fitting(kind):

@@ -164,6 +164,10 @@ class _Reader:
             contents.finished[name[len(_PODS) :].partition("/")[0]] += 1
 
     def _has_ended(self, pod: bytes) -> bool:
+        """Whether the undamaged protobuf value of a pod has the phase Succeeded or Failed.
+
+        The phase is looked for where the last pod of the same length had it, and only then by reading the fields.
+        """
         offset = self._phase_offsets.get(len(pod), 0)
         if not pod.startswith(_STORED_PHASES, offset):
             offset = self._phase_offsets[len(pod)] = _phase_offset(pod)
@@ -186,8 +190,8 @@ class _Reader:
 
 def _phase_offset(pod: bytes) -> int:
     """Where the status begins in the sound protobuf value of a pod. Its first field is the phase."""
-    offset = len(PROTOBUF) + 2 + pod[len(PROTOBUF) + 1]  # after the type
-    _, offset = varint(pod, offset + 1)  # in the object
+    offset = len(PROTOBUF) + 2 + pod[len(PROTOBUF) + 1]  # skips the envelope's field with apiVersion and kind
+    _, offset = varint(pod, offset + 1)  # skips the tag and the length of the field that holds the pod
     while offset < len(pod):
         tag = pod[offset]
         size, offset = varint(pod, offset + 1)
@@ -204,7 +208,11 @@ def _key(name: str) -> ObjectKey:
 
 
 def _clear_text(kine: Kine, resource: Resource) -> ClearText:
-    """Count the keys of a resource that have clear text in any row. The node tests the values, and sends none."""
+    """Count the keys of a resource that have clear text in any row. The node tests the values, and sends none.
+
+    Each query reads the next rows after the key `name` and the row `id`. For each row, it tells whether `value` and
+    `old_value` are clear text: not empty, and without the prefix ENCRYPTED.
+    """
     places: dict[str, str] = {}  # for each key with clear text, the field of ClearText
     name, id = resource.prefix, 0
     while page := kine.query(_CLEAR_ROWS, name, resource.prefix + END, id, ENCRYPTED, _ROWS_PER_QUERY):

@@ -26,7 +26,7 @@ MAX_VALUE_BYTES = 8_000_000  # the API server accepts no request of more than 3 
 PROTOBUF = b"k8s\0"
 ENCRYPTED = b"k8s:enc:"
 
-# A field of the envelope that the API server does not know, and skips.
+# Marks a value that `stand_in` has made. The API server does not know this field of the envelope, and skips it.
 _STAND_IN_ENDING = encode_field(1000, b"damaged")
 _MAX_CACHED_BYTES = 4_000_000  # bytes of values whose parts a ValueDecoder remembers
 
@@ -76,7 +76,7 @@ def decode(value: bytes, seen: dict[tuple[str, bytes], Any] | None = None) -> De
         raise Undecodable("it was damaged")
     version, kind, body = _envelope(value)
     type = type_name(version, kind)
-    if type in SPECIAL:
+    if type in SPECIAL:  # such as Time or Quantity, which are only parts of objects
         raise Undecodable("it has no metadata")
     decoder = Decoder(seen)
     obj = {"apiVersion": version, "kind": kind, **decoder.message(type, body)}

@@ -44,7 +44,11 @@ class NewMachine:
     def plan(
         cls, application: Application, saved: SavedMember | None, address: str, variables: Mapping[str, str]
     ) -> NewMachine:
-        """`address`: the one that the recovered member had."""
+        """Decide whether the saved files fit the recovered member, which had this `address`.
+
+        They fit if they are of the same application, and have this address or none. For PLAIN, which stands for any
+        program that dqshell does not know, the files of another member fit, too.
+        """
         if saved is None or saved.application.files != application.files:
             return cls(application, None, "")
         if saved.address in ("", address):
@@ -75,11 +79,15 @@ class NewMachine:
             yield f"not tested: whether {title} comes back from an archive"
 
     def corrected(self, recovered: RecoveryFacts) -> bytes | None:
-        """The content of MEMBER in the recovered directory; None if it needs none. Raises Error."""
+        """The content of MEMBER in the recovered directory; None if it needs none. Raises Error.
+
+        The application corrects its files in a temporary folder, and keeps the old versions there with _OLD_SUFFIX.
+        These are left out. Nothing is corrected if the member was not clustered, or lacked needed files (`absent`).
+        """
         files = self.files
         if not (self.saved and files):
             return None
-        if not self.saved.address or self.saved.absent:  # there is no list of members to correct
+        if not self.saved.address or self.saved.absent:
             return replace(self.saved, files=files).encode()
         with explained("correct", MEMBER), scratch_folder() as root:
             for name, file in files.items():

@@ -54,7 +54,7 @@ class SavedMember:
     root: str  # the directory that the paths of the files are relative to
     owner: str  # of the data directory
     files: Mapping[str, SavedFile]  # by path; at least one
-    withheld: Sequence[str]  # the paths of the files that it has, too: secret ones, and those that could not be saved
+    withheld: Sequence[str]  # the paths of the member's other files: secrets, and those that could not be saved
 
     @property
     def application(self) -> Application:
@@ -89,7 +89,7 @@ class SavedMember:
             is_in_use = partner_of(path) in paths or self.is_vital(path)
             if has_known_form(path) and (is_in_use or path.endswith(".key")):
                 flaw = flaw_of(path, content)
-                if flaw and (is_in_use or flaw.grade < Grade.UNKNOWN):
+                if flaw and (is_in_use or flaw.grade < Grade.UNKNOWN):  # the lower grades: empty, or damaged
                     found[path] = flaw
         return dict(sorted(found.items()))
 

@@ -34,6 +34,8 @@ def skip_unknown(connection: sqlite3.Connection) -> list[SchemaObject]:
 
     If there are any, nothing may be written: their indexes and triggers would not follow. Raises sqlite3.Error, also
     for a definition that no version of SQLite has written.
+
+    It also counts as damage if an index or a trigger belongs to a table that the schema lacks (`has_orphans`).
     """
     if _can_load(connection):
         if connection.execute(_BLOBS_IN_SCHEMA).fetchall():
@@ -43,7 +45,7 @@ def skip_unknown(connection: sqlite3.Connection) -> list[SchemaObject]:
     try:
         load_schema(connection)
     except sqlite3.DatabaseError:
-        connection.execute("PRAGMA writable_schema=ON")  # its other effect is that such definitions are skipped
+        connection.execute("PRAGMA writable_schema=ON")  # this also makes SQLite skip unreadable definitions
         objects = objects_of(connection)
         unknown = unknown_among(connection, objects)
         has_orphans = not {fold(item.table) for item in objects} <= {fold(item.name) for item in objects}
@@ -69,7 +71,7 @@ def load_schema(connection: sqlite3.Connection) -> None:
 def objects_of(connection: sqlite3.Connection) -> list[SchemaObject]:
     """All tables, indexes, views and triggers. Raises sqlite3.Error."""
     objects = SchemaReader(lambda sql, params: connection.execute(sql, params).fetchall()).objects()
-    if any(list(map(type, item)) != [str, str, str, int, str, str] for item in objects):
+    if any(list(map(type, item)) != [str, str, str, int, str, str] for item in objects):  # damage can change types
         raise sqlite3.DatabaseError("malformed database schema")
     return objects
 
@@ -141,7 +143,7 @@ def _accept_other_arguments(connection: sqlite3.Connection) -> None:
         for name, _, _, _, count, _ in empty.execute("PRAGMA function_list"):
             counts.setdefault(name, set()).add(count)
     for name, known in counts.items():
-        if min(known) >= 0:  # otherwise, it takes any number
+        if min(known) >= 0:  # a count of -1 means that it takes any number already
             for count in set(range(_MAX_FUNCTION_ARGUMENTS + 1)) - known:
                 connection.create_function(name, count, missing_function, deterministic=True)
 

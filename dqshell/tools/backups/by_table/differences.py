@@ -28,7 +28,10 @@ _MAX_QUERIES_PER_TABLE = 50  # each steps over the rows of all earlier ones
 
 
 class Differences:
-    """`saved` queries the file, and `live` the database. Methods raise what those raise."""
+    """`saved` queries the file, and `live` the database. Methods raise what those raise.
+
+    `is_all_utf8`: both the file and the database store their texts in UTF-8.
+    """
 
     def __init__(self, saved: Query, live: Query, is_all_utf8: bool) -> None:
         self._saved = saved
@@ -42,7 +45,10 @@ class Differences:
         return set(map(tuple, self._saved(sql, []))).difference(map(tuple, self._live(sql, [])))
 
     def has_lost_rows(self, table: str, key: Sequence[str], values: Values) -> bool:
-        """Whether the file has a row with one of these values as its `key`, which the database lacks."""
+        """Whether the file has a row with one of these values as its `key`, which the database lacks.
+
+        A row of the database does not count if its id may have been given to another row (see `_reused_id`).
+        """
         if not values or not _columns(self._saved, table).issuperset(map(fold, key)):
             return False
         if not _columns(self._live, table).issuperset(map(fold, key)):
@@ -96,7 +102,7 @@ class Differences:
         return self._select(table, sorted(_columns(self._saved, table) & _columns(self._live, table)))
 
     def _select(self, table: str, columns: Sequence[str]) -> str:
-        # Each release of SQLite writes its own digits for a REAL.
+        # Values are compared as literals, except REALs, for which each release of SQLite writes other digits.
         values = [
             f"CASE typeof({name}) WHEN 'real' THEN {name} ELSE {literal(name, self._is_all_utf8)} END AS _"
             for name in map(quoted, columns)

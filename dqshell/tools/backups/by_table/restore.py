@@ -71,10 +71,10 @@ class TableRestore(restore.Restore):
 
         contents = FileValues(source, is_backup, progress)
         super().__init__(source, contents, session, [table.name for table in existing], force=False)
-        if self.no_swap:
+        if self.no_swap:  # the old rows would have to be dropped first, and this says why
             raise refusal(f"{named(*self.replaces)} cannot be replaced in one step: {self.no_swap}", WHOLE_INSTEAD)
         if not self.in_batches:
-            self.unfinished = []  # it needs no room, so it need not disturb another restore
+            self.unfinished = []  # the tables of other unfinished restores stay, because this one needs no room
         progress("checking the foreign keys")
         self._is_all_utf8 = contents.encoding == self._encoding == UTF8
         self._references = ReferenceCheck(source.query, self._live, self._names, self._is_all_utf8)
@@ -126,6 +126,8 @@ class TableRestore(restore.Restore):
         """The `wanted` tables, those of the `dangling` keys, and all that these need in turn, except the chosen ones.
 
         Raises Refused, with a whole sentence, if they cannot be restored.
+
+        A foreign key is `dangling` if some of its rows would refer to a missing row after the restore.
         """
         others: list[str] = []
         while wanted or dangling:
@@ -181,9 +183,11 @@ class TableRestore(restore.Restore):
         yield from self._application.warnings(self._names)
 
     def _smaller_way(self, size: int) -> Iterator[str]:
+        """There is none: --save-first, which a whole restore suggests, would drop the old rows first."""
         yield from ()
 
     def _left_out(self) -> Iterator[str]:
+        """Yield what this restore does not check, or does not bring back."""
         yield from self._unchecked
         present = {fold(item.name) for item in SchemaReader(self._live).objects("table", "view")}
         present.update(map(fold, self._names))

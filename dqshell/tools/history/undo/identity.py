@@ -55,7 +55,13 @@ class RowIdentity:
         self.end = later.last + 1
 
     def row_break(self, table: CurrentTable, row: UndoneRow, since: int, until: int) -> IdentityBreak | None:
-        """Return why the key may not have meant the same row throughout, or None. Updates do not count."""
+        """Return why the key may not have meant the same row throughout, or None. Updates do not count.
+
+        `later` has what the entries that are not undone did to the table. `steps` are their changes of this key, and
+        `returns` are the entries that may have put the deleted row back. `later.new` are the entries that gave the
+        table's name to another table, `later.renumbered` those that moved rowids, as VACUUM does, and `later.unknown`
+        those that may have changed more than the log tells.
+        """
         later = self._later.table(table.name)
         steps = later.of(row, since, until)
         returns = _seeming_returns(later, steps)
@@ -98,7 +104,7 @@ class RowIdentity:
 
         later, columns = self._later.table(table.name), ", ".join(reference.to)
         steps = later.of(parent, since, until)
-        if lasting := later.lasting(steps, moves):
+        if lasting := later.lasting(steps, moves):  # the changes that no later one has reversed
             return IdentityBreak(f"entry {lasting[-1][0]} changed its {columns}")
         if found:
             return found
@@ -121,7 +127,10 @@ class RowIdentity:
         return self._later.children(reference, key)
 
     def may_replace(self, table: CurrentTable, update: Change) -> bool:
-        """Whether what looks like an update may have been a DELETE, and an INSERT that reused the id."""
+        """Whether what looks like an update may have been a DELETE, and an INSERT that reused the id.
+
+        Timestamps that are set whenever the row changes (`moving`) are left out of the comparison.
+        """
         before = without(update.before, self._later.timestamps[table.name].moving)
         if table.has_autoincrement or not may_be_another(table, before, update.after):
             return False

@@ -25,16 +25,16 @@ from .escaped import EscapedRecords
 from .records import Readable
 from .text import DecodedText
 
-# What may be in a file. < is the beginning of a field, > its end, and ~ the separator.
+# Regular expressions for what may be in a file. < is the beginning of a field, > its end, and ~ the separator.
 _QUOTE = rb'<"'
 _DOUBLED = rb'<"(?:(?:[^"\t\n]*"")+[^"\t\n]*)?">'  # a quote inside quotes is doubled, or nothing is inside, ...
 _ESCAPED = rb'<"[^"]*\\"(?!["\r\n~]|\Z)'  # ... or escaped
 _NULL = rb"<\\N>"
 _PATH = rb'<"?[A-Za-z]:\\[^\\]'
-# What programs write, apart from letters such as \n, which may also be data.
+# The escapes that programs write, outside and inside quotes, except those of _LETTER.
 _ESCAPES = rb'\\[\\0\r\n,;|~]|<\\(?:"|\xef\xbb\xbf|[N.]>)'
 _ESCAPES_IN_QUOTES = rb'\\[\\0\r\n,;|~"]|<\\N>'
-_LETTER = rb"\\[bfnrtv]"
+_LETTER = rb"\\[bfnrtv]"  # escapes that may also be data, as in C:\temp
 
 
 def is_like_csv(head: bytes, form: FileForm) -> bool:
@@ -49,7 +49,7 @@ def is_like_csv(head: bytes, form: FileForm) -> bool:
     are_escapes = _are_escapes(head, b"\t", is_quoted=False)
     if are_escapes is not None:
         return not are_escapes
-    if form.is_guessed and _has(_PATH, head, b"\t"):
+    if form.is_guessed and _has(_PATH, head, b"\t"):  # the format comes only from the file's name
         raise _uncertain()
     return _has(_DOUBLED, head, b"\t")
 
@@ -89,7 +89,7 @@ class _Signs:
         self._are_uncertain = are_escapes is None and not has_path
 
     def check(self, has_nulls: bool) -> None:
-        """Raise InterfaceError if the file can be read in two ways. `has_nulls` is the attribute of FileForm."""
+        """Raise InterfaceError if the file can be read in two ways. `has_nulls`: an empty field is NULL."""
         if self._has_null and has_nulls and not self._are_escapes:
             raise InterfaceError(
                 r"\N seems to be NULL, but other backslashes are data",

@@ -81,14 +81,18 @@ class ColumnChoice:
         self._form_as_given = copy(plan.form)
 
     def with_header(self, records: Records, known: Columns | None, source: ImportSource) -> Chosen:
-        """Choose the columns that the first record names, or in JSON the first objects."""
+        """Choose the columns that the first record names, or in JSON the first objects.
+
+        Without -H (`plan.header`), a text file comes here only if its table is missing. The user is then told that the
+        first record was taken as the header.
+        """
         first = next(records, None)
         if first is None:
             return None, []
         if self._plan.form.is_json:
             if known is not None:
                 return known, [first]
-            if source.total > 0:
+            if source.total > 0:  # the size of a pipe is unknown, and counts as 0
                 others = iter(records)
             else:  # do not wait for more from a pipe
                 others = _at_hand(records)
@@ -108,7 +112,10 @@ class ColumnChoice:
         return columns, []
 
     def without_header(self, records: Records, known: Columns | None, source: ImportSource) -> Chosen:
-        """Choose the columns that the plan names, or all of the table, unless the first record has their names."""
+        """Choose the columns that the plan names, or all of the table, unless the first record has their names.
+
+        The first record stays a row if `export` has marked the file as HEADERLESS (see ../marks.py).
+        """
         if known is None or self._plan.columns or self._plan.form.is_json:
             return self._columns_named(known, self._plan.columns, source), []
         first = next(records, None)
@@ -131,6 +138,9 @@ class ColumnChoice:
         """Warn if at least half of the fields of the first row are names of columns.
 
         An import that updates rows is refused if even one field is such a name.
+
+        `meant` has, for each field, the columns that it may name. The suggested --columns has `other` for each field
+        that names none or several.
         """
         meant = _columns_like(fields, known)
         count = len(set(filter(None, meant)))
@@ -185,7 +195,7 @@ class ColumnChoice:
         if obstacles:
             self._explain_texts({names[place]: value for place, value in sorted(obstacles.items())})
         elif is_detected and not set(types) <= {"TEXT", ""}:
-            how = "use" if self._loader.resuming else "use the import subcommand with"
+            how = "use" if self._loader.resuming else "use the import subcommand with"  # .import has no `resuming`
             self._console.notice(f"the types are guessed; to keep digits as texts, {how} `--types text`")
         return list(zip(names, types, strict=True))
 
@@ -230,7 +240,11 @@ class ColumnChoice:
         return ColumnTypes(types, obstacles)
 
     def _detect_types(self, width: int, source: ImportSource, has_header: bool) -> ColumnTypes:
-        """Find the types of a new table's columns from all values, for which the file is read once in advance."""
+        """Find the types of a new table's columns from all values, for which the file is read once in advance.
+
+        `has_gaps`: an empty text among numbers counts as a missing number. That holds if the file's writer may not tell
+        the two apart, unless --null or a mark of `export` (EXACT) does.
+        """
         plan = self._plan
         if not plan.form.has_only_texts:
             return ColumnTypes([""] * width, {})  # without a type, numbers stay numbers

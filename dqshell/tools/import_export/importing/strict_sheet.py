@@ -26,7 +26,7 @@ _NAMESPACES = {
         b"http://schemas.openxmlformats.org/officeDocument/2006/relationships"
     ),
 }
-# Only inside a tag, because the text of a cell may have the same words.
+# Namespaces are replaced only inside a tag, because the text of a cell may have the same words.
 _TAG_WITH_NAMESPACE = re.compile(rb"<[^<>]*http://purl\.oclc\.org/ooxml/[^<>]*>")
 _LONG_TIME = re.compile(rb'( t="d"[^<>]*>(?:<f[^<>]*/>|<f[^<>]*>[^<]*</f>)?<v>)([\d-]+T)?(\d\d:\d\d:\d\d)(\.\d{4,})')
 _LONG_DURATION = re.compile(rb'( t="d"[^<>]*>(?:<f[^<>]*/>|<f[^<>]*>[^<]*</f>)?<v>PT(?:\d+H)?(?:\d+M)?)(\d+\.\d{4,})S')
@@ -79,7 +79,11 @@ def _rounded_duration(match: re.Match[bytes]) -> bytes:
 
 
 def _rounded(match: re.Match[bytes]) -> bytes:
-    """A time in whole milliseconds, as openpyxl gives those of other workbooks. It would cut 08:29:59.99999 off."""
+    """A time in whole milliseconds, as openpyxl gives those of other workbooks. It would cut 08:29:59.99999 off.
+
+    The groups of _LONG_TIME are the tags of a date cell up to its value, the day if there is one, the time of day, and
+    a fraction of four or more digits.
+    """
     tags, day, clock, fraction = (group.decode() for group in match.groups(b""))
     with suppress(ValueError, OverflowError):  # openpyxl judges what is no time
         moment = datetime.fromisoformat((day or "2000-01-01T") + clock)

@@ -38,7 +38,12 @@ class _Use(Enum):
 
 
 def policy_advice(kine: Kine, volumes: Iterable[RetainedVolume]) -> list[str]:
-    """Return sentences and commands. Raises Error."""
+    """Return the sentences and commands for these volumes. Raises Error.
+
+    `planned` is what the plan expected for the claim of a volume, and `fate` is what the table shows now. The claim
+    stays (KEEPS_CLAIM) or is lost (LOSES_CLAIM), or somebody else has deleted it, and it may still be wanted
+    (CLAIM_ENDS). An empty Draft serves to read the present state.
+    """
     now = Draft(kine)
     affected = AffectedClaims(now)
     groups: dict[tuple[str, _Use], list[str]] = defaultdict(list)
