@@ -304,6 +304,11 @@ class Console(Listener):
 
     # Messages.
 
+    @property
+    def is_quiet(self) -> bool:
+        """Whether -q hides the notices."""
+        return self._verbosity.quiet
+
     def notice(self, message: str) -> None:
         self.tell("notice", message, shown=not self._verbosity.quiet)
 

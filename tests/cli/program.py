@@ -104,6 +104,16 @@ def within(*arguments: str, stdin: bytes | str = b"", **variables: str) -> Finis
     return Finished(_bytes(stdout.getvalue()), _bytes(stderr.getvalue()), int(code))
 
 
+def on_terminal(*arguments: str, **variables: str) -> Finished:
+    """Run it inside this process, on a terminal of 80 columns and 24 lines. `stdout` has the whole screen."""
+    screen = StringIO()
+    environment = Environment(BytesIO(), screen, screen, {**SETTLED, "TERM": "xterm", "NO_COLOR": "1", **variables})
+    environment.stdout_is_terminal = environment.stderr_is_terminal = True
+    code = run(arguments, environment)
+    shown = "\n".join(line.rpartition("\r\x1b[K")[2] for line in screen.getvalue().split("\n"))  # without progress
+    return Finished(_bytes(shown), b"", int(code))
+
+
 def _bytes(text: bytes | str) -> bytes:
     return text.encode("utf-8", "surrogateescape") if isinstance(text, str) else text
 

@@ -20,7 +20,7 @@ from dqshell.errors import Error
 from dqshell.tools.recovery import running_directory as finding
 from dqshell.tools.recovery.running_directory import running_directory
 from tests import snapshots
-from tests.cli.program import within
+from tests.cli.program import on_terminal, within
 from tests.cluster.known import allowing_checks
 from tests.cluster.reboots import Machines, restart
 from tests.conftest import UNHURRIED_MS, running_sandbox
@@ -170,6 +170,23 @@ def test_a_rolling_restart_says_once_what_it_could_not_check(scene, monkeypatch,
     done = scene.run("rolling-restart", "--yes", "--exec", "true", "--stable", "0", *words)
     assert (done.code, done.stderr.count("caught up"), "needs --database" in done.stderr) == (0, 1, False), done
     assert done.stderr == Facts("not checked: whether", "health --prove")
+    assert "catching up" not in done.stderr
+
+
+@pytest.mark.parametrize("command", ["rolling-restart", "undrain"])
+def test_on_a_terminal_the_result_ends_with_the_check_that_is_left(scene, monkeypatch, command):
+    make_copies_unsafe(monkeypatch)
+    be_on_another_machine(monkeypatch)
+    monkeypatch.setattr(
+        "dqshell.cluster.maintenance.rolling.restart.Restart.run_command",
+        lambda self, *_: restart(scene.cluster, self._turn.address),
+    )
+    words = [scene.address, "shop"] if command == "undrain" else ["--exec", "true", "--stable", "0", scene.address]
+    done = on_terminal("-s", ",".join(scene.cluster.addresses), command, "--yes", *PATIENT, *words)
+    screen = " ".join(done.stdout.split())
+    assert (done.code, screen.count("caught up"), "not checked" in screen) == (0, 1, False), done
+    assert done.stdout.splitlines()[-1].strip() == command_in(done.stdout, "health --prove")
+    assert scene.follow(done.stdout.splitlines()[-1]).stdout == Facts("quorum check: 3 voters")
 
 
 def test_health_tells_a_frozen_follower_from_a_thawed_one(scene):

@@ -104,12 +104,18 @@ def not_checked(nodes: Sequence[Member], database: str) -> str:
     return f"not checked: {text}. {how_to_check(nodes, database)}"
 
 
-def how_to_check(nodes: Sequence[Member], database: str) -> str:
-    """The commands with which the user can check these nodes. `--prove` checks only voters, by making them lead."""
+def how_to_check(nodes: Sequence[Member], database: str, *, says_what: bool = False) -> str:
+    """The commands with which the user can check these nodes. `--prove` checks only voters, by making them lead.
+
+    `says_what`: no earlier sentence has said what is to be checked.
+    """
+    voters, stand_by = "all voters", "a stand-by"
+    if says_what:
+        voters, stand_by = "that all voters have caught up", "that a stand-by has caught up"
     steps = []
     if any(node.role == VOTER for node in nodes):
-        steps.append(f"To check all voters, run:\n  {shell_command('dqshell', 'health', '--prove')}")
+        steps.append(f"To check {voters}, run:\n  {shell_command('dqshell', 'health', '--prove')}")
     if any(node.role != VOTER for node in nodes):
         command = f"{health_elsewhere()} --write {shlex.quote(database or 'DATABASE')}"
-        steps.append(f"To check a stand-by, run this on its machine:\n  {command}")
+        steps.append(f"To check {stand_by}, run this on its machine:\n  {command}")
     return "\n".join(steps)

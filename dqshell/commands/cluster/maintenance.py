@@ -255,7 +255,7 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> CommandResu
     If NODE stayed a voter, only a test write can show that it has caught up. dqshell raises the schema version of
     DATABASE (by default the configured one). On NODE's machine, it waits until that write is in NODE's log. Elsewhere,
     it asks NODE for a copy of the database. If that may crash the node, or if no database is named or configured, the
-    test is skipped, with a notice.
+    test is skipped, and the command says how to check it.
     """
     if database is None and not call.readonly and call.has_database():
         database = call.database
@@ -279,12 +279,16 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> CommandResu
     if stopped is not None:
         give_up(stopped, undraining.is_early)
     if undraining.record is not None:
-        _report_what_is_unknown(admin, undraining.record, undraining, database, directory)
+        _report_lost_vote(admin, undraining.record, undraining)
     planned = None if node.is_managed else undraining.plan.after
     text, caught_up = _result_of(admin, undraining)
     if was_drained and caught_up is not False and admin.console.on_terminal:
         text += ", so it is back in service"
-    return admin.conclude(text, members, *unmarking, planned=planned, node=node.address, caught_up=caught_up)
+    result = admin.conclude(text, members, *unmarking, planned=planned, node=node.address, caught_up=caught_up)
+    if check is None and not caught_up and (notice := _about_untested(admin, undraining, database, directory)):
+        step = how_to_check([undraining.node.changed(role=undraining.role)], database or "", says_what=True)
+        return admin.with_next_step(result, notice, step)
+    return result
 
 
 def _approve_undrain(admin: InteractiveAdmin, undraining: Undrain, check: CatchUpCheck | None) -> None:
@@ -410,7 +414,7 @@ def _choose_check(
         advice = which_databases(names_at(admin.target.addresses), database)
         raise Error(f"the cluster has no database {database!r}, or nothing in it", advice=advice)
     check = choose_check(undraining.node.address, database, directory, admin.target, admin.console)
-    if check is None:
+    if check is None and admin.dry_run:  # a real run says it at its end
         admin.tell(not_checked([undraining.node.changed(role=undraining.role)], database))
     return check
 
@@ -429,17 +433,25 @@ def _report_changed_roles(admin: InteractiveAdmin, record: DrainRecord, plan: Pl
             )
 
 
-def _report_what_is_unknown(
-    admin: InteractiveAdmin, record: DrainRecord, undraining: Undrain, database: str | None, directory: str
-) -> None:
-    """Say so if it is unknown whether the node has caught up, or whether it was a voter before."""
+def _about_untested(admin: InteractiveAdmin, undraining: Undrain, database: str | None, directory: str) -> str:
+    """The notice about a node that had no test write; "" if it needs none."""
+    node, record = undraining.node.changed(role=undraining.role), undraining.record
+    if not undraining.may_lag:
+        return ""
+    if database is not None:
+        return not_checked([node], database)
+    if record is None or node.role != VOTER or record.roles.get(node.id) not in (None, (VOTER, VOTER)):
+        return ""
+    text = f"{node.address} stayed a voter. Cannot tell whether it has caught up"
+    if needs_only_database(node.address, directory, admin.target):
+        text += ", because no database is named for a test write"
+    return f"{text}. {how_to_check([node], '')}"
+
+
+def _report_lost_vote(admin: InteractiveAdmin, record: DrainRecord, undraining: Undrain) -> None:
+    """Say so if the node may have been a voter before a drain that the `record` does not cover."""
     node, role = undraining.node, undraining.role
     before = record.roles.get(node.id)  # None in a record of an earlier version, if the node kept its role
-    if role == VOTER and before in (None, (VOTER, VOTER)) and not undraining.has_caught_up and database is None:
-        text = f"{node.address} stayed a voter. Cannot tell whether it has caught up"
-        if needs_only_database(node.address, directory, admin.target):
-            text += ", because no database is named for a test write"
-        admin.console.notice(f"{text}. {how_to_check([node], '')}")
     # After a long time, another machine may have drained it, too.
     if role != VOTER and not node.is_managed and (before is None or time() - record.when > _OLD_RECORD_SECONDS):
         by_hand = _how_to_undrain_by_hand(node, undraining.plan.after)

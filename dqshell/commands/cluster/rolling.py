@@ -120,12 +120,15 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> CommandResult:
             rows = _node_rows(admin, rolling, members, _planned_members(rolling, members), text=[])
             return rows.real_run_would(admin.forecast)
         _run(call, admin, rolling, members)
-    if rolling.untested:
-        _report_untested(admin, rolling.untested)
     if call.has_format:
-        return _node_rows(admin, rolling, members, admin.members_afterwards())
-    text = _summary(rolling)
-    return admin.conclude(text.capitalize() if admin.console.on_terminal else text, members)
+        result = _node_rows(admin, rolling, members, admin.members_afterwards())
+    else:
+        text = _summary(rolling)
+        result = admin.conclude(text.capitalize() if admin.console.on_terminal else text, members)
+    if not rolling.untested:
+        return result
+    step = how_to_check(rolling.untested, admin.policy.database, says_what=True)
+    return admin.with_next_step(result, _about_untested(admin, rolling.untested), step)
 
 
 def _run(call: Call, admin: InteractiveAdmin, rolling: RollingRestart, before: Members) -> None:
@@ -300,21 +303,20 @@ def _show_the_limits(admin: InteractiveAdmin, rolling: RollingRestart, no_proof:
             f"test write, where it can show that a node has caught up: {about_test_write(admin.policy.database)}"
         )
     elif may_lag and admin.dry_run:  # a real run says it at its end
-        _report_untested(admin, may_lag)
+        admin.tell(_about_untested(admin, may_lag))
     if rolling.planner.own in drains:
         admin.tell(f"{rolling.planner.own} is on this machine: if that reboots, run the rolling restart again on it")
 
 
-def _report_untested(admin: InteractiveAdmin, nodes: Members) -> None:
+def _about_untested(admin: InteractiveAdmin, nodes: Members) -> str:
     """Mention --database only if it would help."""
     database = admin.policy.database
     if not database and all(
         needs_only_database(node.address, admin.running_directory(node.address), admin.target) for node in nodes
     ):
         text = "not checked: whether the nodes have caught up, because that needs --database"
-        admin.tell(f"{text}. {how_to_check(nodes, '')}")
-    else:
-        admin.tell(not_checked(nodes, database))
+        return f"{text}. {how_to_check(nodes, '')}"
+    return not_checked(nodes, database)
 
 
 def _planned_members(rolling: RollingRestart, members: Members) -> Members:

@@ -227,6 +227,14 @@ class InteractiveAdmin(ClusterAdmin):
         else:
             self.console.detail(line)
 
+    def with_next_step(self, result: CommandResult, notice: str, step: str) -> CommandResult:
+        """Say what is left to check. On a terminal, the `step` ends the result. Elsewhere, there is the `notice`."""
+        if self.has_format or self.console.is_quiet or not (self.console.on_terminal and result.text):
+            self.console.notice(notice)
+            return result
+        self.console.detail(notice)
+        return result._replace(text=[*result.text[:-1], f"{result.text[-1]} {step}"])
+
     def summary(self, plan: Plan, node: Member | None = None) -> list[str]:
         """The lines that say what the plan changes, and what that costs. They begin with the state of `node`."""
         if node is None:

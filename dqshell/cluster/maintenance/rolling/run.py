@@ -200,7 +200,10 @@ class RollingRestart:
         self._roles_before = {}
         if back.plan.next_leaders:
             self._state.leader = back.plan.next_leaders[-1]
-        self._announce(report, "is back, but may still be catching up" if back.may_lag else "is back in service")
+        if report.node.address in [one.address for one in self.untested]:
+            self._announce(report, "is back")  # the end of the run says how to check all of them
+        else:
+            self._announce(report, "is back, but may still be catching up" if back.may_lag else "is back in service")
 
     def _end_turn(self, turn: Turn, report: NodeReport) -> None:
         """End the turn. If the user stops the run because the command has failed, the node is not done."""
