@@ -26,6 +26,7 @@ from tests.conftest import STEADY_LATENCY_MS, UNHURRIED_MS, ClusterFactory, runn
 from tests.driver.nodes import leader_of, lone_node, named_leader, wait_until
 from tests.driver.proxy import Proxy
 from tests.facts import Facts
+from tests.screens.commands import command_in
 
 crashing = pytest.mark.servers(since="1.18.3")
 
@@ -230,12 +231,14 @@ def test_followers_are_not_copied_until_the_advice_is_followed(is_automatic, nod
 
 
 @crashing
-def test_the_refusal_of_compare_has_its_cause_and_one_step(nodes, database) -> None:
+def test_the_refusal_of_compare_has_its_cause_the_check_for_lag_and_the_cure(nodes, database) -> None:
     assert run(nodes, database, "CREATE TABLE t (a); ALTER TABLE t ADD b").code == 0
     done = run(nodes, "compare", database)
     assert (done.code, done.first) == (7, Facts("VACUUM", "schema"))
-    assert not any(aside in done.stderr for aside in ("LXD", "backup", "--prove"))
+    assert not any(aside in done.stderr for aside in ("LXD", "backup", "1.18"))
     follow(nodes, done.stderr)
+    checked = within(*shlex.split(command_in(done.stderr, "health --prove"))[1:], "--yes")
+    assert (checked.code, checked.stdout) == (0, Facts("quorum check")), checked
     assert run(nodes, "compare", database).code == 0
 
 

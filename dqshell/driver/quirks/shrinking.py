@@ -113,10 +113,10 @@ class Shape(NamedTuple):
     def danger(self) -> str:
         """Why DUMP may crash a node; "" if it is safe."""
         if self.auto_vacuum:
-            return "it has auto_vacuum, so any transaction may have made it smaller"
+            return "this one has auto_vacuum, so any transaction may have made it smaller"
         if self.is_large or self.was_never_vacuumed:
             return ""
-        return "dqshell cannot tell a VACUUM from a change of the schema"
+        return "dqshell cannot tell whether this one has had a VACUUM, or only a change of its schema"
 
     def curing_command(self, database: str) -> str:
         """The shell command that makes DUMP safe."""
@@ -127,6 +127,6 @@ class Shape(NamedTuple):
         """The advice that makes DUMP safe."""
         effect = "ends auto_vacuum, and adds" if self.auto_vacuum else "adds"
         return (
-            f"This shell command {effect} 4.2 MB of free pages, which makes copies safe. Only a follower that lags, "
-            f"and has not received them, can still crash:\n  {self.curing_command(database)}"
+            f"The shell command below makes copies safe: it {effect} 4.2 MB of free pages. A follower can still crash "
+            f"until it has received them, so check for lag afterwards.\n  {self.curing_command(database)}"
         )

@@ -308,15 +308,18 @@ class _Copy:
     def _refuse_if_unsafe(self, shape: Shape) -> None:
         """Refuse a DUMP that is not known to be safe."""
         if shape.danger:
-            advice = shape.cure(self._database)
-            if self._options.may_lock:  # otherwise, a copy of only the leader is of no use
-                advice = f"A backup from the leader is safe. {how_to_rule_out_lag()}. {advice}"
+            cure = shape.cure(self._database)
+            if self._options.may_lock:
+                advice = f"A backup from the leader is safe. {how_to_rule_out_lag()}. {cure}"
+            else:  # as for `compare`, to which a copy of only the leader is of no use
+                prove = shell_command("dqshell", "health", "--prove")
+                advice = f"To check whether a voter lags behind (but not a stand-by), run:\n  {prove}\n{cure}"
             raise self._refusal(shape.danger, advice)
 
     def _refusal(self, reason: str, advice: str, kind: type[DumpUnsafe] = DumpUnsafe) -> DumpUnsafe:
         return kind(
-            f"{self._connection.address} was not asked for a copy of {self._database!r}: dqlite 1.18.3 and later crash "
-            f"when they copy a database that has just shrunk, and {reason}",
+            f"{self._connection.address} was not asked for a copy of {self._database!r}: the node can crash when it "
+            f"copies a database that has just shrunk, and {reason}",
             advice=advice,
         )
 
