@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 _SIZE_UNITS = (("GB", 1000**3), ("MB", 1000**2), ("KB", 1000))
 _TIME_UNITS = (("day", 86400), ("hour", 3600), ("minute", 60))
+_ROLES = ("voter", "stand-by", "spare")
+
+MAX_LISTED_NODES = 6  # two lines of addresses
 
 
 def plural(number: int, one: str, several: str = "") -> str:
@@ -39,6 +42,21 @@ def listed(names: Sequence[str], most: int | None = None) -> str:
     if len(names) < 2:
         return "".join(names)
     return f"{', '.join(names[:-1])} and {names[-1]}"
+
+
+def rank_of_role(role: str | None) -> int:
+    """The place of a role in a message. Voters come first, because the quorum depends on them."""
+    return _ROLES.index(role) if role in _ROLES else len(_ROLES)
+
+
+def listed_by_role(roles: Mapping[str, str | None], most: int | None = MAX_LISTED_NODES) -> str:
+    """Nodes in a sentence, given their roles: "the voter a, and the spares b, c and 7 more". All voters are named."""
+    parts = []
+    for role in sorted(dict.fromkeys(roles.values()), key=rank_of_role):
+        nodes = [node for node in roles if roles[node] == role]
+        names = listed(nodes, None if role == "voter" else most)
+        parts.append(f"the {plural(len(nodes), role)} {names}" if role in _ROLES else names)
+    return f"{', '.join(parts[:-1])}, and {parts[-1]}" if len(parts) > 1 else parts[0]
 
 
 def on_one_line(text: str, may_wrap: bool = False) -> str:

@@ -160,6 +160,8 @@ class Error(Exception):
         if "advice" in replaced:
             replaced.setdefault("asks_for_rollback", False)
         vars(copy).update(vars(self), **replaced)
+        if "advice" in replaced:
+            vars(copy).pop("_mismatch", None)  # its short advice stood for the old one (see short_form.py)
         if self.caution and "advice" in replaced and "caution" not in replaced:
             copy.advice = _beginning_with(self.caution, copy.advice)
         copy.args = self.args

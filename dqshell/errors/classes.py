@@ -18,6 +18,7 @@ from collections.abc import Callable, Sequence
 from ..shell_command import shell_command, writer
 from .base import Error, LateAdvice
 from .facts import NOTHING_CHANGED, Effect, ExitCode, Outcome, Partial
+from .short_form import NodeAnswer
 
 
 def reason_of(error: OSError) -> str:
@@ -153,7 +154,8 @@ class Interrupted(OperationalError):
 
 # A server cannot be told to stop a statement before its first row. Up to 1.18.2, it does nothing else in the meantime.
 # If the user tries again, the next leader is blocked, too.
-GOES_ON = "the node may go on running it, and up to dqlite 1.18.2 answer nothing until it has finished or is restarted"
+GOES_ON = "the node may go on running it"
+ANSWERS_NOTHING = "until it has finished or is restarted, that node answers nothing else"  # follows on those releases
 
 
 def interrupted(
@@ -234,9 +236,10 @@ class NodeUnreachable(Unavailable):
 class NoLeader(Unavailable):
     """No node that could be reached leads the cluster. `report` has a line for every node that was asked."""
 
-    def __init__(self, message: str, report: Sequence[str] = (), advice: str | None = None) -> None:
+    def __init__(self, message: str, report: Sequence[str | NodeAnswer] = (), advice: str | None = None) -> None:
         super().__init__(message, advice=advice)
-        self.report = list(report)
+        self.report = [str(line) for line in report]
+        self._answers = [line for line in report if isinstance(line, NodeAnswer)]
 
 
 class NotApplied(OperationalError):

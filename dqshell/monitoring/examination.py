@@ -103,12 +103,14 @@ class Examination:
         self._unchecked = [*findings.unchecked, *self.tests_not_made]
         self.unchecked = list(map(on_one_line, self._unchecked))
 
-    def remarks(self, *, on_terminal: bool = False, with_minor: bool = True) -> Iterator[tuple[str, str]]:
+    def remarks(
+        self, *, on_terminal: bool = False, with_minor: bool = True, in_short: bool = False
+    ) -> Iterator[tuple[str, str]]:
         """All that follows the summary, each with its label. See Health.remarks.
 
         The optional tests are minor. If they are left out, a green cluster gets a line with their options.
         """
-        yield from self.health.remarks(on_terminal=on_terminal, with_minor=with_minor)
+        yield from self.health.remarks(on_terminal=on_terminal, with_minor=with_minor, in_short=in_short)
         left_out = [] if with_minor else [text for text in self.tests_not_made if text in _OPTIONAL_TESTS]
         for text in self._unchecked if on_terminal else self.unchecked:
             if text not in left_out:

@@ -24,6 +24,7 @@ from ..cluster.status.quorum_check_result import QuorumCheckResult, WithheldChec
 from ..cluster.status.target import Target
 from ..errors import ExitCode
 from ..output.console import Console
+from ..output.wrapping import rows_needed
 from .context import CommandContext
 from .examination import Examination, gather
 from .scope import CheckScope
@@ -170,10 +171,20 @@ def _probe_past_an_election(console: Console, target: Target, wait: float) -> tu
     return view, leaderless
 
 
-def in_words(checked: HealthResult, on_terminal: bool, with_minor: bool) -> Iterator[str]:
+def in_words(checked: HealthResult, console: Console, verbose: bool) -> list[str]:
+    """A terminal gets the short form, unless it is `verbose`. Scripts rely on a line for each finding."""
+    lines = list(_lines(checked, console.on_terminal, in_short=console.on_terminal and not verbose))
+    if console.on_terminal:
+        width, height = console.environment.size
+        if rows_needed("\n".join(lines), width) >= height:  # the verdict has scrolled away
+            lines.append(checked.health.summary)
+    return lines
+
+
+def _lines(checked: HealthResult, on_terminal: bool, in_short: bool) -> Iterator[str]:
     health = checked.health
     yield health.summary
-    for label, text in checked.examination.remarks(on_terminal=on_terminal, with_minor=with_minor):
+    for label, text in checked.examination.remarks(on_terminal=on_terminal, with_minor=not in_short, in_short=in_short):
         yield f"{label}: {text}"
     if checked.proof is not None and len(checked.proof.heard) > 1:
         yield f"quorum check: {len(checked.proof.heard)} voters have led in turn; {health.leader or 'none'} leads now"

@@ -17,9 +17,10 @@ from ..cluster.status.lookup import connect_to_leader, probe_all_nodes, probe_ma
 from ..cluster.status.node import Node, View
 from ..cluster.status.target import Target
 from ..driver import SPARE, role_name
-from ..driver.routing.advice.next_steps import advice_without_leader
+from ..driver.routing.advice.next_steps import no_leader_error
 from ..errors import ConnectionLost, NoLeader, NotSent
 from ..output.console import Cell, Console
+from ..wording import listed_by_role, rank_of_role
 
 Row = dict[str, Cell]
 
@@ -178,7 +179,7 @@ def _absence(node: Node, view: View) -> str:
 def _below_the_table(view: View, columns: Sequence[str]) -> Iterator[str]:
     """What a person should know about the nodes, and the table has no room for."""
     if "error" not in columns:
-        yield from (f"{node.address}: {node.error}" for node in view.nodes if node.error)
+        yield from _about_errors(view)
     answering = [node for node in view.nodes if node.is_online]
     for node in answering:
         if node.drain_marker is not None and node.drain_marker.has_details:
@@ -197,6 +198,17 @@ def _below_the_table(view: View, columns: Sequence[str]) -> Iterator[str]:
             yield f"all nodes: dqlite {release}"
 
 
+def _about_errors(view: View) -> Iterator[str]:
+    """A line for each error, with all nodes that have it. A mismatch is left to the error below the table."""
+    mismatch = view.outage().mismatch()
+    roles_by_error: dict[str, dict[str, str | None]] = {}
+    for node in sorted(view.nodes, key=lambda one: rank_of_role(one.role_name)):
+        if node.error and not (mismatch and node.address in mismatch.nodes):
+            roles_by_error.setdefault(str(node.error), {})[node.address] = node.role_name
+    for error, roles in roles_by_error.items():
+        yield f"{listed_by_role(roles) if len(roles) > 1 else next(iter(roles))}: {error}"
+
+
 def _table_width(columns: Sequence[str], rows: Sequence[Row]) -> int:
     """The width of a table, including its lines."""
     shown = [[column, *(str(row[column]) for row in rows if row[column] is not None)] for column in columns]
@@ -208,9 +220,9 @@ def _no_leader(view: View, console: Console) -> NoLeader:
     if unreached := view.out_of_reach():
         return NoLeader(unreached.message, advice=unreached.advice)
     if console.is_for_a_person:
-        return NoLeader(why_no_leader(view), advice=advice_without_leader(view.outage()))
+        return no_leader_error(why_no_leader(view), (), view.outage())
     lead = "To get a majority" if view.voters and not view.majority_answers else ""
-    return NoLeader(why_no_leader(view), advice=advice_without_leader(view.outage(), lead))
+    return no_leader_error(why_no_leader(view), (), view.outage(), lead)
 
 
 def show_like_go_dqlite(console: Console, target: Target) -> None:

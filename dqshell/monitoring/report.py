@@ -157,7 +157,7 @@ class Report:
 
     def _health(self) -> Lines:
         yield f"**{_escaped(self._examination.health.summary)}**"
-        remarks = list(self._examination.remarks())
+        remarks = list(self._examination.remarks(in_short=True))
         if remarks:
             yield ""
         for label, text in remarks:

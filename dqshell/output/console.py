@@ -376,7 +376,7 @@ class Console(Listener):
         """Report an error: what happened, to which node, what became of the statement, and what to do next."""
         self._log_line("\n".join(explain(error, place)))
         wraps = self.environment.stderr_is_terminal and not self.environment.is_dumb
-        text = "\n".join(explain(error, place, self.environment.width, wraps))
+        text = "\n".join(explain(error, place, self.environment.width, wraps, in_short=not self._verbosity.verbose))
         if not self.environment.stderr_is_terminal:  # a log keeps "hint: Type:" and its command on one line
             text = re.sub(r"(?m)^(hint: \w+:)\n ", r"\1", text)
         try:

@@ -16,8 +16,20 @@ import re
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from ..errors import Effect, Error, Interrupted, Outcome, ProgrammingError, TimedOut, TransactionLost, Unavailable
+from ..errors import (
+    Effect,
+    Error,
+    Interrupted,
+    NoLeader,
+    Outcome,
+    ProgrammingError,
+    TimedOut,
+    TransactionLost,
+    Unavailable,
+)
 from ..errors.facts import describe
+from ..errors.short_form import NodeAnswer, answers_of, mismatch_of
+from ..wording import MAX_LISTED_NODES, listed_by_role, rank_of_role
 from .wrapping import wrapped
 
 _BLOB = r"(?i)\bx'[0-9a-f]{17,}'"
@@ -43,14 +55,17 @@ class InputPlace(NamedTuple):
         return f"line {self.line}"
 
 
-def explain(error: Error, place: InputPlace | None = None, width: int = 0, wraps: bool = False) -> list[str]:
+def explain(
+    error: Error, place: InputPlace | None = None, width: int = 0, wraps: bool = False, in_short: bool = False
+) -> list[str]:
     """The lines of a message: what happened and what became of the statement; which statement; what to do next.
 
     With the `width` of a screen, a syntax error also gets its line and a caret. If it `wraps`, the lines about each
-    node are fitted to that width here, because the console wraps no indented line.
+    node are fitted to that width here, because the console wraps no indented line. `in_short` leaves out what only
+    -v and the log show.
     """
     lines = [_headline(error, place)]
-    for line in getattr(error, "report", ()):
+    for line in _about_the_nodes(error, in_short, wraps):
         lines += wrapped(line, width, "  ", "    ") if wraps else [f"  {line}"]
     if error.statement is not None and _needs_statement(error, place):
         lines.append(f"  {shortened(error.statement)}")
@@ -60,10 +75,30 @@ def explain(error: Error, place: InputPlace | None = None, width: int = 0, wraps
         first_line = place.line if place is not None and place.file is not None else 1
         excerpt = pointed_out(error, first_line, width, _without_secrets)
         lines += [line for line in excerpt if line != lines[-1]]  # a short statement may stand there already
-    if error.advice:
-        lines.append(f"hint: {error.advice}")
+    mismatch = mismatch_of(error) if in_short else None
+    if advice := f"{mismatch.advice} -v shows the details." if mismatch else error.advice:
+        lines.append(f"hint: {advice}")
     if place is not None and place.resume:
         lines.append(f"hint: {_how_to_resume(error, place)}")
+    return lines
+
+
+def _about_the_nodes(error: Error, in_short: bool, for_screen: bool) -> list[str]:
+    """What the nodes have answered. In short, those with the same answer share a line, and voters come first."""
+    if not isinstance(error, NoLeader):
+        return []
+    if not (in_short and answers_of(error)):
+        return error.report
+    mismatch = mismatch_of(error)
+    in_headline = mismatch.nodes if mismatch else ()
+    groups: dict[str, list[NodeAnswer]] = {}
+    for answer in sorted(answers_of(error), key=lambda one: rank_of_role(one.role)):
+        if answer.address not in in_headline:
+            groups.setdefault(answer.said, []).append(answer)
+    lines = []
+    for said, answers in groups.items():
+        nodes = listed_by_role({one.address: one.role for one in answers}, MAX_LISTED_NODES if for_screen else None)
+        lines.append(f"{nodes}: {said}" if len(answers) > 1 else str(answers[0]))
     return lines
 
 

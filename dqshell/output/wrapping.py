@@ -34,3 +34,8 @@ def wrapped(sentences: str, width: int, first: str = "", further: str = "") -> l
     wrapper = TextWrapper(max(width - 1, 1), first, further, break_long_words=False, break_on_hyphens=False)
     glued = re.sub(_IN_BACKTICKS, lambda command: command[0].replace(" ", _GLUE), sentences)
     return [line.replace(_GLUE, " ") for line in wrapper.wrap(glued)]
+
+
+def rows_needed(text: str, width: int) -> int:
+    """How many rows of a terminal a message takes. The terminal itself breaks a command that is too long."""
+    return sum(max(len(line) - 1, 0) // width + 1 for line in between_words(text, width).split("\n"))

@@ -84,9 +84,10 @@ def test_whom_to_trust_is_not_dropped_where_there_is_no_tls(pair: Pair, servers:
     assert (done.code, done.first) == (2, Facts("--pin is for TLS", "transport is tcp", "--transport"))
 
 
-def test_a_refusal_ends_with_three_and_names_both_certificates(pair: Pair, servers: str, tmp_path: Path) -> None:
+def test_a_refusal_ends_with_three_and_names_both_certificates_with_v(pair: Pair, servers: str, tmp_path: Path) -> None:
     stranger = make(tmp_path, "stranger", "DNS:dqshell-sandbox")
-    done = within("-s", servers, *("-c", stranger.cert, "-k", stranger.key, "--ca", pair.cert), "demo", "SELECT 1")
+    wrong = "-c", stranger.cert, "-k", stranger.key, "--ca", pair.cert
+    done = within("-v", "-s", servers, *wrong, "demo", "SELECT 1")
     assert done.code == 3
     assert done.stdout == ""
     assert done.stderr == Facts("rejected our certificate", "unknown ca")
@@ -103,7 +104,8 @@ def test_without_a_certificate_the_way_is_shown(servers: str) -> None:
 def test_a_certificate_for_a_cluster_without_tls(cluster: Sandbox, pair: Pair) -> None:
     done = within("-s", cluster.addresses[0], "-c", pair.cert, "-k", pair.key, "demo", "SELECT 1")
     assert done.code == 3
-    assert done.stderr == Facts("TLS", "closed the connection", "--transport tcp")
+    assert done.stderr == Facts("TLS", "closes the connection", "--transport tcp")
+    assert within("-s", cluster.addresses[0], "-c", pair.cert, "-k", pair.key, "--transport", "tcp", "leader").code == 0
 
 
 def test_insecure_is_refused_where_nobody_sees_it(pair: Pair, servers: str, database: str, tmp_path: Path) -> None:

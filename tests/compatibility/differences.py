@@ -80,6 +80,15 @@ def _names(test: str) -> set[str]:
 
 DIFFERENCES = [
     Difference(
+        "Only wording: if the nodes reject our certificate, the dates and fingerprints of both need -v.",
+        {"de4d7f1": "test_a_refusal_ends_with_three_and_names_both_certificates"},
+    ),
+    Difference(
+        "Only wording: the refusal of `compare` also names `health --prove`, for whoever asks whether a voter lags.",
+        {"de4d7f1": "test_the_refusal_of_compare_has_its_cause_and_one_step"},
+        sometimes=True,
+    ),
+    Difference(
         "Only wording: on a node's machine, `undrain` says that it has caught up, where it said 'not checked'.",
         {"de4d7f1": "test_undrain_asks_for_no_copy_of_a_database_that_may_have_shrunk"},
         sometimes=True,

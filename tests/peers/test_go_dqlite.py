@@ -38,7 +38,7 @@ def test_go_refuses_a_stranger(go_cluster: GoCluster, tmp_path: Path) -> None:
     way = ["-s", go_cluster.addresses[0], "--ca", go_cluster.pair.cert]
     done = within(*way, "-c", stranger.cert, "-k", stranger.key, "leader")
     assert done.code == 3
-    assert "rejected our certificate" in done.stderr
+    assert "rejects our certificate" in done.stderr
     assert stranger.cert in done.stderr
     done = within(*way, "leader")
     assert done.code == 3

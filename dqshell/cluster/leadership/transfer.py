@@ -73,7 +73,7 @@ def plan(
     leader = view.leader
     if leader is None:
         message = "no node leads the cluster, so the leadership cannot be transferred"
-        raise view.out_of_reach() or NoLeader(message, view.report())
+        raise view.out_of_reach() or NoLeader(message, view.answers())
     if expected is not None and view.find_abbreviated(expected) is not leader:
         raise Refused(f"{leader.address} leads, not {view.find_abbreviated(expected).address}")
     unwanted = leader if away_from is None else view.find_abbreviated(away_from)

@@ -34,6 +34,26 @@ def about_absence(node: Node, view: View) -> Finding:
     return about(node, f"{node.absence}: {node.error}", step, Fact.ABSENT)
 
 
+def absence_of_several(nodes: Sequence[Node], view: View) -> str:
+    """As `Node.absence`, for several nodes with the same error: "7 nodes do not answer"."""
+    absent = view.absent(nodes)
+    if absent.rejecting:
+        return f"{len(nodes)} nodes are running, but reject this machine"
+    if absent.unusable:
+        return f"{len(nodes)} nodes answer, but cannot be asked"
+    return f"{len(nodes)} nodes do not answer"
+
+
+def step_for_absences(nodes: Sequence[Node], view: View) -> str:
+    """The step of `about_absence` for several nodes that each have the same. The command is that for the first."""
+    absent = view.absent(nodes)
+    step = briefly_about(absent, view) or f"Run `{health_elsewhere()}` on their machines to see why."
+    if absent.unusable or absent.accepting:
+        return step
+    example = f"For {nodes[0].address}, {_how_to_remove(nodes[0], view)}"
+    return f"{step}{_effect_of_removal(view)} Remove a node only if it is gone for good. {example}"
+
+
 def if_gone_for_good(node: Node, view: View, called: str = "it") -> str:
     """The advice to remove a member, with what else its application then deletes."""
     return f"{_effect_of_removal(view)} If {called} is gone for good, {_how_to_remove(node, view)}".lstrip()

@@ -16,7 +16,7 @@ Each problem or warning is a Finding: what was seen, and a step that would help.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from ...driver import STANDBY, VOTER
@@ -77,6 +77,7 @@ class Health:
         self._numbers = _numbers(view, self.quorum_state)
         self._may_have_quorum = self.quorum_state.works or _quorum_is_unknown(view) or _needs_lone_voter(view)
         self._is_known = view.authority is not None
+        self._view = view
         self._names = names or {}
         self._to_restart = [node.address for node in view.nodes if node.restart_reason and node.is_online]
         self._lone_voters = [node.address for node in view.nodes if node.would_lead_alone]
@@ -88,7 +89,8 @@ class Health:
         found = HealthFindings(list(_problems(view, max_latency, leaderless)), list(_warnings(view, listed)))
         for node in view.nodes:
             if node.certificate_days is not None:
-                found.note_expiry(f"the certificate of {node.address}", node.certificate_days, HOW_TO_RENEW)
+                what = f"the certificate of {node.address}"
+                found.note_expiry(what, node.certificate_days, HOW_TO_RENEW, subject=node.address)
         if write_problem:
             found.problems.append(Finding(write_problem))
         if proof is not None:
@@ -109,7 +111,8 @@ class Health:
         chosen = [self._with_name(_without_repeated_step(finding, chosen)) for finding in chosen]
         self._problems = [problem for problem in chosen[: len(problems)] if problem.text]
         self._warnings = [warning for warning in chosen[len(problems) :] if warning.text]
-        self._hints = [finding.hint for finding in chosen if finding.step and not finding.text]
+        self._hints = [finding for finding in chosen if finding.step and not finding.text]
+        self._mismatch = outage.mismatch() if outage and not conflicts else None
 
     @property
     def state(self) -> str:
@@ -130,18 +133,23 @@ class Health:
     @property
     def hint(self) -> str:
         """The first next step that the texts in `problems` leave out, such as that for an absent node; or ""."""
+        if self._mismatch is not None:
+            return f"{self._mismatch.advice} `health -v` shows the details."
         steps = [problem.step for problem in self._problems if problem.fact is Fact.ABSENT and problem.step]
-        return next(iter([*steps, *self._hints]), "")
+        return next(iter([*steps, *(one.hint for one in self._hints)]), "")
 
-    def remarks(self, *, on_terminal: bool = False, with_minor: bool = True) -> Iterator[tuple[str, str]]:
+    def remarks(
+        self, *, on_terminal: bool = False, with_minor: bool = True, in_short: bool = False
+    ) -> Iterator[tuple[str, str]]:
         """The problems, hints and warnings for a person, each with its label.
 
         If an absent node was drained, the drain is reported in place of the absence.
-        `on_terminal` changes only the layout: steps and their commands get lines of their own.
+        `on_terminal` changes only the layout: steps and their commands get lines of their own. `in_short`: nodes with
+        the same problem are named together, and certificates only by their names.
         """
         drains = {warning.node: warning for warning in self._warnings if warning.fact is Fact.DRAINED}
-        hints = list(self._hints)
-        for problem in self._problems:
+        problems, warnings, hints = self._parts(in_short, drained=drains)
+        for problem in problems:
             if problem.fact in (Fact.CONFLICT, Fact.ABSENT):
                 cause = drains.pop(problem.node, problem)
                 yield "problem", cause.text
@@ -156,10 +164,34 @@ class Health:
             else:
                 yield from _labelled("problem", problem, on_terminal)
         yield from (("hint", hint if on_terminal else on_one_line(hint)) for hint in hints)
-        for warning in self._warnings:
+        for warning in warnings:
             is_said = warning.fact is Fact.DRAINED and warning.node not in drains
             if not is_said and (with_minor or not warning.is_minor):
                 yield from _labelled("warning", warning, on_terminal)
+
+    def _parts(self, in_short: bool, drained: Collection[str]) -> tuple[list[Finding], list[Finding], list[str]]:
+        """The problems, the warnings and the hints for `remarks`. A drained node keeps its own lines."""
+        if not in_short:
+            return self._problems, self._warnings, [one.hint for one in self._hints]
+        problems, hints = self._with_short_mismatch()
+        return self._merged(problems, drained), self._merged(self._warnings, drained), hints
+
+    def _with_short_mismatch(self) -> tuple[list[Finding], list[str]]:
+        """The problems and the hints. If our certificate or transport does not fit the nodes, one of each says so."""
+        mismatch = self._mismatch
+        if mismatch is None:
+            return self._problems, [one.hint for one in self._hints]
+        cause = Finding(mismatch.among(len(self._view.nodes)))
+        others = [one for one in self._problems if not (one.fact is Fact.ABSENT and one.node in mismatch.nodes)]
+        later_hints = [one.hint for one in self._hints if one.fact is not Fact.NO_LEADER]
+        return [cause, *others], [self.hint, *later_hints]
+
+    def _merged(self, findings: list[Finding], drained: Collection[str]) -> list[Finding]:
+        if len(findings) < 2:
+            return findings
+        from .same_problem import SameProblems  # a healthy cluster does without it
+
+        return SameProblems(self._view, self._names).merged(findings, apart=drained)
 
     def _with_name(self, finding: Finding) -> Finding:
         name = self._names.get(finding.node)

@@ -30,8 +30,8 @@ class HealthFindings:
         self.warnings += other.warnings
         self.unchecked += other.unchecked
 
-    def note_expiry(self, what: str, days: float, cure: str, node: str = "") -> None:
+    def note_expiry(self, what: str, days: float, cure: str, node: str = "", subject: str = "") -> None:
         if days < 0:
-            self.problems.append(Finding(f"{what} expired {-days:.0f} days ago", cure, node))
+            self.problems.append(Finding(f"{what} expired {-days:.0f} days ago", cure, node, subject=subject))
         elif days < EXPIRY_WARNING_DAYS:
-            self.warnings.append(Finding(f"{what} expires in {days:.0f} days", node=node))
+            self.warnings.append(Finding(f"{what} expires in {days:.0f} days", node=node, subject=subject))

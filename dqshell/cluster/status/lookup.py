@@ -18,7 +18,7 @@ leaves this module.
 from __future__ import annotations
 
 from ...driver import Connection, Listener, Search, ServerInfo
-from ...driver.routing.advice.next_steps import advice_without_leader
+from ...driver.routing.advice.next_steps import no_leader_error
 from ...driver.routing.known_cluster import KnownCluster
 from ...driver.routing.remembered_members import remembered_cluster, search_with_others
 from ...errors import ConfigurationError, InterfaceError, NoLeader
@@ -59,7 +59,7 @@ class Leadership:
     def no_leader(self) -> NoLeader:
         """The error to raise if there is no `leader`. In that case, every node was awaited."""
         view = self._view
-        return view.out_of_reach() or NoLeader(why_no_leader(view), view.report(), advice_without_leader(view.outage()))
+        return view.out_of_reach() or no_leader_error(why_no_leader(view), view.answers(), view.outage())
 
 
 def probe_all_nodes(listener: Listener, target: Target, *, needs_members: bool = True) -> View:
@@ -72,7 +72,7 @@ def probe_all_nodes(listener: Listener, target: Target, *, needs_members: bool =
     wait_rule = once_led(target.network.brief(_SHARE_OF_TIMEOUT * target.network.timeout))
     view = _probe(target, listener, wait_rule, with_releases=True)
     if needs_members and view.authority is None:
-        raise NoLeader(view.no_members, view.report(), advice_without_leader(view.outage()))
+        raise no_leader_error(view.no_members, view.answers(), view.outage())
     return view
 
 

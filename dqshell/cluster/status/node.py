@@ -21,14 +21,15 @@ from errno import ECONNREFUSED
 from typing import TYPE_CHECKING
 
 from ...driver import ROLE_NAMES, SPARE, STANDBY, VOTER, ServerInfo, role_name
-from ...driver.node.restart_marker import RestartMark
-from ...driver.quirks.releases import KINDS, Releases
+from ...driver.node.restart_marker import KEEPS_A_QUERY, RestartMark
+from ...driver.quirks.releases import KEEPS_TRANSACTIONS, KINDS, Releases
 from ...driver.routing.advice.absent import Absent, answer_in
 from ...driver.routing.advice.outage import Outage
 from ...driver.routing.cluster_identity import about_stranger
 from ...driver.transport.dial import Rejected
 from ...driver.transport.via import Via
 from ...errors import Error, InterfaceError, NoLeader
+from ...errors.short_form import NodeAnswer
 from ...wording import listed
 from .naming import SELF, is_ip_address, named_by
 from .quorum import DRAINED_WEIGHT, Member, majority
@@ -115,6 +116,8 @@ class Node:
         mark = self.restart_mark
         if mark is None or (mark is RestartMark.COMMITTING and self.claims_to_lead):
             return ""
+        if mark is RestartMark.CUT_RESULT and self.release is not None and not self.release.may(KEEPS_TRANSACTIONS):
+            return KEEPS_A_QUERY
         return mark.reason
 
     @property
@@ -273,7 +276,7 @@ class View:
 
     def out_of_reach(self) -> NoLeader | None:
         """The error to raise if there is an `unreached_leader`; otherwise None."""
-        return None if self.leader else self.outage().out_of_reach(self.report())
+        return None if self.leader else self.outage().out_of_reach(self.answers())
 
     @property
     def no_members(self) -> str:
@@ -311,9 +314,12 @@ class View:
             if node.id is not None and node.role is not None
         ]
 
+    def answers(self) -> list[NodeAnswer]:
+        return [NodeAnswer(node.address, node.said, node.role_name) for node in self.nodes]
+
     def report(self) -> list[str]:
         """One line for each node with its answer."""
-        return [f"{node.address}: {node.said}" for node in self.nodes]
+        return list(map(str, self.answers()))
 
     def find(self, wanted: str, *, lenient: bool = False) -> Node:
         """Find a node by one of its names (see naming.py). Raises InterfaceError.

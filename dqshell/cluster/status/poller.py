@@ -16,8 +16,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 from ...driver import VOTER, Listener
-from ...driver.routing.advice.next_steps import advice_without_leader
-from ...errors import NoLeader
+from ...driver.routing.advice.next_steps import no_leader_error
 from ...system.deadline import Deadline
 from .countdown import Countdown
 from .kept_connections import forget_connections
@@ -130,10 +129,10 @@ class ClusterPoller:
                 self._listener.waiting("")
                 return view
             if not self.countdown.keep_waiting("waiting for a leader"):
-                raise view.out_of_reach() or NoLeader(
+                raise view.out_of_reach() or no_leader_error(
                     f"no leader within {self.countdown.seconds:g} s that a majority of the voters confirms",
-                    view.report(),
-                    advice_without_leader(view.outage()),
+                    view.answers(),
+                    view.outage(),
                 )
 
 

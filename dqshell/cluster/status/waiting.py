@@ -15,8 +15,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 
 from ...driver import SPARE, VOTER, Listener, ServerInfo
-from ...driver.routing.advice.next_steps import advice_without_leader
-from ...errors import NoLeader, Refused, TimedOut
+from ...driver.routing.advice.next_steps import no_leader_error
+from ...errors import Refused, TimedOut
 from ...shell_command import shell_command
 from ...system.deadline import Deadline
 from .agreement import leaders, several_clusters
@@ -50,9 +50,9 @@ def wait_for_confirmed_leader(
     listener.waiting("")
     if _lacks_majority(view) and not patient:
         if not view.voters:
-            raise NoLeader(view.no_members, view.report())
-        advice = advice_without_leader(view.outage(), "Nothing can be changed without a majority of the voters")
-        raise NoLeader(str(answering(view)), view.report(), advice=advice)
+            raise no_leader_error(view.no_members, view.answers(), view.outage())
+        lead = "Nothing can be changed without a majority of the voters"
+        raise no_leader_error(str(answering(view)), view.answers(), view.outage(), lead)
     if not view.leader_is_confirmed:
         view = poller.probe_with_leader()
     _check_that_one_is_meant(view, target)

@@ -193,7 +193,7 @@ def health(
     there is no leader, the command waits up to `--wait` seconds for an election. With `--until-green`, it waits for
     every problem to end, even if no node answers yet. The tests of `--write` and `--prove` are made once, after that.
 
-    On a terminal, minor findings are shown only with `-v`.
+    On a terminal, nodes with the same problem are named together. `-v` lists each of them, and adds minor findings.
 
     For monitoring, `-q` prints a single line, `-f json` an array with one object, and `-f prometheus` metrics for
     the textfile collector of node_exporter. In JSON, write_succeeded is the result of `--write`.
@@ -261,11 +261,10 @@ def health(
         show_metrics(call, checked, cluster_label)
         return exit_code
     row = health_check.as_row(checked)
-    with_minor = bool(verbose) or not console.on_terminal
     if quiet:
         text = [checked.examination.line(on_terminal=False)]
     else:
-        text = list(health_check.in_words(checked, console.on_terminal, with_minor))
+        text = health_check.in_words(checked, console, bool(verbose))
     columns = list(row)  # formats without names get no further column
     row["write_succeeded"] = checked.write_time is not None if write else None
     row["local_write"] = checked.local_write.as_json() if checked.local_write else None

@@ -36,6 +36,7 @@ from ...errors import (
     TimedOut,
     from_failure,
 )
+from ...errors.short_form import with_mismatch
 from ...system import clock
 from ...system.deadline import Deadline
 from ...system.log import Logger
@@ -497,16 +498,19 @@ class Connection(Exchange, ABC):
         try:
             return self._expect(expected, request)
         except (OutcomeUnknown, NotSent) as error:
-            advice = None
+            advice = mismatch = None
             if not self._heard:
                 # Perhaps the node speaks another protocol.
                 is_waiting = isinstance(error, (NoAnswer, PeerSpeaksHttp))
                 advice = self._stream.if_silent if is_waiting else ""
                 advice = advice or self._stream.if_ended
+                if isinstance(error, (ConnectionLost, NotSent)) and not is_waiting:
+                    mismatch = self._stream.mismatch_if_ended
             elif isinstance(error, NotSent):
                 raise
             message = error.message if was_heard else f"handshake: {error.message}"
-            raise NodeUnreachable(message, code=error.code, node=self.address, advice=advice) from error
+            unreachable = NodeUnreachable(message, code=error.code, node=self.address, advice=advice)
+            raise with_mismatch(unreachable, mismatch) from error
 
     def _rows(self, sql: str, reply_timeout: Patience | None) -> Rows:
         """Read the next answer as a result set, up to its first page."""

@@ -42,11 +42,12 @@ class RestartMark(Enum):
     def reason(self) -> str:
         """What happened to the node, and what may follow."""
         if self is RestartMark.CUT_RESULT:
-            return (
-                "it keeps a query whose result was cut off, and may crash after some 30 MB of writes; on dqlite "
-                "1.18.2, it may instead keep a transaction, and crash when that ends"
-            )
+            return "a client has left a query or a transaction open on it, which can make it crash later"
         return "it lost the leadership during a large commit, and may keep changes that the other nodes do not have"
+
+
+# The reason for CUT_RESULT on a release that keeps no transactions.
+KEEPS_A_QUERY = "it keeps a query whose result was cut off, and may crash after some 30 MB of writes"
 
 
 def how_to_mend(node: str) -> str:

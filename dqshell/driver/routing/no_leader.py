@@ -12,7 +12,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from ...errors import Error, NoLeader
-from ...wire.messages import SPARE, VOTER, Server, ServerInfo
+from ...errors.short_form import NodeAnswer
+from ...wire.messages import SPARE, VOTER, Server, ServerInfo, role_name
 from ..transport.via import Via
 from .cluster_identity import about_stranger
 from .known_cluster import Census
@@ -51,7 +52,7 @@ class Verdict:
         return self.said if self.error is None else f"cannot be asked: {self.error.for_log}"
 
     def __str__(self) -> str:
-        return f"{self.address}: {self.said} ({self.milliseconds:.0f} ms)"
+        return str(NodeAnswer(self.address, self.said, milliseconds=self.milliseconds))
 
 
 def failed_search(
@@ -66,7 +67,7 @@ def failed_search(
 
     `verdicts`: the last one of each known node; None if it has not answered so far. `known`: the members from before.
     """
-    from .advice.next_steps import advice_without_leader  # most searches succeed
+    from .advice.next_steps import no_leader_error  # most searches succeed
     from .advice.outage import Outage
 
     source = believed(census.own)
@@ -79,7 +80,8 @@ def failed_search(
     leaders = {address: verdict.leader.address for address, verdict in answers.items() if verdict.leader}
     outage = Outage(members, lists, errors, leaders, census.strangers, census.in_other_clusters, seconds, via)
 
-    report = [str(verdict or f"{address}: has not answered so far") for address, verdict in verdicts.items()]
+    roles = {member.address: role_name(member.role) for member in members}
+    report = [_answer_of(address, roles.get(address), verdict) for address, verdict in verdicts.items()]
     if error := outage.out_of_reach(report):
         return error
     voters, present = len(outage.voters), len(outage.present)
@@ -90,7 +92,13 @@ def failed_search(
     else:
         some_answer = set(outage.strangers) & set(outage.voters) or outage.absent(outage.voters).unusable
         tally = f"{voters - present} of {voters} voters {'not online' if some_answer else 'unreachable'}: no majority"
-    return NoLeader(f"{headline}: {tally}", report, advice_without_leader(outage))
+    return no_leader_error(f"{headline}: {tally}", report, outage)
+
+
+def _answer_of(address: str, role: str | None, verdict: Verdict | None) -> NodeAnswer:
+    if verdict is None:
+        return NodeAnswer(address, "has not answered so far", role)
+    return NodeAnswer(address, verdict.said, role, verdict.milliseconds)
 
 
 def believed(lists: Mapping[str, Sequence[ServerInfo]]) -> str | None:

@@ -88,6 +88,11 @@ class Certificate:
         parts = [int(self.not_after[start : start + 2]) for start in range(4, 14, 2)]
         return (calendar.timegm((int(self.not_after[:4]), *parts)) - time.time()) / 86400
 
+    @property
+    def name(self) -> str:
+        """Its subject, for a message that has no room for the rest: "CN=cluster"."""
+        return visible(self.subject, _MAX_NAME_CHARACTERS)
+
     def __str__(self) -> str:
         names = [visible(name, _MAX_NAME_CHARACTERS) for name in self.dns_names + self.addresses]
         if len(names) > _MAX_SHOWN_NAMES:
@@ -98,7 +103,7 @@ class Certificate:
         elif not self.is_current:
             state = " (NOT YET VALID)"
         return (
-            f"{visible(self.subject, _MAX_NAME_CHARACTERS)}, names: {', '.join(names) or 'none'}, "
+            f"{self.name}, names: {', '.join(names) or 'none'}, "
             f"valid {_day(self.not_before)} to {_day(self.not_after)}{state}, SHA-256 {self.sha256}"
         )
 

@@ -16,6 +16,7 @@ from contextlib import suppress
 from select import POLLIN, POLLOUT, poll
 from typing import TYPE_CHECKING, TypeVar
 
+from ...errors.short_form import Mismatch
 from ...system import clock
 from ...system.interrupts import raise_if_interrupted
 from .tcp import Stalled, Tcp
@@ -35,6 +36,9 @@ _QUICKACK = getattr(socket, "TCP_QUICKACK", None)
 MAX_SEND_BYTES = 1 << 16  # for one system call. If a signal hides its count, we know that it has sent no more than this
 
 _PERHAPS_TLS = "If the node expects TLS, name your certificate: --cert, --key (and --transport for LXD or Incus)."
+_CLOSES_WITHOUT_TLS = Mismatch(
+    ("closes", "close"), "the connection at once, and no certificate was given", _PERHAPS_TLS, is_guess=True
+)
 
 
 class WaitExpired(TimeoutError):
@@ -72,6 +76,7 @@ class Stream:
     def __init__(self, sock: socket.socket) -> None:
         self.if_ended = _PERHAPS_TLS
         self.if_silent = ""
+        self.mismatch_if_ended: Mismatch | None = _CLOSES_WITHOUT_TLS  # the short form of `if_ended`
         self._socket = sock
         self._poll: poll | None = None
         self._quickack = False

@@ -20,6 +20,7 @@ from contextlib import closing, contextmanager, suppress
 from select import POLLIN, POLLOUT
 
 from ...errors import ConfigurationError, NodeUnreachable, reason_of
+from ...errors.short_form import Mismatch, with_mismatch
 from ...system import clock, small_files
 from ...system.log import Logger
 from . import certificate
@@ -32,6 +33,8 @@ _log = Logger(__name__)
 
 _NO_TLS = "It does not seem to speak TLS. If the node does not use TLS, use `--transport tcp`."
 _NO_CERT = "It may require a certificate: name yours with --cert and --key."
+_NAME_YOURS = "Name your certificate and its key with --cert and --key."
+_TRY_TCP = "If the cluster does not use TLS, use `--transport tcp`."
 _NO_UPGRADE = (
     "LXD, Incus and MicroCloud have an HTTPS server in front of dqlite: use --transport lxd, incus or microcluster."
 )
@@ -63,6 +66,7 @@ class TlsStream(Stream):
             self.if_ended = f"It may have rejected our certificate: {client.ours}."
         else:
             self.if_ended = _NO_CERT
+        self.mismatch_if_ended = None
         self.if_silent = _NO_UPGRADE
         self._tls = sock
         self._address = address
@@ -143,6 +147,7 @@ class Client:
         if tls.key and not tls.cert:
             raise ConfigurationError("a key without a certificate", advice="Name the certificate, too: --cert.")
         self._via = via
+        self._trusts_only_own = not tls.ca
         self.was_rejected = False  # by a node, after the handshake
         self.passphrase = ""  # that has opened the key
         self._own_source = where_from(tls.cert or "")
@@ -249,12 +254,17 @@ class Client:
             raise self._handshake_error(error, address, deadline - begun) from self.cause_of(error)
         if self._pin is not None and stream.fingerprint != self._pin:
             stream.close()
-            raise NodeUnreachable(
-                "TLS: the node's certificate is not the pinned one",
-                node=address,
-                advice=_join_hint(
-                    f"The node's is {stream.peer or stream.fingerprint}.", f"Pinned is SHA-256 {self._pin}."
+            remedy = f"{_shown_by(address, stream.peer)}If this is the right node, give its certificate to --pin."
+            mismatch = Mismatch(("shows", "show"), "another certificate than the pinned one", remedy)
+            raise with_mismatch(
+                NodeUnreachable(
+                    "TLS: the node's certificate is not the pinned one",
+                    node=address,
+                    advice=_join_hint(
+                        f"The node's is {stream.peer or stream.fingerprint}.", f"Pinned is SHA-256 {self._pin}."
+                    ),
                 ),
+                mismatch,
             ) from Answered()
         return stream
 
@@ -318,27 +328,42 @@ class Client:
     def refusal(self, alert: str, address: str, peer: Certificate | None = None) -> NodeUnreachable:
         """The error for an alert by which the node rejected our certificate."""
         if self.own is None:
-            return NodeUnreachable(
-                "TLS: the node requires a certificate, and none was given",
-                node=address,
-                advice="Name yours: --cert and --key.",
+            mismatch = Mismatch(("requires", "require"), "a certificate, and none was given", _NAME_YOURS)
+            return with_mismatch(
+                NodeUnreachable(
+                    "TLS: the node requires a certificate, and none was given",
+                    node=address,
+                    advice="Name yours: --cert and --key.",
+                ),
+                mismatch,
             )
-        hints = [f"Ours is {self.ours}."]
+        rejected = f"our certificate, {self.own.name} from {self._own_source}"
+        remedy = "Use the certificate and the key that the nodes share."
+        both = [f"Ours is {self.ours}."]
         if peer and peer.sha256 != self.own.sha256:
-            hints.append(f"The node's own is {peer}.")
+            both.append(f"The node's own is {peer}.")
+            remedy = f"Use the certificate and the key that the nodes share ({peer.name})."
+        dates = []
         if alert == "CERTIFICATE_EXPIRED" or not self.own.is_current:  # also if it is not valid yet
-            hints.append(f"Check the clocks of both machines: here it is {certificate.today()}.")
+            dates.append(f"Check the clocks of both machines: here it is {certificate.today()}.")
         if self.own.days_left < 0:
-            hints.append("If they are right, renew our certificate.")
-        return NodeUnreachable(
-            f"TLS: the node rejected our certificate ({alert.replace('_', ' ').lower()})",
-            node=address,
-            advice=_join_hint(*hints, "The nodes of a cluster accept the pair that they share."),
+            dates.append("If they are right, renew our certificate.")
+            rejected += ", which has expired"
+        elif not self.own.is_current:
+            rejected += ", which is not valid yet"
+        return with_mismatch(
+            NodeUnreachable(
+                f"TLS: the node rejected our certificate ({alert.replace('_', ' ').lower()})",
+                node=address,
+                advice=_join_hint(*both, *dates, "The nodes of a cluster accept the pair that they share."),
+            ),
+            Mismatch(("rejects", "reject"), rejected, " ".join(dates) or remedy),
         )
 
     def _handshake_error(self, error: OSError, address: str, seconds: float) -> NodeUnreachable:
         """The error for a handshake that has failed, or has not ended within `seconds`."""
         advice: str | None = _NO_TLS
+        mismatch = None
         if isinstance(error, TimeoutError):
             causes = "the node is frozen, or the network loses large packets"
             if seconds > 0.4:  # a little of the user's limit had passed before we began
@@ -349,10 +374,13 @@ class Client:
             problem = "the node closed the connection during the handshake"
             if self._via is not None and address in self._via.routes:
                 advice = f"Check that the other end of {self._via.routes[address]} reaches it."
+            else:
+                mismatch = Mismatch(("closes", "close"), "the connection when we begin TLS", _TRY_TCP, is_guess=True)
         elif _alert(error) in _REFUSALS:
             return self.refusal(_alert(error), address)
         elif _alert(error) in _NOT_TLS:
             problem = "the server does not speak TLS"
+            mismatch = Mismatch(("does", "do"), "not speak TLS", _TRY_TCP)
         elif _alert(error) in _VERSION_CONFLICTS:
             versions = "TLS 1.3" if self._context.minimum_version == ssl.TLSVersion.TLSv1_3 else "TLS 1.2 or 1.3"
             problem = f"the node and we have no version in common ({_openssl_text(error)})"
@@ -362,7 +390,7 @@ class Client:
             advice = None
         else:
             problem = reason_of(error)
-        return NodeUnreachable(f"TLS: {problem}", node=address, advice=advice)
+        return with_mismatch(NodeUnreachable(f"TLS: {problem}", node=address, advice=advice), mismatch)
 
     def _untrusted_error(
         self, error: ssl.SSLCertVerificationError, name: str | None, address: str, deadline: float
@@ -375,30 +403,43 @@ class Client:
         trusting = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         trusting.check_hostname = False
         trusting.verify_mode = ssl.CERT_NONE
-        theirs = "It could not be looked at."
+        peer = None
         with (
             suppress(OSError, NodeUnreachable),
             closing(self._shake_hands(trusting, address, name, deadline)) as stream,
         ):
-            if peer := stream.peer:
-                theirs = f"The node's is {peer}."
-        hints = [theirs]
+            peer = stream.peer
+        hints = [f"The node's is {peer}." if peer else "It could not be looked at."]
         if self.own:
             hints.append(f"Ours is {self.ours}.")
         reason = error.verify_message
         remedy = "If this is the right node, name its certificate (or its authority's) with --ca or --pin."
+        if self._trusts_only_own:  # --ca alone would only bring the next error, if the node does not accept ours
+            remedy = (
+                "If this is the right node, use the certificate and the key that the nodes share, or name its "
+                "certificate with --ca or --pin."
+            )
         if _is_mismatch(error):
             reason = f"it is not for {name!r}"
             remedy = "If this is the right node, use --server-name with a name in its certificate, or --pin."
         elif "expired" in reason:
             remedy = f"{HOW_TO_RENEW} Until then, --pin accepts it regardless of dates, if this is the right node."
         elif self.own and self.own.days_left < 0:
-            remedy = "Renew ours. If the nodes share one pair, copy their new one."
+            remedy = "Renew ours, which has expired. If the nodes share one pair, copy their new one."
         elif "not yet valid" in reason:
             remedy = f"Check the clocks of both machines: here it is {certificate.today()}."
-        return NodeUnreachable(
-            f"TLS: the node's certificate is not trusted: {reason}", node=address, advice=_join_hint(*hints, remedy)
+        untrusted = f"a certificate that is not trusted: {reason}"
+        return with_mismatch(
+            NodeUnreachable(
+                f"TLS: the node's certificate is not trusted: {reason}", node=address, advice=_join_hint(*hints, remedy)
+            ),
+            Mismatch(("shows", "show"), untrusted, _shown_by(address, peer) + remedy),
         )
+
+
+def _shown_by(address: str, peer: Certificate | None) -> str:
+    """A sentence and a blank; "" if the certificate cannot be read."""
+    return f"The certificate of {address} is {peer.name}. " if peer else ""
 
 
 def _is_mismatch(error: ssl.SSLCertVerificationError) -> bool:

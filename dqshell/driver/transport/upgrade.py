@@ -11,6 +11,7 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 
 from ...errors import NoAnswer, NodeUnreachable, reason_of
+from ...errors.short_form import Mismatch, with_mismatch
 from ...system import clock
 from ...system.log import Logger
 from .certificate import visible
@@ -79,6 +80,7 @@ class Upgrade:
             if refusal is None:
                 self._paths = sorted(self._paths, key=lambda known: known != path)  # try this path first next time
                 stream.if_ended = stream.if_silent = ""
+                stream.mismatch_if_ended = None
                 return stream
             stream.close()
             if not paths or refusal[0] != _HTTP_NOT_FOUND:
@@ -115,7 +117,10 @@ def _refusal(status: int, reason: str, body: str, address: str, checked_host: st
         advice = _BY_OWN_ADDRESS.format(host=checked_host)
     else:
         advice = _ADVICE.get(status, "")
-    return NodeUnreachable(f"HTTP: {problem}", node=address, advice=advice)
+    error = NodeUnreachable(f"HTTP: {problem}", node=address, advice=advice)
+    if isinstance(_kind_of_answer(status, body), Rejected):
+        return with_mismatch(error, Mismatch(("rejects", "reject"), f"this machine (HTTP: {problem})", advice))
+    return error
 
 
 def _kind_of_answer(status: int, body: str) -> Answered:

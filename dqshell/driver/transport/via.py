@@ -82,6 +82,7 @@ class Via:
             stream = dial(member, deadline)
             if member in self.routes:
                 stream.is_relayed = True
+                stream.mismatch_if_ended = None
                 stream.if_ended = f"Check that the other end of {self.routes[member]} reaches it. {stream.if_ended}"
             return stream
 

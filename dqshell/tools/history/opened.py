@@ -313,6 +313,7 @@ class _FileStream(Stream):
 
     def __init__(self, node: FileNode) -> None:
         self.if_ended = self.if_silent = ""
+        self.mismatch_if_ended = None
         self._node = node
         self._unparsed = b""
         self._has_handshake = self._has_opened = False

@@ -24,7 +24,7 @@ from errno import ECONNREFUSED
 from ....errors import ConnectionDropped, Error, NoAnswer, NodeUnreachable, RemoteProtocolError
 from ....shell_command import remote_command, writer
 from ....wire.framing import PeerSpeaksTls
-from ....wording import listed, plural
+from ....wording import MAX_LISTED_NODES, listed, plural
 from ...transport.dial import Answered, NotAccepted, NotConnected, OtherProgram, Rejected
 from ...transport.via import Via
 
@@ -55,7 +55,12 @@ def health_elsewhere(application: str = "") -> str:
 
 def run_health_on(addresses: Sequence[str]) -> str:
     """The advice to look at these nodes from their own machines, without a capital and a full stop."""
-    return f"run `{health_elsewhere()}` on the {plural(len(addresses), 'machine', 'machines')} of {listed(addresses)}"
+    return f"run `{health_elsewhere()}` on the {plural(len(addresses), 'machine', 'machines')} of {_some(addresses)}"
+
+
+def _some(addresses: Sequence[str]) -> str:
+    """Advice names only the first of many nodes. The findings that it follows name each."""
+    return listed(addresses, MAX_LISTED_NODES)
 
 
 class Absent:
@@ -108,7 +113,7 @@ class Absent:
         """What the silent nodes are, and what helps, in whole sentences; "" if there is none."""
         if not self.silent:
             return ""
-        count, names = len(self.silent), " and ".join(self.silent)
+        count, names = len(self.silent), _some(self.silent)
         if self.busy == self.silent:
             verbs = plural(count, "accepts connections, but is", "accept connections, but are")
             state = f"{names} {verbs} busy or frozen."
@@ -133,14 +138,14 @@ class Absent:
         if rejecting := self.rejecting:
             verbs = plural(len(rejecting), "is running, but rejects", "are running, but reject")
             sentences.append(
-                f"{listed(rejecting)} {verbs} this machine, and the cluster may work without it. If this machine is a "
+                f"{_some(rejecting)} {verbs} this machine, and the cluster may work without it. If this machine is a "
                 "member, check whether it was removed, as by a recovery, or its certificate is no longer trusted."
             )
         if self.other_programs:
-            sentences.append(f"A program that is no node of dqlite answers at {listed(self.other_programs)}.")
+            sentences.append(f"A program that is no node of dqlite answers at {_some(self.other_programs)}.")
         if others := [address for address in self.possible_nodes if address not in self.rejecting]:
             sentences.append(
-                f"Something answers at {listed(others)}, but cannot be asked. That may be a running node that needs "
+                f"Something answers at {_some(others)}, but cannot be asked. That may be a running node that needs "
                 "other certificates or another transport, or it may be another program. If it is not the member any "
                 "more, stop it, and check again."
             )
@@ -180,7 +185,7 @@ class Absent:
         if self.down:
             actions = [f"mend the fault of {address}" for address in self.down if address in faulty]
             if sound := [address for address in self.down if address not in faulty]:
-                actions.append(f"start {' and '.join(sound)}")
+                actions.append(f"start {listed(sound)}")
             steps.append(f"{', and '.join(actions)}.{self._about_tunnels(self.down)}")
         elif self.unusable:
             steps.append("change nothing yet.")

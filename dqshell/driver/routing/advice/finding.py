@@ -40,6 +40,7 @@ class Finding:
     node: str = ""
     fact: Fact = Fact.FAULT
     is_minor: bool = False
+    subject: str = ""  # in place of `node`, if its step is to be given beside any other for that node
 
     def __str__(self) -> str:
         if not (self.text and self.step):

@@ -14,7 +14,7 @@ from collections.abc import Collection, Sequence
 
 from ....applications import PLAIN, PROFILES, Application, by_name, by_transport
 from ....shell_command import remote_command, shell_command, writer
-from ....wording import listed
+from ....wording import MAX_LISTED_NODES, listed
 
 
 def how_to_recover(
@@ -73,15 +73,18 @@ def _with_dqshell(application: Application, kept: Sequence[str], sources: Sequen
 
     if not kept:
         return f"stop the others, and run `{recover('DATA_DIR')}` on only one of their machines"
+    stop = f"stop {listed(kept)}"
+    if len(kept) > MAX_LISTED_NODES:
+        stop = f"stop all {len(kept)} nodes that --keep names below"
     if len(sources) == 1:
         finds_directory = any(profile.name == name for profile in PROFILES)
         command = recover() if finds_directory else recover("DATA_DIR")
         where = "on its machine" if len(kept) == 1 else f"only once, on the machine of {sources[0]}"
-        return f"stop {listed(kept)}, and run `{command}` {where}"
+        return f"{stop}, and run `{command}` {where}"
     directories = [f"DIR{number}" for number in range(1, len(sources) + 1)]
     data = "the folder around the data directory" if application.beside else "the data"
     return (
-        f"stop {listed(kept)}, and recover only once, on the machine of {sources[0]}. {directories[0]} is its data "
+        f"{stop}, and recover only once, on the machine of {sources[0]}. {directories[0]} is its data "
         f"directory. Copy {data} of {listed(sources[1:])} to that machine as {listed(directories[1:])}, and run "
         f"`{recover(*directories)}` there"
     )

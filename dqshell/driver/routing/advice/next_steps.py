@@ -15,6 +15,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from ....errors import NoLeader
+from ....errors.short_form import NodeAnswer, with_mismatch
 from .finding import Fact, Finding
 from .outage import Outage
 
@@ -66,3 +68,11 @@ def advice_without_leader(outage: Outage, lead: str = "") -> str:
     first = choose([*outage.conflicts(), Finding(lead, fact=Fact.NO_LEADER)], outage)[0]
     advice = str(first)
     return f"{advice[0].upper()}{advice[1:]}" if first.text else advice
+
+
+def no_leader_error(message: str, answers: Sequence[NodeAnswer], outage: Outage, lead: str = "") -> NoLeader:
+    """The error "no leader", with that advice. If our certificate or transport is the cause, it says that instead."""
+    advice = advice_without_leader(outage, lead)
+    if mismatch := outage.mismatch():
+        return with_mismatch(NoLeader(mismatch.among(len(outage.errors)), answers, advice), mismatch)
+    return NoLeader(message, answers, advice)

@@ -19,6 +19,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ....errors import Error, NoLeader, Unavailable
+from ....errors.short_form import Mismatch, NodeAnswer, mismatch_of
 from ....shell_command import remote_command, shell_command
 from ....wire.messages import SPARE, ServerInfo
 from ....wording import listed, plural
@@ -85,8 +86,8 @@ class Outage:
         named = [self.leaders.get(address) for address in (self.voters if a_member_answers else self.leaders)]
         return max((leader for leader in named if leader in self.errors), key=named.count, default=None)
 
-    def out_of_reach(self, report: Sequence[str]) -> NoLeader | None:
-        """The error for an `unreached_leader`; None if there is none. `report`: a line for each node."""
+    def out_of_reach(self, report: Sequence[NodeAnswer]) -> NoLeader | None:
+        """The error for an `unreached_leader`; None if there is none. `report`: the answer of each node."""
         leader = self.unreached_leader
         if leader is None:
             return None
@@ -97,6 +98,22 @@ class Outage:
             message = f"{leader} leads according to {votes} of {len(self.voters)} voters, but {state}"
         tunnels = self.via.advice([member.address for member in self.members], self.leaders)
         return NoLeader(message, report, tunnels or advice)
+
+    def mismatch(self) -> Mismatch | None:
+        """Why no node can be asked, if that is our certificate or transport. Its advice is complete, but short."""
+        found = {address: one for address in sorted(self.errors) if (one := mismatch_of(self.errors[address]))}
+        if self.lists or self.strangers or not found:
+            return None
+        first = min(found.values(), key=lambda one: one.is_guess)
+        nodes = tuple(address for address, one in found.items() if (one.verbs, one.rest) == (first.verbs, first.rest))
+        # A guess needs most of the nodes. A single one that has worked before may only be crashing.
+        is_weak = 2 * len(nodes) <= len(self.errors) or (len(nodes) == 1 and self.members)
+        if first.is_guess and is_weak:
+            return None
+        advice = first.advice
+        if self.absent(self.errors).rejecting:
+            advice += " If this machine is a member, check whether it was removed, as by a recovery."
+        return first._replace(nodes=nodes, advice=advice)
 
     def conflicts(self) -> list[Finding]:
         """A finding if there may be two clusters."""

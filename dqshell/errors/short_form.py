@@ -1,0 +1,75 @@
+"""Define the facts from which an error about many nodes gets a short form for a person.
+
+A program gets each node's answer, and the fingerprints of the certificates. For a person, that buries the remedy. So
+these facts let output/report.py name equal answers together, or say in their place:
+
+    error: all 3 nodes reject our certificate, CN=wrong from wrong.crt
+
+They are no part of the library, so errors keep them in private attributes, which the functions here reach.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple, TypeVar
+
+from ..wording import plural
+from .base import Error
+
+_AnyError = TypeVar("_AnyError", bound=Error)
+
+
+class NodeAnswer(NamedTuple):
+    """What a node has `said` about the leader, or why it was not heard. `role` is None if it is not known."""
+
+    address: str
+    said: str
+    role: str | None = None
+    milliseconds: float | None = None
+
+    def __str__(self) -> str:
+        took = "" if self.milliseconds is None else f" ({self.milliseconds:.0f} ms)"
+        return f"{self.address}: {self.said}{took}"
+
+
+class Mismatch(NamedTuple):
+    """In short, why our certificate or transport does not fit that of a node. An error's `advice` has the details.
+
+    verbs     what one node does, and what several do: "rejects", "reject"
+    rest      what follows the verb: "our certificate, CN=wrong from wrong.crt"
+    advice    what to do about it, without fingerprints
+    is_guess  a node that is just crashing does the same
+    nodes     the addresses of all that do it, once these are known
+    """
+
+    verbs: tuple[str, str]
+    rest: str
+    advice: str
+    is_guess: bool = False
+    nodes: tuple[str, ...] = ()
+
+    def among(self, asked: int) -> str:
+        """The sentence, if so many nodes were asked: "all 3 nodes reject our certificate, ..."."""
+        count = len(self.nodes)
+        if count == 1:
+            subject = self.nodes[0]
+        elif count < asked:
+            subject = f"{count} of {asked} nodes"
+        else:
+            subject = "both nodes" if count == 2 else f"all {count} nodes"
+        return f"{subject} {plural(count, *self.verbs)} {self.rest}"
+
+
+def with_mismatch(error: _AnyError, mismatch: Mismatch | None) -> _AnyError:
+    """Add the short form to an error that was not raised yet. A copy with other advice loses it."""
+    vars(error)["_mismatch"] = mismatch
+    return error
+
+
+def mismatch_of(error: Error | None) -> Mismatch | None:
+    return getattr(error, "_mismatch", None)
+
+
+def answers_of(error: Error) -> Sequence[NodeAnswer]:
+    """The facts behind the `report` of NoLeader; empty if it was made of plain texts."""
+    return getattr(error, "_answers", ())
