@@ -22,6 +22,7 @@ from ..driver.node.cut_results import is_discarding
 from ..driver.quirks.releases import RUNS_ALONE, WAITS_FOR_STATEMENTS
 from ..driver.sessions.further_rows import MeasuredDelete
 from ..errors import Abandoned, Error, Interrupted, ProgrammingError
+from ..errors.classes import ANSWERS_NOTHING, GOES_ON
 from ..output.console import NO, Console, SeenEnough, safe
 from ..output.recent import RecentStatement
 from ..output.report import InputPlace
@@ -252,7 +253,7 @@ class PromptConsole(Console):
 
 def _for_this_release(error: Interrupted, session: Session) -> Error:
     """Replace the general words about a statement that goes on by what this server does."""
-    if len(error.details) > 1:  # it has more to say than that
+    if set(error.details) - {GOES_ON, ANSWERS_NOTHING}:  # it has more to say than that
         return error
     advice = error.advice
     if not is_discarding():  # or the background says it

@@ -99,7 +99,7 @@ def _habit_advice(error: Error, session: Session) -> str:
         return f"No privilege is missing: dqlite allows nobody to attach a file. {instead_of_attach()}"
     if verb == "DROP" and reason == _NEAR_DATABASE:
         if session.kind.may(CANNOT_DELETE):
-            return "dqlite can drop a database only from 1.18.3 on. Before that, you can only drop its tables."
+            return "This server cannot drop a database, which needs dqlite 1.18.3. You can only drop its tables."
         return "Open the database that you want to drop, and run `PRAGMA delete_database` in it."
     return _ADVICE_BY_ERROR[reason]
 

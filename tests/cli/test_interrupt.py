@@ -15,6 +15,7 @@ from dqshell.errors import Error
 from tests.addresses import NOBODY
 from tests.cli.frozen import TABLE, frozen_with
 from tests.cli.program import COUNTING, MANY, Running, command, surroundings
+from tests.conftest import server_version
 from tests.driver.nodes import bytes_waiting_for, leader_of, leads, mend, wait_until
 from tests.facts import Facts
 from tests.limits import AT_ONCE, LIMIT
@@ -61,7 +62,8 @@ def test_while_the_first_row_is_awaited_for_which_the_node_may_go_on(fresh_clust
         running.interrupt()
         _, done = running.seconds_to_finish()
     assert done.code == 130
-    assert "answer nothing until it has finished or is restarted" in done.stderr
+    assert "may go on running it" in done.stderr
+    assert ("answers nothing else" in done.stderr) == (server_version() <= (1, 18, 2))
 
 
 def test_while_a_script_is_awaited(cluster: Sandbox, database: str) -> None:

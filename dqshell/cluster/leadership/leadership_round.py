@@ -242,7 +242,7 @@ class LeadershipRound:
             if must_not_return and delay < _SLOW_TRANSFER_MS:
                 return  # it gets no second chance, so a busy machine must not be enough to fail it
             if must_not_return:
-                reason = "it did not hand over promptly, and on dqlite 1.18.2 must not lead again so soon"
+                reason = "it did not hand over promptly, and must not lead again so soon, because it runs dqlite 1.18.2"
                 self.findings.failed[first] = Error(reason)
         _log.info("quorum check: %s took %.0f ms to hand over, which is too long", first, delay)
         del self.findings.heard[first]

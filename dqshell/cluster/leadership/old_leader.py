@@ -166,7 +166,7 @@ def _release(locked: Sequence[Connection]) -> None:
 
 
 def _unlocked(leader: str, why: str) -> str:
-    return f"on dqlite 1.18.2, {leader} hands over safely only under the write lock, and {why}"
+    return f"{leader} runs dqlite 1.18.2, so it hands over safely only under the write lock, and {why}"
 
 
 def _no_database(leader: str) -> HandoverRisk:
@@ -179,8 +179,8 @@ def report_kept_writes(old: str, handover: HandoverRisk, network: Network, liste
     """Warn if a node on 1.18.2 has handed over at a risk. If it surely keeps a transaction, mark it for a restart."""
     if handover.has_transaction:
         listener.warning(
-            f"a write transaction stays open on {old}. On dqlite 1.18.2, that node may crash when the transaction "
-            f"ends, and hides or damages data if it leads again. Restart {old} now"
+            f"a write transaction stays open on {old}, which runs dqlite 1.18.2. That node may crash when the "
+            f"transaction ends, and hides or damages data if it leads again. Restart {old} now"
         )
         try:
             with network.connect(old) as connection:

@@ -220,15 +220,16 @@ class MemberChange:
         kind = type(self._unknown_outcome) if self._unknown_outcome else TimedOut
         is_only_late = isinstance(self._unknown_outcome, NoAnswer) and not self._accepted
         progress = "it may still happen" if is_only_late else self._progress()
-        return kind(f"{what}; {progress}", advice=self._advice_after_timeout(view.leader.address))
+        return kind(f"{what}; {progress}", advice=self._advice_after_timeout(view.leader.address, len(view.voters)))
 
-    def _advice_after_timeout(self, leader: str) -> str:
+    def _advice_after_timeout(self, leader: str, voters: int) -> str:
         if self._may_happen and self._if_it_hangs:
             return self._if_it_hangs
-        if must_not_lead_again(leader, self._target.network):  # a transfer beside a write transaction would crash it
+        # On some releases, a transfer beside a write transaction would crash the leader.
+        if voters == 1 or must_not_lead_again(leader, self._target.network):
             wait, depose = f"{_WAIT}.", f"restart {leader}"
         else:
-            wait = f"{_WAIT}, or transfer the leadership if there is another voter."
+            wait = f"{_WAIT}, or transfer the leadership."
             depose = "transfer the leadership to another voter"
         if self._outdated_leader:
             nodes = shell_command("dqshell", "nodes")

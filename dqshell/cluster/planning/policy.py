@@ -23,7 +23,7 @@ from ..status.quorum import NOT_PREFERRED_RANK, Member
 if TYPE_CHECKING:
     from .approval import Approval
 
-FORMER_LEADER = "has led since its restart, and on dqlite 1.18.2 must not lead again"
+FORMER_LEADER = "has led since its restart, and must not lead again, because it runs dqlite 1.18.2"
 
 
 @dataclass(eq=False)

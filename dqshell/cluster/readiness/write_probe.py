@@ -129,7 +129,7 @@ def _how_to_end_it(leader: str, release: Releases, may_restart: bool) -> str:
         when = "" if may_restart else " once the cluster tolerates a failure"
         return (
             f". It may hide rows that are committed. End it, or restart {leader}{when}. Do not transfer the "
-            "leadership: on dqlite 1.18.2, that may crash the node"
+            "leadership: that may crash this node, which runs dqlite 1.18.2"
         )
     transfer = shell_command("dqshell", "transfer", "--away-from", leader)  # harmless if it is run a second time
     advice = f". End it, or transfer the leadership: that rolls it back. For that, run `{transfer}`"

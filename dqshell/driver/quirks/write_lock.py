@@ -11,8 +11,13 @@ from functools import partial
 from typing import TypeVar
 
 from ...errors import Busy
+from ...errors.classes import how_to_wait
+from ...shell_command import shell_command
 from ...system.deadline import Deadline
+from ...wire.messages import ServerInfo
+from ..node.advice import is_only_voter
 from ..node.connection import Connection
+from .releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, Releases
 
 _T = TypeVar("_T")
 
@@ -45,6 +50,24 @@ def _repeat(leader: Connection, request: Callable[[], _T], seconds: float, pause
     while True:
         try:
             return request()
-        except Busy:
+        except Busy as error:
             if leader.closed or not deadline.pause(pause):
-                raise
+                raise _for_this_release(error, leader) from None
+
+
+def _for_this_release(error: Busy, leader: Connection) -> Busy:
+    """The advice of the class leaves the choice of the release to the reader."""
+    if type(error) is not Busy or error.has_own_advice or not isinstance(leader.release, Releases):
+        return error
+    return error.amended(advice=how_to_get_the_lock(leader.address, (), leader.release))
+
+
+def how_to_get_the_lock(leader: str, members: Sequence[ServerInfo], kind: Releases) -> str:
+    """The advice for Busy on a leader of this `kind`. `members` is empty if they are not known."""
+    if is_only_voter(members) or kind.may(KEEPS_TRANSACTIONS):
+        return f"{how_to_wait()} If its client is gone, restart {leader}."
+    afterwards = f", and restart {leader} afterwards" if kind.may(HANGS_ON_CUT_RESULTS) else ""
+    cure = f"end it with a transfer{afterwards}:\n  {shell_command('dqshell', 'transfer')}"
+    if not members:
+        cure += f"\nIf there is no other voter, only restart {leader}."
+    return f"{how_to_wait()} If its client is gone, {cure}"

@@ -16,11 +16,12 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from ...errors import GOES_ON, NoAnswer, TimedOut
+from ...errors.classes import ANSWERS_NOTHING
 from ...system import clock
 from ...system.log import Logger
 from ...wire.rows import Form, Page, Rows, compiled
 from ...wire.values import Value
-from ..quirks.releases import CRASHES_ON_LATE_READERS
+from ..quirks.releases import CRASHES_ON_LATE_READERS, RUNS_ALONE
 from .link import Link
 from .network import Listener
 
@@ -83,7 +84,8 @@ class ReplyTimeout:
         else:
             return wait
         if left <= 0:
-            raise TimedOut(f"no answer within {limit:g} s", node=self._link.address).amended(detail=GOES_ON)
+            error = TimedOut(f"no answer within {limit:g} s", node=self._link.address).amended(detail=GOES_ON)
+            raise error.amended(detail=ANSWERS_NOTHING) if self._link.kind.may(RUNS_ALONE) else error
         return max(min(wait, left), 0.001)
 
     def _check_after_gap(self, silent: float) -> None:

@@ -33,13 +33,14 @@ from ...errors import (
     interrupted,
     unforeseen,
 )
-from ...errors.classes import how_to_wait
+from ...errors.classes import ANSWERS_NOTHING
 from ...shell_command import shell_command
 from ...sqltext.statement import ROLLBACK
 from ...system.log import Logger
 from ..node.connection import Connection
 from ..quirks import partial_effects
-from ..quirks.releases import HANGS_ON_CUT_RESULTS
+from ..quirks.releases import RUNS_ALONE
+from ..quirks.write_lock import how_to_get_the_lock
 from ..quirks.wrong_types import is_wrong_type
 from ..routing.lost_locks import needs_restart
 from ..routing.reply import Result
@@ -117,13 +118,7 @@ class Settlement:
         link = self._state.link
         if type(verdict) is not Busy:
             return verdict
-        leader = link.address or "the leader"
-        if needs_restart(link.members, link.kind):
-            cure = f"restart {leader}."
-        else:
-            afterwards = f", and restart {leader} afterwards" if link.kind.may(HANGS_ON_CUT_RESULTS) else ""
-            cure = f"end it with a transfer{afterwards}:\n  {shell_command('dqshell', 'transfer')}"
-        verdict = verdict.amended(advice=f"{how_to_wait()} If its client is gone, {cure}")
+        verdict = verdict.amended(advice=how_to_get_the_lock(link.address or "the leader", link.members, link.kind))
         lost_locks = link.network.lost_locks
         return lost_locks.explained(verdict, link.address, link.database, link.members, link.kind) or verdict
 
@@ -241,7 +236,8 @@ class Settlement:
             advice = advice or self._how_to_find_out(node, may_arrive=True)
             return Abandoned(_STOPPED_WAITING, node=node, statement=sql, advice=advice)
         is_running = self._sender.phase is not Phase.UNSENT
-        return interrupted(state.transaction.loss, node=node, statement=sql, runs=is_running)
+        error = interrupted(state.transaction.loss, node=node, statement=sql, runs=is_running)
+        return error.amended(detail=ANSWERS_NOTHING) if is_running and state.link.kind.may(RUNS_ALONE) else error
 
     def after_unexpected(self, error: Exception) -> Error:
         """The outcome after an unexpected exception, for example an answer that does not fit into memory."""

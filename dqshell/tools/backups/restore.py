@@ -191,7 +191,7 @@ class Restore:
         else:
             lasting = "It does not shrink by itself"
             if self._plain.kind.may(CANNOT_SHRINK):
-                lasting = "Up to dqlite 1.18.1, nothing makes it smaller again"
+                lasting = "On this server, which runs dqlite 1.18.1 or older, nothing makes it smaller again"
             yield f"{self.database} {will} grow from {now} to as much as {readable_size(after)}, {where}. {lasting}"
         rows = "some of the replaced rows may" if self.no_swap else "the replaced rows"
         yield f"{rows} stay readable in its free pages, also in backups, until new rows overwrite them"

@@ -19,6 +19,7 @@ from dataclasses import dataclass
 from itertools import islice
 from time import time
 
+from ...driver.quirks.releases import CANNOT_SHRINK, Releases
 from ...shell_command import shell_command
 from ...wording import counted, listed, plural
 from .contents import ValueFindings
@@ -71,7 +72,7 @@ def judge(kine: Kine, usage: Usage, contents: ValueFindings, is_running: bool) -
         *_too_many_objects(usage, contents),
         *_compaction(usage),
         *_load(usage),
-        *_size(usage),
+        *_size(usage, kine.session.kind if is_running else None),
     ]
     return KubeVerdict(causes, *_scope(usage, contents, leases))
 
@@ -248,13 +249,20 @@ def _load(usage: Usage) -> Iterator[Cause]:
             )
 
 
-def _size(usage: Usage) -> Iterator[Cause]:
+def _how_to_shrink(kind: Releases | None) -> str:
+    """`kind`: that of the leader; None for a file."""
+    if kind is not None and kind.may(CANNOT_SHRINK):
+        return "VACUUM would give them back, but dqshell refuses it on this server. It needs dqlite 1.18.2 or later."
+    cure = "VACUUM gives them back, but blocks Kubernetes' writes while it runs. Stop the API servers first."
+    return cure if kind is not None else f"{cure} dqshell refuses it on releases before 1.18.2."
+
+
+def _size(usage: Usage, kind: Releases | None) -> Iterator[Cause]:
     if usage.free * 2 >= usage.size and usage.free >= _LARGE_DATABASE_BYTES:
         yield Cause(
             f"{short_size(usage.free)} of {short_size(usage.size)} are free pages. New rows use them, but until then "
             "each node holds them in memory and writes them with each snapshot.",
-            "VACUUM gives them back, but blocks Kubernetes' writes while it runs. "
-            "Stop the API servers first. dqshell refuses it on releases before 1.18.2.",
+            _how_to_shrink(kind),
         )
     if usage.total.bytes >= _LARGE_DATABASE_BYTES and usage.resources:
         name, space = max(usage.resources.items(), key=lambda item: item[1].bytes)
