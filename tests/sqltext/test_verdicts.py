@@ -185,7 +185,7 @@ def test_what_an_undo_knows_of_a_table(template, expected):
         definition = Definition(sql)
         assert not any((definition.is_virtual, definition.has_foreign_keys))
         assert definition.is_without_rowid != table.is_keyed_by_rowid
-        return table.counts_ids, table.has_conflict_clause
+        return table.has_autoincrement, table.has_conflict_clause
 
     assert check(facts, template) == expected
 
