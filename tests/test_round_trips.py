@@ -179,7 +179,7 @@ def test_files(name: str, has_header: bool, databases: Databases, database: str,
             settings = settings_for(path)
             settings.headers = has_header
             work = TableExport(session, console(), table, settings).run
-            export_to_file(work, settings, path, lambda: None)
+            export_to_file(console(), work, settings, path, lambda: None)
             other.run(f"CREATE TABLE {table} ({columns})")
             plan = ImportPlan(path, table, header=has_header and "json" not in name)
             with ImportSource.open(path) as source:

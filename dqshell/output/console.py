@@ -6,7 +6,7 @@ all of them. Only results go to stdout, which a script may parse. For a message,
     error, warning, caveat      always. A caveat is a notice that data may be lost, left out or altered
     notice, narrate, reminder   unless -q is given
     detail                      only with -v
-    waiting, progress           only on a terminal, in one line that the next message replaces
+    waiting, progress, writing  only on a terminal, in one line that the next message replaces
 
 The Console is also the driver's `Listener`: the driver calls methods such as `waiting`, `stuck` and `creates`, and
 Listener documents them. The prompt uses a subclass (repl/console.py), which fills in the methods that are empty here.
@@ -42,6 +42,7 @@ from .wrapping import between_words
 if TYPE_CHECKING:
     from ..driver import Session
     from .output_file import OutputFile
+    from .progress import FileProgress
     from .recent import RecentStatement
 
 
@@ -95,7 +96,8 @@ class Console(Listener):
         self.must_be_fresh = False  # whether stale reads must be detected: see check_reads
         self.lacks: Container[str] = ()  # options that the command does not have, so that no hint names them
         self.listed: Mapping[int, str] = {}  # addresses by id from a cluster.yaml, until they were compared
-        self._status = ""  # the kind of text in the status line: "waiting", "progress", or "" for none
+        self._status = ""  # the kind of text in the status line: "waiting", "progress", "writing", or "" for none
+        self._writing = ""  # the last text of `writing`
         self._last_detail = ""
         self._time_in_questions = 0.0  # seconds spent waiting for answers to questions
         self._flushed_at = 0.0  # time of the last flush
@@ -460,8 +462,26 @@ class Console(Listener):
 
     def progress(self, message: str) -> None:
         """Show the progress of long work; "" at the end."""
-        if message or self._status == "progress":
+        if message:
             self._show_status(message, "progress")
+        elif self._status == "progress":
+            self._show_status(self._writing, "writing")
+
+    def writing(self, message: str) -> None:
+        """Show the progress of a file; "" at the end. Results do not clear it, and it returns after other progress."""
+        self._writing = message
+        if message or self._status == "writing":
+            self._show_status(message, "writing")
+
+    def file_progress(self) -> FileProgress | None:
+        """The progress of the results from now on, if they go to a file and somebody watches."""
+        if not self.shows_progress or self.on_terminal:
+            return None
+        from .progress import FileProgress
+
+        if self._output_file is None:
+            return FileProgress.of(self, self.environment.stdout, "the output")
+        return FileProgress.of(self, self._output_file, self._output_file.path)
 
     def _show_status(self, text: str, kind: str) -> None:
         self._status = kind if text else ""

@@ -81,6 +81,9 @@ class OutputFile:
     def _is_pressed(self) -> bool:
         return self.is_pressed()
 
+    def fileno(self) -> int:
+        return self._writer.fileno()
+
     @property
     def is_terminal(self) -> bool:
         """Whether results go directly to a terminal, not through a command."""

@@ -3,14 +3,21 @@
 Scripts and imports show it once they have run for a second:
 
     dump.sql: 25% of 80.0 MB, 12,000 statements, 1,200/s, 30 s left
+
+Results that go to a file show its size, because nobody knows how much will follow:
+
+    writing books.csv: 48.2 MB so far
 """
 
 from __future__ import annotations
 
 import os
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from stat import S_ISREG
 
 from ..system.progress import Throttle
+from ..wording import readable_size
 from .console import Console
 
 _PROGRESS_AFTER_SECONDS = 1.0  # shorter work shows no progress
@@ -45,13 +52,65 @@ class ProgressLine:
         self._console.progress("")
 
 
+class FileProgress:
+    """A line that shows by how much a file has grown."""
+
+    def __init__(self, console: Console, file: object, name: str) -> None:
+        self._console = console
+        self._file = file
+        self._name = name
+        self._size_before = size_of(file)
+        self._throttle = Throttle(first=_PROGRESS_AFTER_SECONDS)
+
+    @classmethod
+    def of(cls, console: Console, file: object, name: str) -> FileProgress | None:
+        """None unless it is a regular file. The reader of a pipe may use the terminal itself, as a pager does."""
+        if not console.shows_progress or _regular_size(file) is None:
+            return None
+        return cls(console, file, name)
+
+    def begin(self) -> None:
+        """Show the line at once, for work that may read for a long time before it writes."""
+        self._console.writing(f"writing {self._name}")
+
+    def update(self) -> None:
+        if self._throttle.is_due():
+            size = size_of(self._file) - self._size_before
+            self._console.writing(f"writing {self._name}: {readable_size(size)} so far")
+
+    def finish(self) -> None:
+        self._console.writing("")
+
+
+@contextmanager
+def with_progress(write: Callable[[str], object], progress: FileProgress | None) -> Iterator[Callable[[str], object]]:
+    """Show the progress during the block. Yields a function like `write` that also updates it."""
+    if progress is None:
+        yield write
+        return
+
+    def write_and_update(text: str) -> None:
+        write(text)
+        progress.update()
+
+    progress.begin()
+    try:
+        yield write_and_update
+    finally:
+        progress.finish()
+
+
 def size_of(file: object) -> int:
     """The size of an open regular file in bytes; 0 for anything else."""
+    return _regular_size(file) or 0
+
+
+def _regular_size(file: object) -> int | None:
     try:
         status = os.fstat(file.fileno())  # type: ignore[attr-defined]
     except (AttributeError, OSError, ValueError):
-        return 0
-    return status.st_size if S_ISREG(status.st_mode) else 0
+        return None
+    return status.st_size if S_ISREG(status.st_mode) else None
 
 
 def clock(seconds: float) -> str:

@@ -317,14 +317,21 @@ class Executor:
         pages = map(relabel, result.pages) if relabel else result.pages_made_by(renderer.form)
         count = 0
         is_counted = True
-        for page in pages:
-            if isinstance(page, str):  # the compiled module has made text of the rows, without counting them
-                renderer.text(page)
-                is_counted = False
-            else:
-                renderer.rows(page)
-                count += len(page)
-            self._console.shown()
+        progress = self._console.file_progress()
+        try:
+            for page in pages:
+                if isinstance(page, str):  # the compiled module has made text of the rows, without counting them
+                    renderer.text(page)
+                    is_counted = False
+                else:
+                    renderer.rows(page)
+                    count += len(page)
+                self._console.shown()
+                if progress is not None:
+                    progress.update()
+        finally:
+            if progress is not None:
+                progress.finish()
         return count if is_counted else None
 
     def _skip_rest(self, result: Result) -> None:

@@ -4,8 +4,9 @@ Work such as a backup knows nothing of the terminal. It takes a `ReportProgress`
 call it. The command passes in the console's `progress`, or `ignore`.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 
+from ..wording import readable_size
 from . import clock
 
 # Called repeatedly with a description of the progress. The next output replaces it.
@@ -35,3 +36,23 @@ class Throttle:
             return False
         self._due = self.elapsed + _REPORT_INTERVAL_SECONDS
         return True
+
+
+class ByteProgress:
+    """Reports how many of about `total` bytes have passed, as in "copying the log: 35.0 MB of about 480.0 MB"."""
+
+    def __init__(self, report: ReportProgress, doing: str, total: int) -> None:
+        self._report = report
+        self._doing = doing
+        self._total = total
+        self._done = 0
+        self._throttle = Throttle()
+
+    def passing(self, pieces: Iterable[bytes]) -> Iterator[bytes]:
+        """Yield the pieces, and count them."""
+        for piece in pieces:
+            self._done += len(piece)
+            if self._throttle.is_due():
+                total = max(self._total, self._done)
+                self._report(f"{self._doing}: {readable_size(self._done)} of about {readable_size(total)}")
+            yield piece

@@ -24,6 +24,7 @@ from ...config.schema import number
 from ...driver import Session
 from ...errors import ExitCode, InterfaceError
 from ...output.console import Console
+from ...output.progress import with_progress
 from ...output.output_file import kind_of
 from ...render.literals import identifier
 from ...render.renderer import Write
@@ -424,11 +425,12 @@ def export(
             export = exporting.TableExport(session, console, table, settings).run
         check = partial(check_reads, session, console)
         if path is None:
-            export(console.write)
+            with with_progress(console.write, console.file_progress()) as write:
+                export(write)
             console.flush()
             check()
         else:
-            size = exporting.export_to_file(export, settings, path, check, private)
+            size = exporting.export_to_file(console, export, settings, path, check, private)
             if size is not None:
                 _report_file(console, path, size, settings)
 

@@ -193,8 +193,9 @@ def _archive(call: Call, directory: str, to: str, keep: float | None, every: int
         previous_last = store.last.entry if store.last else None
         oldest = 0.0 if keep is None else time() - keep
         try:
-            copy_new(place, store, copied, oldest)
+            copy_new(place, store, copied, oldest, console.progress)
         finally:  # what was copied before an error stays, so its notes count
+            console.progress("")
             for note in copied.notes:
                 console.notice(note)
             for lack in copied.lacks:

@@ -142,6 +142,7 @@ def _list_changes(
     database, table = selection.database, selection.table
     progress = _Progress(console)
     selection = replace(selection, progress=progress.update)
+    console.progress(f"reading {directory}")  # an archive is unpacked before its first entry is read
     with closing(progress), find_data([directory]) as places, selection.open(places) as (log, selected, left_out):
         for notice in log.left_out():
             console.caveat(notice)

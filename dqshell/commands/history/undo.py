@@ -43,6 +43,7 @@ def print_undo(
     """Print the whole script, or nothing. Raises Error."""
     console = call.console
     first, last = min(span[0] for span in spans), max(span[1] for span in spans)
+    console.progress(f"reading {directory}")
     with find_data([directory]) as places, open_newest(during(places, str(first), str(last)), is_lazy=True) as log:
         for notice in log.left_out():
             console.caveat(notice)
@@ -61,6 +62,7 @@ def print_undo(
         if log.loss or has_gap:
             warning = "later entries are damaged or missing, so the SQL can only check the current values of the rows"
             console.warning(warning)
+    console.progress("")
     script = "".join(f"{line}\n" for line in lines) if call.has_format else ""  # it can be large
     call.show(CommandResult([{"database": undone.database, "sql": script}], [], lines))
     if undone.left_out:

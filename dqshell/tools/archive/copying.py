@@ -37,6 +37,7 @@ from ...errors import Error
 from ...shell_command import shell_command
 from ...system.atomic_file import explained
 from ...system.log import Logger
+from ...system.progress import ByteProgress, ReportProgress, ignore
 from ..history.log import elections, open_log
 from ..history.outline import read_effect
 from ..recovery.data_places import DataPlace
@@ -72,18 +73,24 @@ class ArchiveRun:
         return self.is_left_behind and not self.new
 
 
-def copy_new(directory: DataPlace, store: ArchiveStore, copied: ArchiveRun, oldest: float = 0.0) -> None:
+def copy_new(
+    directory: DataPlace,
+    store: ArchiveStore,
+    copied: ArchiveRun,
+    oldest: float = 0.0,
+    progress: ReportProgress = ignore,
+) -> None:
     """Copy what is new, and what the archive has lost, and describe it in `copied`.
 
     `oldest` is the time from which on the archive keeps everything. Raises Error; the archive is whole nevertheless.
     """
     with explained("copy", directory.shown, sudo=True), closing(HeldFolder(directory.path)) as files:
         try:
-            _Copier(directory.shown, files, store, copied, oldest).run()
+            _Copier(directory.shown, files, store, copied, oldest, progress).run()
         except _Diverged:
             _log.info("the node's log does not continue the archive; comparing them entry by entry")
             if _remove_uncommitted(directory.shown, files, store, copied):
-                _Copier(directory.shown, files, store, copied, oldest, is_compared=True).run()
+                _Copier(directory.shown, files, store, copied, oldest, progress, is_compared=True).run()
 
 
 class _Copier:
@@ -101,9 +108,11 @@ class _Copier:
         store: ArchiveStore,
         copied: ArchiveRun,
         oldest: float,
+        progress: ReportProgress,
         is_compared: bool = False,
     ) -> None:
         self.oldest = oldest
+        self.progress = progress
         self.is_compared = is_compared  # entry by entry, which is better than by the sum in a mark
         self.shown = shown
         self.files = files
@@ -122,7 +131,9 @@ class _Copier:
 
     def run(self) -> None:
         since = self.mark.since if self.mark else 0
-        self.reader = LogReader(self.files, self.chain_from(since), self.damage.append, self.take)
+        log = self.chain_from(since)
+        self.log_progress = ByteProgress(self.progress, "copying the log", self.size_of(log))
+        self.reader = LogReader(self.files, log, self.damage.append, self.take)
         self.reader.read()
         self.flush()
         last = max(self.reader.next - 1, self.chain.covered)
@@ -150,6 +161,14 @@ class _Copier:
         used = [segment for segment in self.chain.used if segment.last >= first] or self.chain.used[-1:]
         covered = 0 if used else self.chain.covered
         return replace(self.chain, covered=covered, used=used, older=())
+
+    def size_of(self, log: Chain) -> int:
+        """The bytes of these segments, including entries that the archive has already."""
+        size = 0
+        for name in [*(segment.file for segment in log.used), *log.opened]:
+            with suppress(OSError), self.files.source(name) as source:  # reading the log reports such an error
+                size += source.size
+        return size
 
     def damaged(self, file: str, problem: str) -> Error:
         return Error(f"{self.shown} is damaged: {file}: {problem}", advice="Use the directory of another node.")
@@ -186,7 +205,7 @@ class _Copier:
         """Copy entries of one of the node's segments, up to the first that cannot be parsed. Raises Error."""
         with self.files.source(name) as source:
             with suppress(Damaged):  # that is rare, so the entry is looked for only afterwards
-                self.store.write_entries(source, new, time, self.first_mark(new, time))
+                self.store.write_entries(source, new, time, self.first_mark(new, time), self.log_progress)
                 _log.debug("copied entries %d to %d", new[0].index, new[-1].index)
                 return
             for position, entry in enumerate(new):
@@ -328,6 +347,7 @@ class _Copier:
         time = min(self.files.modified(snapshot.file), now())
         # A snapshot has no entries, so its checksum covers none.
         mark = TimeMark(snapshot.index, time, snapshot.term, since=snapshot.index + 1, sum=0)
+        self.progress("checking a snapshot")
         for name in (snapshot.file, snapshot.file + META):
             with self.files.source(name) as source:
                 try:
@@ -337,7 +357,8 @@ class _Copier:
                         decode_snapshot_meta(source.read(0, source.size))
                 except Damaged as error:
                     raise self.damaged(name, error.what) from None
-                self.store.write(name, source.size, source.pieces(0, source.size), [mark])
+                progress = ByteProgress(self.progress, "copying a snapshot", source.size)
+                self.store.write(name, source.size, progress.passing(source.pieces(0, source.size)), [mark])
         _log.debug("copied the snapshot at entry %d", snapshot.index)
         if self.store.last is None or self.store.last.entry < mark.entry:
             self.store.last = mark

@@ -27,6 +27,7 @@ from ...data_directory.segments import COMMAND, FIRST_BATCH_OFFSET, Entry, encod
 from ...data_directory.source import ByteSource, checksum
 from ...errors import Error
 from ...system.atomic_file import AtomicFile, explained, lock
+from ...system.progress import ByteProgress
 from ..history.outline import SegmentOutline
 from ..recovery.file_times import SLACK_SECONDS
 from ..recovery.packed import END_INDEX, SUFFIX, PackedFolder, is_packed
@@ -116,7 +117,12 @@ class ArchiveStore:
                 atomic.publish()
 
     def write_entries(
-        self, source: ByteSource, entries: Sequence[Entry], time: float, marks: Sequence[TimeMark] = ()
+        self,
+        source: ByteSource,
+        entries: Sequence[Entry],
+        time: float,
+        marks: Sequence[TimeMark] = (),
+        progress: ByteProgress | None = None,
     ) -> None:
         """Write entries from one of the node's segments as a new file: after the last one, or into a gap.
 
@@ -145,7 +151,9 @@ class ArchiveStore:
             outline.add(source, entry, size)
             size += entry.size
         name = closed_name(entries[0].index, last.index)
-        data = (piece for entry in entries for piece in source.pieces(entry.at, entry.at + entry.size))
+        data: Iterable[bytes] = (piece for entry in entries for piece in source.pieces(entry.at, entry.at + entry.size))
+        if progress is not None:
+            data = progress.passing(data)
         self.write(name, size, chain([head], data), [*marks, mark], outline.encode())
         if self.last is None or self.last.entry <= mark.entry:
             self.last = mark

@@ -23,6 +23,7 @@ from ...driver import Session
 from ...driver.sessions.exactly_once.token import TABLE
 from ...errors import Error, InterfaceError, ProgrammingError
 from ...output.console import Console, safe
+from ...output.progress import with_progress
 from ...render.literals import Insert
 from ...render.renderer import Write
 from ...render.settings import Settings
@@ -96,7 +97,8 @@ class SqlDump:
         self._session.connect()
         self._check()
         try:
-            read_consistently(self._session, self._console, self._plan, self._write_all, self._write)
+            with with_progress(self._write, self._console.file_progress()) as write:
+                read_consistently(self._session, self._console, self._plan, self._write_all, write)
             self._report_damage()
         except BaseException:
             if not self._data_only:

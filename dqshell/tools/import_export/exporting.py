@@ -20,6 +20,7 @@ from ...driver import Session
 from ...errors import Cancelled, InterfaceError, Interrupted
 from ...output.console import Console
 from ...output.output_file import kind_of, packer
+from ...output.progress import FileProgress, with_progress
 from ...render.renderer import Page, Write, open_renderer
 from ...render.settings import Settings
 from ...sqltext.quoting import quoted
@@ -174,7 +175,12 @@ def _texts(page: str | Page) -> list[str]:
 
 
 def export_to_file(
-    export: Callable[[Write], object], settings: Settings, path: str, check: Callable[[], object], private: bool = False
+    console: Console,
+    export: Callable[[Write], object],
+    settings: Settings,
+    path: str,
+    check: Callable[[], object],
+    private: bool = False,
 ) -> int | None:
     """Let `export` write into a file, which is replaced if it exists, and return the file's size.
 
@@ -185,25 +191,26 @@ def export_to_file(
         with explained("write", path):
             with BufferedWriter(OutputStream(path, "a"), 1 << 16) as device:
                 settings.for_terminal = device.isatty()
-                _fill(device, export, path)
+                _fill(console, device, export, path)
             check()
         return None
     with AtomicFile(os.path.realpath(path), replace=True) as atomic:
         with explained("write", path):
-            _fill(atomic.file, export, path)
+            _fill(console, atomic.file, export, path)
         check()
         size = atomic.file.tell()
         atomic.publish(private)
     return size
 
 
-def _fill(target: IO[bytes], export: Callable[[Write], object], path: str) -> None:
+def _fill(console: Console, target: IO[bytes], export: Callable[[Write], object], path: str) -> None:
     """Export into an open file, packed as its name says. Raises Error, OSError."""
     packed = packer(path, target)
     file = TextIOWrapper(packed, "utf-8", "surrogateescape", newline="")
     ignored: tuple[type[Exception], ...] = (OSError, ValueError)  # after a failure, nothing that is written matters
     try:
-        export(file.write)
+        with with_progress(file.write, FileProgress.of(console, target, path)) as write:
+            export(write)
         file.flush()
         ignored = ()
     finally:
