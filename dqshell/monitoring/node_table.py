@@ -27,6 +27,8 @@ Row = dict[str, Cell]
 _COLUMNS = ("name", "id", "address", "role", "state", "latency_ms", "failure_domain", "weight", "release")
 _DISPENSABLE = (("failure_domain", "weight"), ("release",), ("latency_ms",), ("id",))
 
+_NEEDS_ATTENTION = r"(?<!\S)(DOWN|SILENT|UNUSABLE|REPLACED|CUT OFF|RESTART|DRAINED)(?![^\s,])"  # see `_state`
+
 
 def show_nodes(console: Console, target: Target) -> None:
     """Show one row for each node, dead ones included, and contradictions between them.
@@ -42,7 +44,7 @@ def show_nodes(console: Console, target: Target) -> None:
     else:
         rows = [_row(node) for node in view.nodes]
         columns = list(rows[0])
-    console.show(columns, [[row[column] for column in columns] for row in rows])
+    console.show(columns, [[row[column] for column in columns] for row in rows], red=_NEEDS_ATTENTION)
     if console.is_for_a_person:
         for line in _below_the_table(view, columns):
             console.paragraph(line)

@@ -11,6 +11,7 @@ The loop in `watch` probes all nodes at each interval, and gets their answers as
 from __future__ import annotations
 
 import json
+import re
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import ExitStack, closing
@@ -28,6 +29,7 @@ from ..cluster.status.target import Target
 from ..driver import VOTER, Listener
 from ..driver.routing.cluster_identity import FIRST_IDS, going_on_with, same_cluster
 from ..driver.routing.witness import Witness
+from ..output.colours import BAD_VERDICT
 from ..output.console import Console, safe
 from ..output.wrapping import wrapped
 from ..system import clock
@@ -221,7 +223,8 @@ class ClusterScreen:
         state = list(takewhile(lambda line: len(line) < width, whole[:_MAX_STATE_LINES]))  # never half a command
         if state and state != whole:
             state[-1] += "…"
-        rows += [(line, _PLAIN) for line in [*state, ""]]
+        rows += [(line, _RED if re.match(BAD_VERDICT, self._state) else _PLAIN) for line in state]
+        rows.append(("", _PLAIN))
         event_lines = min(len(self._log), _MIN_EVENT_LINES, height // 4)
         rows += [*self._table(width, height - len(rows) - 1 - event_lines), ("", _PLAIN)]
         rows += [(event, _PLAIN) for event in self._log]

@@ -35,6 +35,7 @@ from ..system import clock
 from ..system.environment import Environment, OutputFailed
 from ..system.interrupts import note, raise_if_interrupted
 from ..system.keyboard import END_OF_INPUT
+from .colours import in_red
 from .fitting import fitted, table_width
 from .report import InputPlace, explain, explain_as_json, json_line, shortened, without_keys
 from .wrapping import between_words
@@ -42,7 +43,6 @@ from .wrapping import between_words
 if TYPE_CHECKING:
     from ..driver import Session
     from .output_file import OutputFile
-    from .progress import FileProgress
     from .recent import RecentStatement
 
 
@@ -52,7 +52,7 @@ Cell = str | int | float | bool | None | list[str] | list[Fields]
 
 _MAX_BUFFERING_SECONDS = 0.05
 _MIN_WAIT_COLUMNS = 20  # for what is awaited, on a narrow terminal
-_RED, _PLAIN = "\x1b[1;38;5;167m", "\x1b[0m"  # unlike the scheme's own red, it is readable on dark and light
+_MODES_WITH_COLOURS = ("auto", "table", "box", "column", "line", "vertical")  # programs may read the others
 _CLEAR_LINE = "\r\x1b[K"
 
 YES = ("y", "yes")
@@ -132,6 +132,11 @@ class Console(Listener):
         return self.environment.stdout_is_terminal
 
     @property
+    def output_file(self) -> OutputFile | None:
+        """Where results go, if not to stdout."""
+        return self._output_file
+
+    @property
     def is_plain(self) -> bool:
         """Whether results go to stdout, and that is no terminal."""
         return self._output_file is None and not self.environment.stdout_is_terminal
@@ -140,6 +145,11 @@ class Console(Listener):
     def is_for_a_person(self) -> bool:
         """Whether people read the results, rather than programs."""
         return self.on_terminal and self.settings.mode not in ("json", "jsonl")
+
+    @property
+    def has_colours(self) -> bool:
+        """Whether results may have colours."""
+        return self.is_for_a_person and self.environment.allows_colours
 
     def write(self, text: str) -> None:
         if self._status:
@@ -199,18 +209,20 @@ class Console(Listener):
             text = safe(text)
         self.write(text + end)
 
-    def paragraph(self, text: str) -> None:
-        """Write sentences of our own. Only a terminal gets them in several lines."""
-        self.write(f"{self._for_terminal(text) if self.on_terminal else text}\n")
+    def paragraph(self, text: str, red: str = "") -> None:
+        """Write sentences of our own. Only a terminal gets them in several lines, and the pattern `red` in red."""
+        if self.on_terminal:
+            text = self._for_terminal(text)
+        self.write(f"{in_red(text, red) if self.has_colours else text}\n")
 
-    def renderer(self, fits: bool = True) -> Renderer:
+    def renderer(self, fits: bool = True, red: str = "") -> Renderer:
         """A renderer for one result set, in the selected mode. If it `fits`, auto keeps to a terminal's width."""
         self.settings.max_width = self.environment.width if fits and self.on_terminal else None
         settings = self.settings
         if self._output_file is not None and self._output_file.settings is not None:
             settings = self._output_file.settings
         write = self._write_stored if settings.exact_widths else self.write
-        self._renderer = open_renderer(settings, write)
+        self._renderer = open_renderer(settings, (lambda text: write(in_red(text, red))) if red else write)
         return self._renderer
 
     def _write_stored(self, text: str) -> None:
@@ -223,8 +235,8 @@ class Console(Listener):
         """Whether a table of our own may be laid out in another way, to fit the terminal."""
         return self.on_terminal and self.settings.mode in ("auto", "table", "box")
 
-    def show(self, columns: Sequence[str], rows: Sequence[Sequence[Cell]]) -> None:
-        """Show a small table of our own.
+    def show(self, columns: Sequence[str], rows: Sequence[Sequence[Cell]], red: str = "") -> None:
+        """Show a small table of our own. `red` is a pattern for what a terminal shows in red.
 
         JSON keeps booleans, nulls and lists. Other modes show yes, no, nothing, and lists as text.
         """
@@ -236,17 +248,22 @@ class Console(Listener):
                 self.write("".join(f"{text}\n" for text in objects))
             return
         texts = [tuple(map(_in_words, row)) for row in rows]
+        if not (self.has_colours and self.settings.mode in _MODES_WITH_COLOURS):
+            red = ""
         if self.fits_tables and rows:
             cells = [[safe(str(cell)) for cell in row] for row in (columns, *texts)]
             if table_width(cells) > self.environment.width:
-                self.line("\n".join(fitted(cells, self.environment.width)))
+                self.write(in_red("".join(f"{line}\n" for line in fitted(cells, self.environment.width)), red))
                 return
         settings = copy(self.settings)
         settings.nullvalue = ""  # our own tables have no NULL that must be told from the text "NULL"
         with self.formatted(settings):
-            renderer = self.renderer(fits=False)
+            renderer = self.renderer(fits=False, red=red)
         renderer.columns(list(columns))
-        renderer.rows(texts)
+        if settings.numbers_right:  # an empty text would make a column of numbers one of texts
+            renderer.rows([tuple(None if text == "" else text for text in row) for row in texts])
+        else:
+            renderer.rows(texts)
         renderer.finish()
 
     def shown(self) -> None:
@@ -406,9 +423,7 @@ class Console(Listener):
             return message
         words = message.rstrip(" ")  # a question ends with a blank, which must stay
         message = between_words(words, self.environment.width) + message[len(words) :]
-        if message.startswith("error:") and not self.environment.variables.get("NO_COLOR"):
-            return f"{_RED}error:{_PLAIN}{message.removeprefix('error:')}"
-        return message
+        return in_red(message, r"\Aerror:") if self.environment.allows_colours else message
 
     def log_to(self, path: str) -> None:
         """Add all further messages to this file, or to none if it is "". Raises ConfigurationError."""
@@ -472,16 +487,6 @@ class Console(Listener):
         self._writing = message
         if message or self._status == "writing":
             self._show_status(message, "writing")
-
-    def file_progress(self) -> FileProgress | None:
-        """The progress of the results from now on, if they go to a file and somebody watches."""
-        if not self.shows_progress or self.on_terminal:
-            return None
-        from .progress import FileProgress
-
-        if self._output_file is None:
-            return FileProgress.of(self, self.environment.stdout, "the output")
-        return FileProgress.of(self, self._output_file, self._output_file.path)
 
     def _show_status(self, text: str, kind: str) -> None:
         self._status = kind if text else ""

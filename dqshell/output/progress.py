@@ -69,6 +69,13 @@ class FileProgress:
             return None
         return cls(console, file, name)
 
+    @classmethod
+    def of_results(cls, console: Console) -> FileProgress | None:
+        """The progress of the console's results from now on, if they go to a regular file."""
+        if console.output_file is None:
+            return cls.of(console, console.environment.stdout, "the output")
+        return cls.of(console, console.output_file, console.output_file.path)
+
     def begin(self) -> None:
         """Show the line at once, for work that may read for a long time before it writes."""
         self._console.writing(f"writing {self._name}")

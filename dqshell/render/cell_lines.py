@@ -26,6 +26,12 @@ _CHARACTER = re.compile(rb"[\x20-\xff][\x80-\xbf]*")
 _CONTINUATION_BYTES = bytes(range(0x80, 0xC0))  # in UTF-8, they begin no character
 _SPACES = b"\t\n\v\f\r "
 
+# An emoji may consist of several characters (Unicode's UTS #51). A line break within it would show other emoji.
+_FLAG = "[\U0001f1e6-\U0001f1ff]{2}"  # two letters of a country's code
+_MODIFIERS = "[\U0001f3fb-\U0001f3ff]?[\ufe0e\ufe0f\u20e3\U000e0020-\U000e007f]*"  # skin tone; selectors, keycap, tags
+_JOINED_PICTURE = "\u200d[\u2190-\u2bff\U0001f000-\U0001faff]"
+_SIGN = f"(?s){_FLAG}|.{_MODIFIERS}(?:{_JOINED_PICTURE}{_MODIFIERS})*"
+
 
 def lines(text: str, width: int, word_wrap: bool) -> list[str]:
     """All lines of a cell: at least one. A width of 0 sets no limit."""
@@ -44,7 +50,7 @@ def wrapped(line: str, width: int, cell_width: Callable[[str], int]) -> Iterator
     Unlike `lines`, this is not sqlite3's way: it knows wide characters, and the pieces together are the whole line.
     """
     start = 0
-    while (end := _end_of_piece(line, start, width, cell_width)) < len(line):
+    while (end := end_of_piece(line, start, width, cell_width)) < len(line):
         blank = line.rfind(" ", (start + end) // 2, end)
         if blank >= 0 and line[end] != " ":
             end = blank + 1
@@ -53,18 +59,24 @@ def wrapped(line: str, width: int, cell_width: Callable[[str], int]) -> Iterator
     yield line[start:]
 
 
-def _end_of_piece(line: str, start: int, width: int, cell_width: Callable[[str], int]) -> int:
-    """Where the longest piece ends that fits. It has at least one character, and keeps its combining marks."""
+def end_of_piece(line: str, start: int, width: int, cell_width: Callable[[str], int]) -> int:
+    """Where the longest piece ends that fits. It has at least one sign, and only whole ones, with their accents."""
     if is_narrow(line[start : start + width + 1]):
         return start + max(width, 1)
-    end = start + 1
-    used = cell_width(line[start])
-    while end < len(line) and (used := used + cell_width(line[end])) <= width:
-        end += 1
-    # Some sequences are wider than their characters, such as a sign with the selector that makes it an emoji.
-    while end > start + 1 and cell_width(line[start:end]) > width:
-        end -= 1
-    return end
+    ends: list[int] = []
+    used = 0
+    for sign in re.compile(_SIGN).finditer(line, start):
+        cells = cell_width(sign[0])
+        used += cells
+        if ends and not cells:  # a combining mark
+            ends.pop()
+        elif ends and used > width:
+            break
+        ends.append(sign.end())
+    # In some scripts, letters together are wider than each on its own.
+    while len(ends) > 1 and cell_width(line[start : ends[-1]]) > width:
+        ends.pop()
+    return ends[-1]
 
 
 def _line(data: bytes, start: int, width: int, word_wrap: bool) -> tuple[str, int]:

@@ -88,9 +88,9 @@ class PromptConsole(Console):
         while self.news:
             self.say(self.news.pop(0))
 
-    def renderer(self, fits: bool = True) -> Renderer:
+    def renderer(self, fits: bool = True, red: str = "") -> Renderer:
         self._shows_table = self.settings.is_table
-        return super().renderer(fits)
+        return super().renderer(fits, red)
 
     def write(self, text: str) -> None:
         if self._pager is None and self.on_terminal and self.environment.interactive and not self.is_watching:

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from ..errors import Cancelled
+from ..output.colours import without_colours
 from ..output.console import SeenEnough
 from ..output.output_file import start_command
 from ..render.values import cell_width
@@ -76,7 +77,7 @@ class Pager:
         self._held.append(text)
         width, height = self._environment.size
         # The further lines of the screen that long lines take.
-        folded = sum([max(cell_width(line) - 1, 0) // width for line in text.split("\n")])
+        folded = sum([max(cell_width(line) - 1, 0) // width for line in without_colours(text).split("\n")])
         self._has_long_lines = self._has_long_lines or folded > 0
         self._lines += text.count("\n") + folded
         if self._lines >= height - 1 or (folded and self.has_table):
@@ -106,6 +107,8 @@ class Pager:
     def _send(self, pipe: OutputStream, text: str) -> None:
         if len(self._sent) < self._PIPE_CAPACITY_BYTES:
             self._sent += text
+        if self._command not in (self.USUAL, self._WRAPPING):  # another pager may show the codes of a colour
+            text = without_colours(text)
         try:
             data = text.encode("utf-8", "surrogateescape")
             while data:

@@ -317,7 +317,11 @@ class Executor:
         pages = map(relabel, result.pages) if relabel else result.pages_made_by(renderer.form)
         count = 0
         is_counted = True
-        progress = self._console.file_progress()
+        progress = None
+        if self._console.shows_progress and not self._console.on_terminal:
+            from ..output.progress import FileProgress  # a script does without it
+
+            progress = FileProgress.of_results(self._console)
         try:
             for page in pages:
                 if isinstance(page, str):  # the compiled module has made text of the rows, without counting them

@@ -90,6 +90,11 @@ class Environment:
         return self.variables.get("TERM", "") in ("", "dumb", "unknown")
 
     @property
+    def allows_colours(self) -> bool:
+        """Whether a terminal may get colours (https://no-color.org)."""
+        return not self.is_dumb and not self.variables.get("NO_COLOR")
+
+    @property
     def size(self) -> tuple[int, int]:
         """The terminal's columns and lines."""
         try:

@@ -47,8 +47,9 @@ def test_the_screen_shows_nodes_latencies_leaders_and_events() -> None:
     assert "\x1b" not in "".join(lines), "nothing that is quoted steers the terminal"
 
 
-def test_colours_mark_the_leader_and_the_lost_and_nothing_else() -> None:
+def test_colours_mark_the_leader_the_lost_and_a_bad_verdict() -> None:
     lines = picture(colour=True).lines(100, 24, NOON)
+    assert lines[1].startswith("\x1b[38;5;167mdegraded")
     assert lines[5].startswith("\x1b[38;5;65m")
     assert lines[6].startswith("\x1b[38;5;167m")
     assert "\x1b" not in lines[4]

@@ -9,6 +9,7 @@ from io import BytesIO, StringIO
 import pytest
 
 from dqshell.errors import ConnectionLost, Error, ExitCode, Refused
+from dqshell.output.colours import PLAIN, RED, without_colours
 from dqshell.output.console import Console
 from dqshell.output.progress import ProgressLine
 from dqshell.output.report import explain
@@ -159,3 +160,41 @@ def test_a_paragraph_is_broken_between_words_only_on_a_terminal() -> None:
     assert said(piped.environment.stdout) == text + "\n"
     assert " ".join(lines).split() == text.split()
     assert max(map(len, lines)) < shown.environment.width
+
+
+@pytest.mark.parametrize("mode", ["auto", "table", "box", "column"])
+@pytest.mark.parametrize("width", [20, 80])
+def test_a_colour_changes_no_layout(mode: str, width: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Environment, "size", (width, 24))
+    out = console(on_terminal=True, mode=mode)
+    texts = []
+    for red in ("", "DOWN"):
+        out.show(["address", "state"], [("n1.invalid:9001", "DOWN"), ("n2.invalid:9001", "follower")], red)
+        out.paragraph("DOWN " + "a b " * 30, red)
+        texts.append(said(out.environment.stdout))
+    assert texts[1].count(f"{RED}DOWN{PLAIN}") == 2
+    assert without_colours(texts[1]) == texts[0]
+
+
+@pytest.mark.parametrize(
+    ("on_terminal", "mode", "variables"),
+    [
+        (False, "table", {"TERM": "xterm"}),
+        (True, "csv", {"TERM": "xterm"}),
+        (True, "json", {"TERM": "xterm"}),
+        (True, "table", {"TERM": "dumb"}),
+        (True, "table", {"TERM": "xterm", "NO_COLOR": "1"}),
+    ],
+)
+def test_no_colour_for_those_who_have_no_use_for_it(on_terminal: bool, mode: str, variables: dict[str, str]) -> None:
+    out = console(on_terminal=on_terminal, mode=mode)
+    out.environment.variables = variables
+    out.show(["state"], [("DOWN",)], red="DOWN")
+    assert "\x1b" not in said(out.environment.stdout)
+
+
+def test_numbers_stay_aligned_to_the_right_if_one_is_missing() -> None:
+    out = console(on_terminal=True, mode="auto")
+    out.settings.for_terminal, out.settings.nullvalue = True, "NULL"
+    out.show(["weight"], [(5,), (None,)])
+    assert said(out.environment.stdout).splitlines()[3:5] == ["|      5 |", "|        |"]

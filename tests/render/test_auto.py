@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import product
 from typing import TYPE_CHECKING
 
 import pytest
@@ -9,8 +10,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 from wcwidth import wcswidth
 
+from dqshell.render.cell_lines import wrapped
 from dqshell.render.renderer import open_renderer
 from dqshell.render.settings import Settings
+from dqshell.render.values import cell_width
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -120,3 +123,24 @@ def test_wrapping_loses_nothing_and_keeps_the_borders_in_line(rows: list[tuple[s
 
 def test_no_rows_are_no_lines() -> None:
     assert rendered(["a"], [], 40) == []
+
+
+EMOJI = {
+    "flag": "\U0001f1e9\U0001f1ea",
+    "family": "\U0001f468\u200d\U0001f469\u200d\U0001f467",
+    "skin tone": "\U0001f44d\U0001f3fd",
+    "profession": "\U0001f469\U0001f3fd\u200d\u2695\ufe0f",
+    "keycap": "1\ufe0f\u20e3",
+    "selector": "\u2764\ufe0f",
+    "tags": "\U0001f3f4\U000e0067\U000e0062\U000e0073\U000e0063\U000e0074\U000e007f",
+}
+
+
+@pytest.mark.parametrize("name", EMOJI)
+def test_no_line_ends_within_an_emoji(name: str) -> None:
+    for width, before in product(range(1, 14), ["", "x", "語x"]):
+        text = before + EMOJI[name] * 12
+        pieces = list(wrapped(text, width, cell_width))
+        assert "".join(pieces) == text
+        assert "".join(piece.replace(EMOJI[name], "") for piece in pieces) == before
+        assert max(map(cell_width, pieces)) <= max(width, cell_width(EMOJI[name]), 2)

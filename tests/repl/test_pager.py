@@ -8,6 +8,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from dqshell.output.colours import in_red
 from dqshell.output.console import SeenEnough
 from dqshell.repl.pager import Pager
 from tests.driver.nodes import leader_of
@@ -188,3 +189,14 @@ def test_the_window_may_change_its_size_in_the_middle(cluster: Sandbox, database
         terminal.type(f"';{ENTER}")
         terminal.expect("| after ")
         assert terminal.prompt() == prompt
+
+
+def test_a_colour_takes_no_room_and_does_not_reach_an_unknown_pager(tmp_path: Path) -> None:
+    line = "DOWN".ljust(80) + "\n"
+    paged = pager(StringIO(), f"cat > {tmp_path}/paged")
+    paged.has_table = True
+    paged.write(in_red(line, "DOWN"))
+    assert not paged.is_open
+    paged.write(line * 9)
+    paged.finish()
+    assert (tmp_path / "paged").read_text() == line * 10

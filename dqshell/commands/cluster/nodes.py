@@ -11,6 +11,7 @@ import click
 from ...cluster.status.lookup import Leadership, connect_to_leader, probe_majority, unconfirmed
 from ...config.schema import MILLISECONDS, number
 from ...errors import Cancelled, ConfigurationError, Error, ExitCode, NoLeader, Refused
+from ...output.colours import BAD_VERDICT
 from ...shell_command import shell_command
 from ..framework.call import Call
 from ..framework.options import show_options, yes_option
@@ -269,4 +270,4 @@ def health(
     columns = list(row)  # formats without names get no further column
     row["write_succeeded"] = checked.write_time is not None if write else None
     row["local_write"] = checked.local_write.as_json() if checked.local_write else None
-    return CommandResult([row], columns, text, wraps=not quiet, exit_code=exit_code)
+    return CommandResult([row], columns, text, wraps=not quiet, exit_code=exit_code, red=BAD_VERDICT)

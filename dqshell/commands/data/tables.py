@@ -24,8 +24,8 @@ from ...config.schema import number
 from ...driver import Session
 from ...errors import ExitCode, InterfaceError
 from ...output.console import Console
-from ...output.progress import with_progress
 from ...output.output_file import kind_of
+from ...output.progress import FileProgress, with_progress
 from ...render.literals import identifier
 from ...render.renderer import Write
 from ...render.settings import Settings
@@ -425,7 +425,7 @@ def export(
             export = exporting.TableExport(session, console, table, settings).run
         check = partial(check_reads, session, console)
         if path is None:
-            with with_progress(console.write, console.file_progress()) as write:
+            with with_progress(console.write, FileProgress.of_results(console)) as write:
                 export(write)
             console.flush()
             check()

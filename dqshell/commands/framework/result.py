@@ -33,6 +33,7 @@ class CommandResult(NamedTuple):
     wraps    the text consists of sentences, which are fitted to a terminal
     would    only of a dry run: what a real run would do, such as "go ahead"
     warns    `would` is a refusal that no other message has reported, so a script gets it, too
+    red      a pattern for what a terminal shows in red, if the text `wraps`
     """
 
     rows: Sequence[Row]
@@ -42,6 +43,7 @@ class CommandResult(NamedTuple):
     exit_code: ExitCode = ExitCode.OK
     would: str = ""
     warns: bool = False
+    red: str = ""
 
     @classmethod
     def table(
@@ -94,9 +96,11 @@ class CommandResult(NamedTuple):
             keys = list(self.rows[0]) if is_json and self.rows else self.columns
             console.show(keys, [[row[key] for key in keys] for row in self.rows])
         else:
-            write = console.paragraph if self.wraps else console.line
             for line in self.text:
-                write(line)
+                if self.wraps:
+                    console.paragraph(line, self.red)
+                else:
+                    console.line(line)
         if self.would:
             conclude_dry_run(console, self.would, self.warns)
 

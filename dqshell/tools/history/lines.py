@@ -18,6 +18,7 @@ from operator import attrgetter
 from time import strftime
 
 from ...applications import Application
+from ...render.cell_lines import end_of_piece
 from ...render.values import blob_literal, cell_width, real_text, sanitize
 from ...sqltext.quoting import text_literal
 from ...system.interrupts import raise_if_interrupted
@@ -121,7 +122,9 @@ def _wrap(parts: Sequence[str], width: int) -> Iterator[str]:
             line = f"{line} {part}"
         # On a very narrow terminal, the indent would take back what the break has gained.
         while cell_width(line) > width > 2 * len(_INDENT):
-            end = next(end for end in range(width, 0, -1) if cell_width(line[:end]) <= width)
+            end = end_of_piece(line, 0, width, cell_width)
+            if end <= len(_INDENT):  # only the indent fits, because the emoji after it is too wide
+                break
             yield line[:end]
             line = _INDENT + line[end:]
     yield line

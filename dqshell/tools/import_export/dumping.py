@@ -23,7 +23,7 @@ from ...driver import Session
 from ...driver.sessions.exactly_once.token import TABLE
 from ...errors import Error, InterfaceError, ProgrammingError
 from ...output.console import Console, safe
-from ...output.progress import with_progress
+from ...output.progress import FileProgress, with_progress
 from ...render.literals import Insert
 from ...render.renderer import Write
 from ...render.settings import Settings
@@ -97,7 +97,7 @@ class SqlDump:
         self._session.connect()
         self._check()
         try:
-            with with_progress(self._write, self._console.file_progress()) as write:
+            with with_progress(self._write, FileProgress.of_results(self._console)) as write:
                 read_consistently(self._session, self._console, self._plan, self._write_all, write)
             self._report_damage()
         except BaseException:
