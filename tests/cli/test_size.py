@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import json
 import random
+import re
 import sqlite3
 from contextlib import closing
 from functools import partial
+from pathlib import Path
 
 import pytest
 
@@ -15,9 +17,10 @@ from dqshell.driver import Session
 from dqshell.sql.references import references
 from dqshell.tools.backups import dump
 from tests.cli.program import within
-from tests.conftest import server_version
+from tests.conftest import STEADY_LATENCY_MS, running_sandbox, server_version
 from tests.driver.nodes import leader_of
 from tests.facts import Facts
+from tests.snapshots import launcher as with_snapshots
 
 FILLED = """
 CREATE TABLE big (id INTEGER PRIMARY KEY, data);
@@ -158,3 +161,52 @@ def test_a_row_without_references_or_a_wrong_key_is_explained(run, database) -> 
     }.items():
         done = run(database, f".references {words}")
         assert (done.code, done.first) == (1, facts)
+
+
+def fill(run, database: str, megabytes: int) -> None:
+    rows = f"WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < {1000 * megabytes})"
+    assert run(database, f"CREATE TABLE big (data); {rows} INSERT INTO big SELECT randomblob(1000) FROM s").code == 0
+
+
+def test_a_person_learns_that_making_room_first_takes_room(fresh_cluster) -> None:
+    run = partial(within, "-s", fresh_cluster(1).addresses[0])
+    fill(run, "shop", 6)
+    done = run("size", "shop", "-f", "table")
+    assert done.stderr == Facts("DELETE", "more disk space", "log", "9,000", "restart")
+    assert done.stderr == Facts("add about 6.2 MB" if server_version() >= (1, 18, 2) else "VACUUM is refused")
+    for options in ([], ["-f", "json"], ["-f", "csv"], ["-q", "-f", "table"]):
+        assert run("size", "shop", *options).stderr == ""
+
+
+@pytest.mark.slow
+def test_the_disk_space_comes_back_when_size_says(launcher) -> None:
+    with running_sandbox(1, STEADY_LATENCY_MS, with_snapshots(launcher)) as sandbox:
+        run = partial(within, "-s", sandbox.addresses[0])
+
+        def log_megabytes() -> float:
+            """Without the zeros that are reserved for further entries, which a stopped node does not keep."""
+            sandbox.stop(1)
+            size = sum(path.stat().st_size for path in Path(sandbox.nodes[0].home).glob("0*-0*"))
+            sandbox.start(1)
+            return size / 1e6
+
+        def write(transactions: int) -> None:
+            assert run("shop", stdin="UPDATE counter SET n = n + 1;\n" * transactions).code == 0
+
+        assert run("shop", "CREATE TABLE counter AS SELECT 0 AS n").code == 0
+        fill(run, "shop", 24)
+        before = log_megabytes()
+        assert run("shop", "DELETE FROM big WHERE rowid % 2").code == 0
+        assert log_megabytes() > before + 10
+        said = run("size", "shop", "-f", "table").stderr
+        if server_version() >= (1, 18, 2):
+            before = log_megabytes()
+            assert run("--yes", "shop", "VACUUM").code == 0
+            [promised] = re.findall(r"add about ([0-9.]+) MB", said)
+            assert log_megabytes() - before == pytest.approx(float(promised), rel=0.05)
+        assert said == Facts("9,000")
+        largest = log_megabytes()
+        write(8000)
+        assert log_megabytes() > largest + 30  # the small entries have added 33 MB, and no restart has helped
+        write(1300)
+        assert log_megabytes() < 45  # only the small entries are left

@@ -14,8 +14,8 @@ from typing import Any
 
 from ...cluster.status.target import Target
 from ...driver import Session
-from ...driver.quirks.releases import CRASHES_ON_DUMP
-from ...driver.quirks.shrinking import CHECKPOINT_PAGES
+from ...driver.quirks.releases import CANNOT_SHRINK, CRASHES_ON_DUMP
+from ...driver.quirks.shrinking import CHECKPOINT_PAGES, SHAPE, Shape
 from ...errors import Error, ProgrammingError
 from ...output.console import Console
 from ...sql.sizes import DatabaseSizes, can_measure, measure
@@ -26,8 +26,11 @@ from ...tools.recovery.page_file import open_database
 from ...tools.recovery.unknown_schema import skip_unknown
 from ...wording import readable_size
 
+# A smaller database fills no disk: each node reserves 25 MB for its next entries anyway.
+_MIN_BYTES_FOR_DISK_NOTICE = 5_000_000
 
-def show_size(session: Session, console: Console) -> None:
+
+def show_size(session: Session, console: Console, *, is_on_files: bool = False) -> None:
     """Measure the session's database, and show the result. Raises Error."""
 
     def ask(sql: str) -> list[Any]:
@@ -41,11 +44,36 @@ def show_size(session: Session, console: Console) -> None:
     sizes = measure(ask) if can_measure(ask) else _measure_copy(session, console, pages, free)
     console.progress("")
     _show_sizes(console, sizes)
+    if not is_on_files:
+        _tell_about_disk(session, console, sizes)
+        _warn_of_dumps(session, console, sizes)
+
+
+def _tell_about_disk(session: Session, console: Console, sizes: DatabaseSizes) -> None:
+    """Say that making room first takes room. docs/guides/data.md has the measurements."""
+    is_read_by_a_person = console.is_for_a_person or console.settings.mode in ("table", "box")
+    if not is_read_by_a_person or sizes.pages * sizes.page_size < _MIN_BYTES_FOR_DISK_NOTICE:
+        return
+    log = "dqlite adds all changed pages to the log of each voter and stand-by"
+    if session.kind.may(CANNOT_SHRINK):
+        growth = f"DELETE first takes more disk space, because {log}. VACUUM is refused on this release of dqlite."
+    else:
+        left = readable_size((sizes.pages - sizes.gain) * sizes.page_size)
+        growth = f"DELETE and VACUUM first take more disk space, because {log}. A VACUUM now would add about {left}."
+    console.notice(
+        f"{growth} With dqlite's default settings, the log frees that space after about 9,000 further write "
+        "transactions. A restart does not free it. If a disk is nearly full, make room on it first."
+    )
+
+
+def _warn_of_dumps(session: Session, console: Console, sizes: DatabaseSizes) -> None:
     would_be_small = sizes.pages - sizes.gain < CHECKPOINT_PAGES <= sizes.pages
     if would_be_small and console.is_for_a_person and session.kind.may(CRASHES_ON_DUMP):
+        shape = Shape.from_row(session.run(SHAPE).fetchall()[0])
         console.caveat(
             "after a VACUUM, a node may crash if another program dumps this database. "
-            "The command that ends this danger adds 4.2 MB of free pages again"
+            "To end that danger, run this shell command after the VACUUM. It adds 4.2 MB of free pages again:\n"
+            f"  {shape.curing_command(session.database)}"
         )
 
 

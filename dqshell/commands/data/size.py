@@ -30,6 +30,8 @@ def size(call: Call, database: str | None = None, *, directory: str | None) -> N
     and unused space in the others. The leader reads all pages for this. If its SQLite cannot, the database is copied to
     this machine, as for a backup.
 
+    DELETE and VACUUM first take more disk space. Below the table of a large database, a notice says when it comes back.
+
     Examples:
       dqshell size library
       dqshell size library --directory /var/lib/app/data
@@ -54,7 +56,7 @@ def size(call: Call, database: str | None = None, *, directory: str | None) -> N
             open_offline(console, directory, database or "", None) as data,
             session_on(data.node, database or "file", console) as session,
         ):
-            show_size(session, console)
+            show_size(session, console, is_on_files=True)
         return
     with call.session(database, is_asked_for=is_named) as session:
         show_size(session, console)

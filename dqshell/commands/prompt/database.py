@@ -96,7 +96,7 @@ def _size(shell: Shell) -> None:
     """
     from ..data.measuring import show_size
 
-    show_size(shell.session, shell.console)
+    show_size(shell.session, shell.console, is_on_files=shell.is_on_files)
 
 
 @_database("references TABLE KEY...", short="ref")
