@@ -55,13 +55,14 @@ MAY_IMPORT = {
     "sqltext": set[str](),
     "errors": set[str](),
     "shell_command": set[str](),
+    "manual": set[str](),
     "wording": set[str](),
     "version": set[str](),
     "__init__": set[str](),
 }
 
 # The rooms at the bottom. Each may import those after it.
-OPEN_TO_ALL = ("sqltext", "errors", "shell_command", "wording", "version", "__init__")
+OPEN_TO_ALL = ("sqltext", "errors", "shell_command", "manual", "wording", "version", "__init__")
 
 # The folders of these rooms, from the top down. Each may import those after it.
 FOLDERS = {

@@ -143,3 +143,8 @@ def test_what_is_installed_runs_and_brings_its_manual(built: Path, tmp_path: Pat
     assert done.stdout.startswith("exit code 5: ")
     for name in SHARED:
         assert (tmp_path / "share" / name).stat().st_size > 0
+    for words, page in (["--help"], "1/dqshell.1"), (["backup", "-h"], "1/dqshell-data.1"), (["config", "-h"], "5/"):
+        text = subprocess.check_output(
+            [tmp_path / "bin" / "dqshell", *words], text=True, env=surroundings(PYTHONPATH=str(library)), cwd=tmp_path
+        )
+        assert f"man -l {tmp_path}/share/man/man{page}" in text

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 import subprocess
 import sys
 from functools import cache
@@ -109,3 +110,9 @@ def test_an_older_python_is_told_so(archive: Path) -> None:
             continue
         if done.returncode != 127:  # what pyenv says of one that it has not chosen
             assert "dqshell needs Python 3.10 or newer" in done.stderr
+
+
+@pytest.mark.skipif(not (shutil.which("man") and shutil.which("unzip")), reason="man or unzip is missing")
+def test_the_command_in_its_help_shows_the_man_page(archive: Path) -> None:
+    command = run(sys.executable, archive, "backup", "--help").splitlines()[-1]
+    assert "BACKUP AND RESTORE" in subprocess.check_output(command, shell=True, text=True, env=surroundings())

@@ -47,10 +47,13 @@ def dependencies() -> dict[str, Distribution]:
 
 
 def copy_sources(target: Path) -> None:
-    """The modules of dqshell and its dependencies, and the licences of these."""
+    """The modules and man pages of dqshell, its dependencies, and the licences of these."""
     ignored = shutil.ignore_patterns("__pycache__", "*.typed", "*.pyi", "*.c", "*.so")
     shutil.copytree(ROOT / "dqshell", target / "dqshell", ignore=ignored)
     shutil.copytree(ROOT / "completions", target / "dqshell" / "completions")
+    (target / "man").mkdir()
+    for page in (ROOT / "man").glob("*.[1-9]"):  # see dqshell/manual.py
+        shutil.copyfile(page, target / "man" / page.name)
     (target / "dqshell" / COMMIT_FILE).write_text(commit(), "ascii")
     # A bug's message takes the address for reports from the metadata.
     metadata = target / f"dqshell-{__version__}.dist-info" / "METADATA"
@@ -72,7 +75,7 @@ def compile_sources(sources: Path, target: Path, python: str) -> None:
     folder = target / version.strip()
     if folder.exists():
         return
-    shutil.copytree(sources, folder, ignore=shutil.ignore_patterns("*.dist-info"))
+    shutil.copytree(sources, folder, ignore=shutil.ignore_patterns("*.dist-info", "man"))
     words = ["-m", "compileall", "-q", "-b", "--invalidation-mode", "unchecked-hash", "-s", str(folder), str(folder)]
     subprocess.run([python, "-I", *words], check=True)
     for path in folder.rglob("*.py"):

@@ -14,6 +14,7 @@ from textwrap import indent
 import click
 
 from ...errors import EXIT_CODE_MEANINGS
+from ...manual import man_command
 from ...output.wrapping import wrapped
 from ...wording import listed
 from .catalog import COMMANDS, Action, CommandEntry
@@ -81,6 +82,7 @@ class _Page(click.HelpFormatter):
 
 def _write_paragraphs(page: _Page, text: str) -> None:
     """Write indented paragraphs. One with indented lines stays as it is."""
+    text = re.sub(r"`man (dqshell[-a-z]*)`", lambda page: f"`{man_command(page[1])}`", text)
     for number, paragraph in enumerate(text.strip().split("\n\n")):
         if number:
             page.write_paragraph()
@@ -139,7 +141,9 @@ def overview(width: int) -> str:
     seldom_used = ", ".join(entry.name for entry in COMMANDS.values() if entry.group == _SELDOM_USED_GROUP)
     page.write_text(f"{_SELDOM_USED_GROUP}: {seldom_used}. {_END}")
     page.write_paragraph()
-    page.write_text("For completion with Tab, put this into ~/.bashrc (for zsh and fish, see `man dqshell`):")
+    page.write_text(
+        f"For completion with Tab, put this into ~/.bashrc (for zsh and fish, see `{man_command('dqshell')}`):"
+    )
     page.write(f"  {completion_line('bash')}\n")
     _write_section(page, "Exit codes", [(f"{code:>3}", meaning) for code, meaning in ALL_EXIT_CODES.items()])
     return page.getvalue()
@@ -164,7 +168,7 @@ def explanation(entry: CommandEntry, width: int) -> str:
     if entry.name == "sql":
         title = "For the connection and messages, also of other commands"
         _write_section(page, title, [_option_row(option, ctx) for option in shared])
-        with page.section("More options, which `man dqshell` explains"):
+        with page.section(f"More options, which `{man_command('dqshell')}` explains"):
             page.write_text(", ".join(_SELDOM_USED_OPTIONS))
     elif shared:
         page.write("\nFor the connection and messages (-C, -s, -q, ...): see `dqshell sql --help`\n")
@@ -188,7 +192,11 @@ def _footprint_in_words(entry: CommandEntry) -> str:
 def _pointer_to_details(entry: CommandEntry) -> str:
     """The last line of a command's help, if the man page says more."""
     _, _, details = split_text(entry.load().text)
-    return f"\nFor details and special cases: man {man_page_of(entry)}\n" if details else ""
+    if not details:
+        return ""
+    command = man_command(man_page_of(entry))
+    separator = "\n  " if "/" in command else " "  # a command with a path is too long for the rest of the line
+    return f"\nFor details and special cases:{separator}{command}\n"
 
 
 def dot_overview(commands: Mapping[str, DotCommandSpec], width: int) -> list[str]:

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from ...config.schema import SHELL
+from ...manual import man_command
 from ...output.fitting import aligned
 from ...output.wrapping import wrapped
 from ...render.settings import MODE_NAMES
@@ -84,7 +85,7 @@ TOPICS = {
     "formats": Topic(
         "how results look",
         ("Output",),
-        text=f"The formats for .mode are {', '.join(MODE_NAMES)}. dqshell(1) lists more.",
+        text=f"The formats for .mode are {', '.join(MODE_NAMES)}. `{man_command('dqshell')}` lists more.",
     ),
     "session": Topic("other databases and clusters, saved queries, Juju", ("Session", "Applications")),
     "scripts": Topic("files of SQL, parameters, the editor and the shell", ("Program",)),
@@ -93,7 +94,7 @@ TOPICS = {
         rows={name: key.help for name, key in SHELL.items()},
         text="`.set NAME VALUE` changes a setting until you leave. To keep it, put it under [shell] in "
         '~/.config/dqshell/config.toml. There, prompt_color = "red" under [clusters.NAME] marks a production cluster. '
-        "See dqshell-config(5).",
+        f"See `{man_command('dqshell-config')}`.",
     ),
     "keys": Topic("editing, history and completion", rows=_KEYS, text="For the keys of vi, type `.set keys vi`."),
     "backslash": Topic(

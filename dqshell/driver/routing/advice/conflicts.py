@@ -16,6 +16,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from itertools import permutations
 
+from ....manual import man_command
 from ....shell_command import remote_command
 from ....wire.messages import SPARE, VOTER, ServerInfo
 from ....wording import listed, plural
@@ -25,7 +26,7 @@ from .finding import Fact, Finding
 Lists = Mapping[str, Sequence[ServerInfo]]
 """The members according to each node, by its address."""
 
-HOW_TO_CHOOSE = "To choose a side, see TWO CLUSTERS in `man dqshell-cluster`."
+HOW_TO_CHOOSE = f"To choose a side, see TWO CLUSTERS in `{man_command('dqshell-cluster')}`."
 
 
 def conflict(text: str, first: str = "") -> Finding:

@@ -26,6 +26,7 @@ from ....driver.bulk.self_references import SelfReference
 from ....driver.sessions.large_loads import LoadStopped
 from ....driver.sessions.schema_changes import change_schema
 from ....errors import DataError, Error, IntegrityError, LocalProtocolError, Outcome, Partial
+from ....manual import man_command
 from ....output.console import Console
 from ....output.progress import ProgressLine
 from ....sqltext.quoting import fold, quoted
@@ -48,7 +49,7 @@ Take = Callable[[int, bool], Chunk | None]
 
 Widen = Callable[[Sequence[str]], None]  # adds columns with these names
 
-ORDER_ADVICE = "If the order of the rows is the cause, put the parents first, or see `man dqshell-data`."
+ORDER_ADVICE = f"If the order of the rows is the cause, put the parents first, or see `{man_command('dqshell-data')}`."
 
 
 class FileLoader:

@@ -1,0 +1,33 @@
+"""Make the command that shows one of our man pages, wherever dqshell is installed.
+
+`man` looks only in the system's folders, and beside the folders of PATH. pip and pipx may put the pages elsewhere, and
+dqshell.pyz has them inside. So a message must not simply say `man dqshell`:
+
+    the Debian package   man dqshell
+    pip or pipx          man -l /opt/venv/share/man/man1/dqshell.1
+    dqshell.pyz          unzip -p /usr/local/bin/dqshell man/dqshell.1 | man -l -
+"""
+
+from __future__ import annotations
+
+import os
+
+_SECTIONS = {"dqshell-config": 5, "dqshell-outcomes": 7}  # all others are in section 1
+_SYSTEM_PREFIXES = ("/usr", "/usr/local")
+_MAX_PREFIX_LEVELS = 4  # from PREFIX/lib/python3.11/site-packages/dqshell up to PREFIX
+
+
+def man_command(page: str) -> str:
+    """The shell command that shows a page such as "dqshell-data"."""
+    from shlex import quote
+
+    section = _SECTIONS.get(page, 1)
+    if archive := getattr(__spec__.loader, "archive", ""):  # only the importer of zip files has that
+        return f"unzip -p {quote(os.path.abspath(archive))} man/{page}.{section} | man -l -"
+    prefix = os.path.dirname(os.path.abspath(__file__))
+    for _ in range(_MAX_PREFIX_LEVELS):
+        prefix = os.path.dirname(prefix)
+        path = f"{prefix}/share/man/man{section}/{page}.{section}"
+        if prefix not in _SYSTEM_PREFIXES and os.path.isfile(path):
+            return f"man -l {quote(path)}"
+    return f"man {page}"
