@@ -25,6 +25,7 @@ from ...driver import Session
 from ...errors import ExitCode, InterfaceError
 from ...output.console import Console
 from ...output.output_file import kind_of
+from ...output.progress import FileProgress, with_progress
 from ...render.literals import identifier
 from ...render.renderer import Write
 from ...render.settings import Settings
@@ -424,11 +425,12 @@ def export(
             export = exporting.TableExport(session, console, table, settings).run
         check = partial(check_reads, session, console)
         if path is None:
-            export(console.write)
+            with with_progress(console.write, FileProgress.of_results(console)) as write:
+                export(write)
             console.flush()
             check()
         else:
-            size = exporting.export_to_file(export, settings, path, check, private)
+            size = exporting.export_to_file(console, export, settings, path, check, private)
             if size is not None:
                 _report_file(console, path, size, settings)
 
