@@ -69,7 +69,7 @@ class SuspendHandler:
                     return
             obstacle = self._end_reads(keepers)
             if self._asked and obstacle:
-                self._notice(f"not suspended, because {obstacle}, and {_HARM}")
+                self._notice(f"dqshell was not suspended, because {obstacle}, and {_HARM}")
                 os.killpg(0, signal.SIGCONT)  # a pager, or the rest of a pipeline, has stopped already
             elif self._asked:
                 if blocks_writers():

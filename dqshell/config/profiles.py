@@ -75,7 +75,7 @@ class _Sandbox:
         try:
             sandbox = record.read(record.default_directory())
         except SandboxError as error:
-            raise NotInstalled(error.message) from None
+            raise NotInstalled(error.message, error.advice) from None
         settings = {**self.static, "create": True, "servers": ",".join(sandbox.addresses), "transport": "tcp"}
         if sandbox.tls:
             settings |= {"transport": "tls", "cert": sandbox.cert, "key": sandbox.key}

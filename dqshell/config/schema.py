@@ -132,7 +132,9 @@ PATH = SettingType("a path", is_path=True)
 PIN = SettingType("a path, or a SHA-256 in hexadecimal", is_path=True)
 SERVERS = SettingType('text or a list of texts, like ["10.0.0.1:9001", "10.0.0.2:9001"]')
 NODES = SettingType('text or a list of texts, like ["10.0.0.1", "10.0.0.2:9001"]')
-ROUTES = SettingType("MEMBER=ADDRESS, like 10.0.0.1:9001=127.0.0.1:19001; several as a list or a table")
+ROUTES = SettingType(
+    "MEMBER=ADDRESS, like 10.0.0.1:9001=127.0.0.1:19001 (in the configuration file, also a list or a table of these)"
+)
 COMMANDS = SettingType('a list of statements and dot-commands, like [".mode box", ".timer on"]')
 PROMPT = SettingType(
     "one line of text, with no other braces than {cluster}, {database}, {node} and {state}",

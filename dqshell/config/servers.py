@@ -55,7 +55,8 @@ def read(text: str) -> GivenServers:
     if not addresses:
         raise ConfigurationError(
             "no servers given",
-            advice="Use `-s host:port[,host:port...]` or `-s file:///path/cluster.yaml`, or set DQSHELL_SERVERS. "
+            advice="Name a cluster with `-s host:port[,host:port...]` or `-s file:///path/cluster.yaml`, or set "
+            "DQSHELL_SERVERS. "
             "`dqshell sandbox` starts a cluster to play with.",
         )
     if any(map(_has_other_separator, addresses)):
@@ -81,7 +82,10 @@ def _read_cluster_yaml(path: str) -> GivenServers:
     for entry in entries:
         node_id, address = entry.get("ID"), entry["Address"]
         if node_id == 0:
-            servers.flaws.append(f"{path}: {address} has the id 0, as after a join that failed")
+            servers.flaws.append(
+                f"{path}: {address} has the id 0, which no member can have. A failed join can leave such "
+                "an entry. `nodes` shows the real members"
+            )
         elif isinstance(node_id, int) and node_id in servers.listed:
             servers.flaws.append(f"{path}: {servers.listed[node_id]} and {address} have the same id {node_id:x}")
         elif isinstance(node_id, int):
@@ -136,7 +140,10 @@ def read_dsn(text: str, origin: str) -> dict[str, Setting]:
         raise ConfigurationError(f"{origin}: no servers in {text.partition('?')[0]!r}")
     settings: dict[str, Setting] = {"servers": unquote(hosts)}
     if "/" in database:
-        raise ConfigurationError(f"{origin}: {database!r} is not a database; write a slash in its name as %2F")
+        raise ConfigurationError(
+            f"{origin}: the URL has a slash in the database's name {database!r}",
+            advice="Write a slash in a name as %2F. If parameters follow the name, put ? before the first one.",
+        )
     if database:
         settings["database"] = unquote(database)
     if query:

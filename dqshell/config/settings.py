@@ -330,7 +330,9 @@ def _of_profile(profile: Profile, variables: Mapping[str, str], has_servers: boo
             advice = "Try sudo."
         else:
             advice = error.advice or f"`{exact_command('dqshell', 'profiles')}` shows what is on this machine."
-        raise ConfigurationError(f"{profile.description} is not reached from here: {error}", advice=advice) from None
+        raise ConfigurationError(
+            f"dqshell cannot use {profile.description} on this machine: {error}", advice=advice
+        ) from None
 
 
 def _no_such_cluster(name: str, known: Sequence[str], variables: Mapping[str, str]) -> ConfigurationError:
@@ -369,13 +371,15 @@ def drop_foreign_commands(file: ConfigFile, variables: Mapping[str, str]) -> lis
 
     if file.path == locate(variables):
         return []
-    reason = "it is not this machine's file"  # but that of a container or a disk below DQSHELL_ROOT
-    remedy = f"name it in {CONFIG}"
+    reason = "the file belongs to another system"  # but that of a container or a disk below DQSHELL_ROOT
+    remedy = f"name the file in {CONFIG}"
     if file.path == SYSTEM_FILE:
         reason = why_others_can_change(file.path)
         remedy = f"let only root change the file and its folders, or {remedy}"
     if reason and file.drop_commands():
-        ignored = f"startup, pager, and queries with dot-commands in {file.path} are ignored"
+        ignored = (
+            f"the settings 'startup' and 'pager' and all saved queries with dot-commands in {file.path} are ignored"
+        )
         return [f"{ignored}, because {reason}. To use them, {remedy}."]
     return []
 

@@ -475,7 +475,7 @@ class Console(Listener):
     def stuck(self, message: str) -> None:
         if self.shows_progress:  # then `waiting` shows it
             return
-        message += ". Ctrl-C or SIGTERM ends the wait"
+        message += ". dqshell keeps waiting. Ctrl-C or SIGTERM ends the wait"
         if "statement_timeout" not in self.lacks:
             message += ", and --statement-timeout SECONDS limits it"
         self.notice(message)
@@ -604,7 +604,7 @@ class Console(Listener):
             return
         question = f"This creates the database {database!r}, which does not exist"
         if self.usual_database:
-            question += f"; the usual one is {self.usual_database!r}"
+            question += f". The usual database is {self.usual_database!r}"
         self.confirm(question)
 
     def no_such_database(self, database: str) -> str:
@@ -613,7 +613,7 @@ class Console(Listener):
 
         message = f"Nothing was ever created in the database {database!r}."
         if self.usual_database:
-            message += f" The usual one is {self.usual_database!r}."
+            message += f" This cluster's usual database is {self.usual_database!r}."
         return f"{message} {which_databases(self._known_databases(), database)}"
 
     def joined(self, members: Sequence[ServerInfo]) -> None:

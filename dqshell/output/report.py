@@ -5,7 +5,7 @@ became of the statement, then shows the statement if that is not obvious, and en
 
     error: load.sql: line 12: UNIQUE constraint failed: t.id (code 1555); not applied
       INSERT INTO t VALUES (1)
-    hint: To resume there, run the same input with `--resume-from 7`.
+    hint: To resume at this statement (number 7), run the same input with `--resume-from 7`.
 
 The console prints these lines. It also passes every message through `without_keys`, so that none shows a private key.
 """
@@ -160,10 +160,16 @@ def _needs_statement(error: Error, place: InputPlace | None) -> bool:
 def _how_to_resume(error: Error, place: InputPlace) -> str:
     if error.outcome is Outcome.UNKNOWN:
         return (
-            f"To resume, run the same input with `--resume-from {place.number + 1}` if it was applied, "
+            f"To resume, run the same input with `--resume-from {place.number + 1}` if the statement was applied, "
             f"or with `--resume-from {place.resume}` if it was not."
         )
-    return f"To resume there, run the same input with `--resume-from {place.resume}`."
+    if place.resume < place.number:
+        where = f"at the start of the transaction (statement {place.resume})"
+    elif place.resume == place.number:
+        where = f"at this statement (number {place.resume})"
+    else:
+        where = f"after this statement (at number {place.resume})"
+    return f"To resume {where}, run the same input with `--resume-from {place.resume}`."
 
 
 def json_line(fields: Mapping[str, object]) -> str:

@@ -251,8 +251,8 @@ class Prompt:
             if text.split()[0] not in ("\\r", "\\reset"):  # which discards the statement in psql
                 self._unfinished = f"{statement}\n"
             if text.split()[0] in _ABOUT_LAST_STATEMENT:
-                advice = "End it with a semicolon first, or press F4 to edit it."
-                self._runner.refuse(InterfaceError(f"{text} does not work on an unfinished statement", advice=advice))
+                advice = "End the statement with a semicolon first, or press F4 to edit it."
+                self._runner.refuse(InterfaceError(f"`{text}` does not work on an unfinished statement", advice=advice))
                 return True
         if is_quit(text):
             return False
@@ -265,7 +265,9 @@ class Prompt:
 
     def _refuse_cut_line(self) -> None:
         reason = f"the terminal has cut off a line after {MAX_LINE_BYTES} bytes, so the input was not run"
-        self._runner.refuse(InterfaceError(reason, advice="Put it into a file, and run that with `.read FILE`."))
+        self._runner.refuse(
+            InterfaceError(reason, advice="Put the input into a file, and run the file with `.read FILE`.")
+        )
         self._interpreter.recent.add_unsent("")  # \g must run neither what is left of it, nor the statement before
 
     def _stop_paste(self) -> None:
@@ -286,7 +288,7 @@ class Prompt:
         if not size:
             return
         text = f"{as_text(items)}\n{rest.text}".strip("\n")
-        message = f"{counted(size, 'statement')} after it {plural(size, 'was', 'were')} not run"
+        message = f"{counted(size, 'later statement')} {plural(size, 'was', 'were')} not run"
         way_back = self._editor.keep(text, self._is_private or rest.is_private)
         if way_back and not rest.leaves:
             message += f". {way_back}"

@@ -257,12 +257,12 @@ def _for_this_release(error: Interrupted, session: Session) -> Error:
         return error
     advice = error.advice
     if not is_discarding():  # or the background says it
-        state = ", and answer nothing meanwhile" if session.kind.may(RUNS_ALONE) else ""
+        state = ", and may answer nothing meanwhile" if session.kind.may(RUNS_ALONE) else ""
         if session.kind.may(WAITS_FOR_STATEMENTS):
             advice = f"{KEEP_THE_LEADER}. {advice}"
         advice = (
-            f"dqlite cannot cancel a statement, so the node may still run it{state}. Do not repeat it. Wait for its "
-            f"end. If it never ends, restart that node. {advice}"
+            f"dqlite cannot cancel a statement, so the node may still run it{state}. Do not repeat the statement "
+            f"before it has ended. If it never ends, restart that node. {advice}"
         ).rstrip()
     short = Interrupted(error.reason, node=error.node, statement=error.statement, advice=advice)
     return short.amended(*error.effects, context=error.context, partial=error.partial)

@@ -97,7 +97,7 @@ class PlainEditor:
         if is_private:
             return ""
         history = open_history(self._console.notice, lambda: self._console.preferences.flag("history"))
-        return f"The rest is at the end of {history.path}" if history.store(text) else ""
+        return f"You find the skipped input at the end of {history.path}" if history.store(text) else ""
 
 
 class Editor:
@@ -224,7 +224,7 @@ class Editor:
     def keep(self, text: str, is_private: bool) -> str:
         """Make input that was not run the last entry of the history. Returns how to find it."""
         self._history.remember(text, in_file=not is_private)
-        return "Ctrl-P recalls the rest"
+        return "Ctrl-P recalls the skipped input"
 
     # Appearance.
 

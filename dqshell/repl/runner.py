@@ -52,7 +52,7 @@ class Runner:
         sql = (items[0].text if items else text).strip(" \t\n")
         word = unknown_word(text)
         if is_yes(text):  # a program that answers in advance cannot always know whether it will be asked
-            self._console.notice(f"there was no question for the answer {text.strip()!r}")
+            self._console.notice(f"the input {text.strip()!r} was ignored, because there was no question to answer")
         elif asks_for_help(text):
             _, *topic = text.strip().rstrip(";").split()  # `help mode;`
             command = "\\help" if len(topic) > 1 else ".help"  # `help create table`

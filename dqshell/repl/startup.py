@@ -56,7 +56,7 @@ def run_startup(
             problem = "ended with an error, and is not tried again"
         lines = [f"the startup command `{shortened(command.text, 60)}` ({command.origin}) {problem}."]
         if left := len(commands) - index - 1:
-            lines.append(f"{counted(left, 'command')} after it {plural(left, 'was', 'were')} not run.")
+            lines.append(f"{counted(left, 'later command')} {plural(left, 'was', 'were')} not run.")
         console.environment.keyboard.collect(patiently=True)  # what was typed ahead depends on it, too
         console.warning("\n".join(lines))
         return False

@@ -30,8 +30,8 @@ class PortTaken(SandboxError):
     def __init__(self, port: int) -> None:
         super().__init__(
             f"port {port} of {HOST} is taken by another program",
-            advice=f"See which with `ss -ltnp 'sport = :{port}'`; "
-            "`dqshell sandbox up --port PORT` starts one elsewhere.",
+            advice=f"To see which program, run `ss -ltnp 'sport = :{port}'`; "
+            "`dqshell sandbox up --port PORT` starts a sandbox on other ports.",
         )
 
 
@@ -44,7 +44,7 @@ def check_ports(ports: Iterable[int]) -> None:
             try:
                 probe.bind((HOST, port))
             except PermissionError:
-                raise SandboxError(f"port {port} is reserved for root", advice="Choose one from 1024 on.") from None
+                raise SandboxError(f"port {port} is reserved for root", advice="Choose a port from 1024 on.") from None
             except OSError:
                 raise PortTaken(port) from None
 

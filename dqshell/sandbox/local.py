@@ -104,7 +104,9 @@ class Sandbox(SandboxRecord):
         if nodes < 1:
             raise SandboxError(f"a cluster has at least one node, not {nodes}")
         if port is not None and not 0 < port <= last:
-            raise SandboxError(f"port {port} is not possible for {nodes} nodes", advice=f"Choose one from 1 to {last}.")
+            raise SandboxError(
+                f"port {port} is not possible for {nodes} nodes", advice=f"Choose a port from 1 to {last}."
+            )
         first_ports: Sequence[int] = range(FIRST_PORT, last + 1)
         if port is not None:
             first_ports = [port]
@@ -282,7 +284,8 @@ class Sandbox(SandboxRecord):
             self._janitor = None
         if not gone:
             raise SandboxError(
-                f"a part of the sandbox in {self.directory} is left", advice="Remove the directory manually."
+                f"a part of the sandbox in {self.directory} could not be removed",
+                advice="Remove the directory manually.",
             )
 
     def _claim(self) -> None:
@@ -326,7 +329,7 @@ class Sandbox(SandboxRecord):
         if not processes.send(pid, node.home, *signals, wait=STOP_LIMIT_SECONDS, sleep=clock.sleep):
             raise SandboxError(
                 f"node {number} did not end within {STOP_LIMIT_SECONDS:g} s",
-                advice=f"`{self._command('kill', number)}` does not wait.",
+                advice=f"`{self._command('kill', number)}` ends the node at once.",
             )
 
 

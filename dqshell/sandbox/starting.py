@@ -91,11 +91,11 @@ def _did_not_start(node: SandboxNode, code: int, output: str) -> SandboxError:
     if code == node_script.EXIT_OLD_LIBRARY:
         return SandboxError(
             f"libdqlite is too old: the sandbox needs {node_script.OLDEST_RELEASE} or later",
-            advice=f"Install a newer release, or set {node_script.LIBRARY_VARIABLE} to the path of one.",
+            advice=f"Install a newer release of libdqlite, or set {node_script.LIBRARY_VARIABLE} to the path of one.",
         )
     if code == node_script.EXIT_PORT_TAKEN:
         return PortTaken(int(node.address.rpartition(":")[2]))
-    reason = f"it ended with code {code}"
+    reason = f"its process ended with code {code}"
     if lines := output.strip().splitlines():
         reason = lines[-1].removeprefix("error: ")
     return SandboxError(f"node {node.number} did not start: {reason}")

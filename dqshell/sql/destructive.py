@@ -70,7 +70,7 @@ def _cascade(session: Session, table: StatementTarget) -> tuple[list[str], str]:
     except DatabaseError as error:
         if not error.survives:  # the connection is lost
             raise
-        return [], f". It was not checked whether foreign keys change other tables: {error.message}"
+        return [], f". dqshell could not check whether foreign keys change other tables: {error.message}"
     effects = [
         f"{verb} rows of {listed([repr(name) for name in names])}"
         for verb, names in (("deletes", losing), ("changes", changing))

@@ -33,7 +33,10 @@ if TYPE_CHECKING:
 # Exit codes after which running the rest of the input may help.
 _RESUMABLE = (ExitCode.NO_LEADER, ExitCode.NOT_APPLIED, ExitCode.UNKNOWN, ExitCode.INTERRUPTED)
 
-BY_HAND = "To finish it, put the statements that are left into a script of their own, with the values that they need."
+BY_HAND = (
+    "To finish the work, put the statements that are left into a new script, with any settings, values and temporary "
+    "tables that they need."
+)
 
 
 class ResumePoints(Protocol):
@@ -145,12 +148,19 @@ class Failures:
             if self._has_said_that_it_goes_on or not (is_resumable and self._is_of_script(place)):
                 return place, ""
             self._has_said_that_it_goes_on = True
-            return place, "The input goes on after errors, so it cannot be resumed here: the rest would run twice."
+            return (
+                place,
+                "dqshell goes on with the next statements, so the input cannot be resumed here: they would run twice.",
+            )
         if error.stays and position.if_interrupted is not None:
             # A dot-command that is partly done must be finished first. Its error says how.
             if obstacle := self._resuming.obstacle(position.following):
-                return place, f"The input cannot be resumed behind it: {obstacle}."
-            return place, f"Then run the rest with `--resume-from {position.following}`."
+                return place, f"The input cannot be resumed after this command: {obstacle}."
+            return (
+                place,
+                "Once this command's work is complete, run the rest of the script with `--resume-from "
+                f"{position.following}`.",
+            )
         if place is None or not is_resumable:
             return place, ""
         return self._resume_advice(error, place, position.is_done)
@@ -190,7 +200,10 @@ class Failures:
             if_applied = self._resuming.obstacle(place.number + 1, is_done)
             if obstacle or if_applied:
                 applied = _resume_clause(place.number + 1, if_applied)
-                return place, f"If it was applied, {applied} If it was not, {_resume_clause(first, obstacle)}"
+                return (
+                    place,
+                    f"If the statement was applied, {applied} If it was not, {_resume_clause(first, obstacle)}",
+                )
         elif obstacle:
             return place, f"The input cannot be resumed: {obstacle}. {BY_HAND}"
         elif first == 1:  # that is simply to run the input again
@@ -221,7 +234,9 @@ class Failures:
         if place is not None and is_known and not is_finished:
             place, how_to_go_on = self._resume_advice(error, place, is_done=False)
         if done := self._done_before():
-            error = error.amended(partial=done, advice="Their results may be missing in the output, too.")
+            error = error.amended(
+                partial=done, advice="The output may also lack results of the statements that were done."
+            )
         if how_to_go_on:
             error = error.amended(advice=f"{error.advice} {how_to_go_on}".lstrip())
         return self.report(error, place)
@@ -233,7 +248,7 @@ class Failures:
             return None
         done = "statement 1" if last == 1 else f"statements 1 to {last}"
         if self.count:
-            done += ", except what has failed"
+            done += ", except those that have failed"
         return Partial(done)
 
 

@@ -111,7 +111,7 @@ _INSTEAD_OF_FUNCTION = {
         ("no such function: regexp", "no such function: regexpi"),
         "Only sqlite3's shell has regular expressions. Use LIKE or GLOB, as in `name GLOB '[A-Z]*'`.",
     ),
-    "no such table: generate_series": "Only sqlite3's shell has it. For 1 to 10, begin the statement with "
+    "no such table: generate_series": "Only sqlite3's shell has generate_series. For 1 to 10, begin the statement with "
     "`WITH RECURSIVE series(value) AS (SELECT 1 UNION ALL SELECT value + 1 FROM series WHERE value < 10)`.",
 }
 
@@ -156,5 +156,8 @@ def instead_of_function(reason: str, database: str) -> str:
         command = shell_command("dqshell", "-f", "list", "--", database, "SELECT hex(COLUMN) FROM TABLE WHERE ...")
         return f"A node cannot write your files. Type this in a shell:\n  {command} | basenc --base16 -d > FILE"
     if re.fullmatch(_OF_SQLITE3, reason):
-        return "Only sqlite3's shell has it. Copy the database with `.backup FILE`, and open that file in sqlite3."
+        return (
+            "Only sqlite3's shell has this extension. Copy the database with `.backup FILE`, and open that file in "
+            "sqlite3."
+        )
     return _INSTEAD_OF_FUNCTION.get(reason, "")

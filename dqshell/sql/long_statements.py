@@ -32,7 +32,10 @@ def ask_if_long(statement: Statement, params: Sequence[Value], session: Session,
         if isinstance(error, (Interrupted, NoLeader)) or session.transaction.is_lost:
             raise error.amended(statement=statement.sql) from None
         if not error.survives:
-            console.caveat(f"it was not checked whether the statement runs for long: {error.message}")
+            console.caveat(
+                "dqshell goes on without its check whether the statement runs for long, because that check failed: "
+                f"{error.message}"
+            )
         return
     if work is not None:
         console.confirm(_question(work))

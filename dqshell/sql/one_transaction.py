@@ -92,7 +92,8 @@ class OneTransaction:
         if self.has_begun and turns_off and self._session().run("PRAGMA foreign_keys").fetchall() == [(1,)]:
             raise InterfaceError(  # rows would be deleted by a cascade that should be off
                 "PRAGMA foreign_keys=OFF has no effect inside the one transaction that --transaction makes",
-                advice="Put it at the beginning, before the transaction starts.",
+                advice="Make the PRAGMA the first statement of the input. dqshell then runs it before it starts the "
+                "transaction.",
             )
         # Of the PRAGMAs, only those that write to the database belong in the transaction.
         if statement.verb and (not name or (name in WRITING_PRAGMAS and not statement.reads)):
@@ -127,7 +128,7 @@ class OneTransaction:
         if kept is None or not self.has_begun:
             raise error
         attempts.check(error)
-        self._console.notice(f"{error.message}; running all of it again")
+        self._console.notice(f"{error.message}. dqshell is running the whole transaction again")
         if self._session().transaction.is_lost:
             self._session().run(ROLLBACK)
         self._session().temporary.forget()  # they are created again, too
@@ -138,7 +139,9 @@ class OneTransaction:
                 self._session().run(statement, params)
             except Error as failure:
                 if isinstance(params, OneRequest):
-                    raise failure.amended(detail="the error is in this statement, or in one of the next") from None
+                    raise failure.amended(
+                        detail="the error is in this statement, or in one of the next statements"
+                    ) from None
                 raise
         self.failed_at = None
 

@@ -76,7 +76,7 @@ class _Search:
         sql = f"SELECT {_identity(table, 'start')} FROM {_table_as(table, 'start')} WHERE {_condition(table, key)}"
         first = [str(row) for (row,) in self._session.run(sql).fetchall()]
         if not first:
-            raise ProgrammingError(f"{table.name} has no row with {' '.join(key)}")
+            raise ProgrammingError(f"{table.name} has no row that matches {' '.join(key)!r}")
         counts: Counter[tuple[ForeignKey, bool]] = Counter()
         seen = defaultdict(set, {table.name: set(first)})  # references may form a cycle
         waiting = deque([(table.name, first, True)])
@@ -203,8 +203,8 @@ def _condition(table: Table, words: Sequence[str]) -> str:
     key = table.primary_key or _identifying_columns(table)
     if len(words) != len(key):
         raise InterfaceError(
-            f"the key of {table.name} is ({', '.join(key)})",
-            advice="Give a value for each of these columns, or find the row by others: COLUMN=VALUE.",
+            f"the number of values is wrong: the key of {table.name} is ({', '.join(key)})",
+            advice="Give a value for each of these columns, or find the row by other columns, with COLUMN=VALUE.",
         )
     return " AND ".join(map(_equals, map(quoted, key), words))
 

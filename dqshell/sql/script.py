@@ -109,7 +109,7 @@ class Script:
                 "the input ends in the middle of a line, so its last statement may be cut off",
                 last[0].line,
                 statement=last[0].text,
-                advice="If it is complete, add a semicolon.",
+                advice="If the statement is complete, add a semicolon.",
             )
         yield "", [*last]
 
@@ -189,7 +189,7 @@ class Script:
             from ..system.compression import is_compressed
 
             if self._is_new and is_compressed(data):
-                advice = "Unpack it first. You can pipe the result to dqshell."
+                advice = "Unpack the script first. You can pipe the result to dqshell."
                 raise UnreadableScript("the script is compressed", self._splitter.line, advice=advice) from None
             line = data.rfind(b"\n", 0, error.start) + 1
             if line:

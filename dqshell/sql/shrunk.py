@@ -26,10 +26,11 @@ def warn_of_copies(statement: Statement, session: Session, console: Console) -> 
         return
     for shape in map(Shape.from_row, ask_aside(session, SHAPE)):
         if shape.auto_vacuum or (statement.verb == "VACUUM" and shape.danger):
-            effect = "ends auto_vacuum and the danger" if shape.auto_vacuum else "ends the danger"
+            effect = "turns auto_vacuum off, and adds" if shape.auto_vacuum else "adds"
             message = (
                 f"a node may now crash if another program dumps {session.database!r}; dqshell's backup is safe. "
-                f"This shell command {effect} on each node that has received it, but adds 4.2 MB of free pages:\n"
+                f"To end the danger, run this shell command once. It {effect} 4.2 MB of free pages. A node is safe as "
+                "soon as it has received that change:\n"
                 f"  {shape.curing_command(session.database)}"
             )
             console.tell("warning", message, shown=True)

@@ -225,7 +225,7 @@ def test_a_profile_of_another_machine_needs_only_servers(tmp_path: Path) -> None
 
 
 def test_a_profile_that_is_not_found_is_said_with_the_reason(tmp_path: Path) -> None:
-    with pytest.raises(ConfigurationError, match="MicroK8s is not reached") as caught:
+    with pytest.raises(ConfigurationError, match="cannot use MicroK8s") as caught:
         cluster({"cluster": "microk8s"}, tmp_path)
     assert "dqshell profiles" in caught.value.advice
     with pytest.raises(ConfigurationError, match="there is no cluster 'microk9s'") as caught:

@@ -172,7 +172,7 @@ def test_the_sandbox_that_stays_is_a_profile_too(tls: bool, tmp_path: Path, free
 
     where = {"DQSHELL_ROOT": "", "XDG_STATE_HOME": str(tmp_path)}
     missing = dqshell("-C", "sandbox", "leader", **where)
-    assert missing.first == Facts("error: the sandbox is not reached", f"no sandbox in {tmp_path}/dqshell/sandbox")
+    assert missing.first == Facts("error: dqshell cannot use the sandbox", f"no sandbox in {tmp_path}/dqshell/sandbox")
     sandbox = Sandbox.create(tmp_path / "dqshell/sandbox", 1, port=free_port, latency_ms=LATENCY_MS, tls=tls)
     try:
         done = dqshell("-C", "sandbox", stdin="CREATE TABLE t (a); SELECT 'reached';", **where)

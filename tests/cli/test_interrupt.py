@@ -311,7 +311,7 @@ def test_ctrl_c_in_a_watch_commits_no_transaction_whose_input_it_may_have_cut_of
         running.interrupt(signal.SIGINT)
         done = running.finish()
     assert (done.code, done.stderr) == (130, Facts("interrupted")), done
-    assert ("same write" in done.stderr) == (way != "before the pipe"), done
+    assert ("one printf" in done.stderr) == (way != "before the pipe"), done
     with Session(cluster.addresses, database) as session:
         assert session.run("SELECT name FROM sqlite_schema").fetchall() == []
 

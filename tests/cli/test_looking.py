@@ -56,7 +56,7 @@ def test_the_hint_of_health_at_the_prompt_can_be_typed_there(fresh_cluster, tmp_
         assert dead not in within("-s", first, "nodes").stdout
         terminal.clear()
         terminal.type(f".health{ENTER}DROP TABLE t;{ENTER}")  # two voters are a problem, too
-        terminal.expect("1 statement after it was not run")
+        terminal.expect("1 later statement was not run")
 
 
 def test_csv_has_the_released_columns_even_on_a_terminal(cluster, tmp_path):

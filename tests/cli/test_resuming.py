@@ -89,7 +89,7 @@ def test_a_command_that_is_not_listed_cannot_be_resumed(job, new_command):
 
 def test_a_command_that_runs_statements_which_the_list_does_not_expect_cannot_be_resumed(job, monkeypatch):
     monkeypatch.setitem(COMMANDS, "show", DotCommandSpec("show", "Also", lambda shell: shell.run("SELECT 1")))
-    job.check_refusal(job.stop(f".show\n{LOST}"), 3, "cannot be counted again")
+    job.check_refusal(job.stop(f".show\n{LOST}"), 3, "cannot skip those")
 
 
 def test_a_transaction_whose_imported_file_has_changed_is_not_resumed(job):
@@ -232,8 +232,8 @@ def test_wherever_an_interrupt_comes_no_item_is_done_twice(job):
     [
         (".output a\nSELECT 1;\nBEGIN;\nSELECT 2;\nINSERT INTO t VALUES ('lost');\nCOMMIT;\n", 3, "a already has"),
         ("SELECT 1;\nBEGIN;\n.once '|cat >> a'\nSELECT 2;\nINSERT INTO t VALUES ('lost');\n", 2, "already has"),
-        (f".output '|sort > a'\nSELECT 1;\n{LOST}SELECT 2;\n", 3, "cannot be continued"),
-        (f".output a.zip\nSELECT 1;\n{LOST}SELECT 2;\n", 3, "cannot be continued"),
+        (f".output '|sort > a'\nSELECT 1;\n{LOST}SELECT 2;\n", 3, "cannot be appended to"),
+        (f".output a.zip\nSELECT 1;\n{LOST}SELECT 2;\n", 3, "cannot be appended to"),
         (f".output a\n.changes on\nINSERT INTO t VALUES (1);\n{LOST}", 4, "a already has"),
     ],
 )
@@ -262,8 +262,8 @@ def test_an_unknown_outcome_gets_only_the_number_that_is_exact(job):
         (f"{COUNT}INSERT INTO t VALUES (5);", '.parameter set ?2 "?1 + 1"', "?1"),
         (f"{COUNT}SELECT ?1;", ".read uses.sql", "?1"),
         (f"{COUNT}SELECT ?1;", ".read '|cat uses.sql'", "needs the value"),
-        (f"{COUNT}SELECT ?1;", ".read '|sh -c true'", "cannot be read in advance"),
-        ("CREATE TEMP TABLE b (a);", ".system true\n.read uses.sql", "cannot be read in advance"),
+        (f"{COUNT}SELECT ?1;", ".read '|sh -c true'", "statements in advance"),
+        ("CREATE TEMP TABLE b (a);", ".system true\n.read uses.sql", "statements in advance"),
         (f'{COUNT}.parameter set ?2 "?1 + 1"\nSELECT ?2;', "SELECT ?2;", "?2"),
         (".parameter set ?1 random()\nSELECT ?1;", "SELECT ?1;", "?1"),
         ("INSERT INTO t VALUES (1);\n.parameter set ?1 last_insert_rowid()", "SELECT ?1;", "?1"),
@@ -272,7 +272,7 @@ def test_an_unknown_outcome_gets_only_the_number_that_is_exact(job):
         ("CREATE TEMP TABLE b (a);\nBEGIN;\nDROP TABLE b;\nROLLBACK;", ".import uses.sql b", "temporary table b"),
         ("CREATE TEMP TRIGGER g AFTER INSERT ON t BEGIN SELECT 1; END;", "", "temporary trigger g"),
         ("UPDATE t SET a = 1;", "SELECT total_changes();", "total_changes()"),
-        (".save q SELECT 1\n.run q\n.save q SELECT 1; SELECT 2", "", "was run, and then changed"),
+        (".save q SELECT 1\n.run q\n.save q SELECT 1; SELECT 2", "", "then changed that file"),
         (".once b.sql\nSELECT ';';\n.read b.sql\n.once b.sql\nSELECT 'SELECT 1;';", "", "b.sql was run"),
     ],
 )
@@ -288,7 +288,7 @@ def test_for_generated_sql_a_number_is_obeyed_but_not_offered(job, generated, re
     error = job.stop(f".read '|awk 1 dump'\n{rest}")
     assert (error["resume_from"], error["advice"]) == (None, Facts("generated SQL"))
     done = job.run("-q", "--resume-from", "3")
-    assert (done.code, done.stderr, job.sim.rows) == (0, Facts("warning", "line 1", "same SQL"), [1, "lost"])
+    assert (done.code, done.stderr, job.sim.rows) == (0, Facts("warning", "line 1", "other SQL"), [1, "lost"])
 
 
 def test_a_later_input_of_the_command_line_counts_as_the_rest(job):
@@ -325,7 +325,7 @@ def test_the_middle_of_a_transaction_is_refused(job):
 @pytest.mark.parametrize(("first_line", "options"), [("SELECT 1;", ["--keep-going"]), (".bail off", [])])
 def test_a_run_that_has_gone_on_is_not_resumed(job, first_line, options):
     error = job.stop(f"{first_line}\n{LOST}INSERT INTO t VALUES (random());\n", *options)
-    job.check_refusal(error, 2, "rest would run twice", *options)
+    job.check_refusal(error, 2, "statements would run twice", *options)
     assert len(job.sim.rows) == 1
 
 

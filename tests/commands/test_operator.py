@@ -21,5 +21,6 @@ def test_what_is_done_stays_done_though_the_majority_is_lost_at_that_moment(fres
     out = console()
     InteractiveAdmin(out, Target(cluster.addresses, Network())).conclude("it is so", []).show(out, has_format=False)
     assert said(out.environment.stdout) == (
-        "it is so; but since then: 3 voters, 1 online, quorum 2: NO QUORUM, 1 more must come back\n"
+        "it is so; the change was made, but the cluster has had a problem since then: "
+        "3 voters, 1 online, quorum 2: NO QUORUM, 1 more must come back\n"
     )

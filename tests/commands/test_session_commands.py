@@ -78,7 +78,7 @@ def test_timeout_is_how_long_another_writer_is_waited_for(shell: Shell) -> None:
 
 def test_a_transaction_is_not_left_behind(shell: Shell) -> None:
     shell.run("BEGIN;\n.use other\n")
-    assert "not inside a transaction" in shell.errors
+    assert "not allowed inside a transaction" in shell.errors
     assert shell.interpreter.session.transaction.is_open
 
 
@@ -124,7 +124,7 @@ def test_connect_takes_a_dsn_too(shell: Shell) -> None:
     shell.run(f".connect dqlite://{address}/elsewhere\n")
     assert shell.interpreter.session.database == "elsewhere"
     shell.run(f".connect dqlite://{address}/elsewhere?cert=x\n")
-    assert "which cert might change" in shell.errors
+    assert "the URL cannot set 'cert'" in shell.errors
 
 
 def test_connect_by_name_takes_the_settings_of_that_cluster_and_stays_read_only(shell: Shell, tmp_path: Path) -> None:
@@ -179,7 +179,7 @@ def test_a_query_is_saved_and_run_with_arguments(shell: Shell, data: Path) -> No
     assert kept.stat().st_mode & 0o777 == 0o600
     said(shell.interpreter.console.environment.stderr)
     shell.run(".run nothing\n")
-    assert "there is no query 'nothing'; there are: add, plain" in shell.errors
+    assert "there is no query 'nothing'. The saved queries are: 'add', 'plain'" in shell.errors
     shell.run(".save ../../etc SELECT 1\n")
     assert "a query's name can have only letters" in shell.errors
 

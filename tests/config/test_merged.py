@@ -190,7 +190,7 @@ def test_plain_queries_are_taken_from_another_machines_file(root, query, is_kept
     write(root, f"disk{settings.SYSTEM_FILE}", f"[queries]\nq = {json.dumps(query)}\n")
     preferences = settings.Preferences({"DQSHELL_ROOT": f"{root}/disk"})
     assert preferences.queries == ({"q": query} if is_kept else {})
-    assert preferences.notices == ([] if is_kept else [Facts("ignored", "not this machine's file")])
+    assert preferences.notices == ([] if is_kept else [Facts("ignored", "belongs to another system")])
     if not is_kept:
         with pytest.raises(InterfaceError) as raised:
             queries.find("q", preferences)

@@ -81,10 +81,10 @@ def test_in_a_script_the_file_the_line_and_the_statement_are_told() -> None:
 
 def test_how_to_resume_depends_on_the_outcome() -> None:
     place = InputPlace("", 9, 5, resume=3)
-    where = re.compile(r"--resume-from (\d(?:` if it was applied)?)")
+    where = re.compile(r"--resume-from (\d(?:` if the statement was applied)?)")
     assert where.findall(explain(TransactionLost("lost", statement="COMMIT"), place)[-1]) == ["3"]
     assert where.findall(explain(ConnectionLost("lost", statement="COMMIT"), place)[-1]) == [
-        "6` if it was applied",
+        "6` if the statement was applied",
         "3",
     ]
 

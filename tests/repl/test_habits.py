@@ -70,7 +70,7 @@ def test_a_habit_is_answered_at_once_with_what_to_type(line, hint, terminal):
 
 def test_a_pasted_ending_of_psql_stops_the_paste(terminal):
     terminal.type("SELECT 1\r\\gexec\rSELECT 6 * 7;\r")
-    terminal.expect("1 statement after it was not run")
+    terminal.expect("1 later statement was not run")
     assert terminal.text == Facts(".read FILE")
 
 

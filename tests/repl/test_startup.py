@@ -105,7 +105,7 @@ def test_a_startup_command_that_fails_skips_the_rest(cluster: Sandbox, database:
     config = 'shell.startup = [".print before", "SELECT * FROM nope", ".print after"]'
     results, messages = at_prompt(cluster.addresses, database, config, ".print typed\r")
     assert results == "before\n"
-    assert messages == Facts("no such table", "config.toml, line 1", "1 command after it was not run")
+    assert messages == Facts("no such table", "config.toml, line 1", "1 later command was not run")
     assert messages == Facts("1 statement after it was not run"), "what was typed ahead depends on it, too"
 
 

@@ -143,12 +143,12 @@ class Trial:
         errors = [message for message in messages if message["level"] == "error"]
         error = errors[-1]
         advice = error["advice"] or ""
-        if "If it was applied," in advice:
+        if "If the statement was applied," in advice:
             if_applied, _, if_not = advice.partition("If it was not,")
             advice = if_applied if was_applied else if_not
         if _REFUSALS.search(error["message"] + advice):
             return None
-        if len(errors) > 1 and "goes on after errors" in done.stderr:
+        if len(errors) > 1 and "goes on with the next statements" in done.stderr:
             return None
         self._finish_import(error, was_applied)
         first = error["resume_from"] or 1

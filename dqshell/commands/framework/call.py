@@ -213,7 +213,7 @@ class Call:
                 advice=f"Use {options}, or `-s host:port`.",
             )
         [(name, what)] = known.items()
-        question = f"No cluster was named; there is {what}, which is `{shell_command('-C', name)}`"
+        question = f"No cluster was named, so dqshell will use {what}, as with `{shell_command('-C', name)}`"
         early_console(self.environment, self.values).confirm(question)
         return name
 

@@ -208,7 +208,7 @@ def dot_command(group: str, usage: str, options: Iterable[str] = (), **more: Any
 def check_no_transaction(shell: Shell) -> None:
     """Raise Refused inside a transaction."""
     if shell.session.transaction.in_progress:
-        raise Refused("not inside a transaction", advice="COMMIT or ROLLBACK first.")
+        raise Refused("this command is not allowed inside a transaction", advice="Run COMMIT or ROLLBACK first.")
 
 
 def no_standard_input(command: str) -> InterfaceError:
@@ -247,7 +247,7 @@ def named(commands: Mapping[str, DotCommandSpec], name: str) -> DotCommandSpec:
         return commands[name]
     if name == "reconfigure":
         help = shell_command("dqshell", "recover", "--help")
-        advice = f"go-dqlite's shell has it. To recover from a lost quorum, see `{help}`."
+        advice = f"Only go-dqlite's shell has this command. To recover from a lost quorum, see `{help}`."
         raise InterfaceError(".reconfigure is not a command", advice=advice)
     if name in _ADVICE_FOR_MISSING_COMMANDS:
         raise InterfaceError(f".{name} is not a command", advice=_ADVICE_FOR_MISSING_COMMANDS[name])

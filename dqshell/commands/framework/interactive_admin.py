@@ -56,7 +56,8 @@ if TYPE_CHECKING:
     from ...cluster.status.application_members import Membership
 
 CHECK_SUCCEEDS = "the quorum check succeeds"
-_NOT_CHECKED = "whether the other voters can commit is not checked in advance, because"
+_NOT_CHECKED = "the other voters' ability to commit is not checked with a test write, because"
+_GOES_AHEAD = "This does not stop the change"
 
 no_proof_option = click.option(
     "--no-proof", is_flag=True, help="skip the quorum check, which moves the leadership through the other voters"
@@ -132,12 +133,14 @@ class InteractiveAdmin(ClusterAdmin):
     def _announce_test_write(self) -> None:
         """Say that a test write will be made, or why it cannot. Without one, the change still goes ahead."""
         if database := self._known_database():
-            self.explain(f"first, a test write in {database!r} checks that the others can commit")
+            self.explain(f"first, a test write in {database!r} checks that the other voters can commit")
             self.conditions.append("the test write succeeds")
         elif self.policy.database:
-            self.tell(f"{_NOT_CHECKED} the database {self.policy.database!r} is not known to exist")
+            self.tell(
+                f"{_NOT_CHECKED} the configured database {self.policy.database!r} is not known to exist. {_GOES_AHEAD}"
+            )
         else:
-            self.tell(f"{_NOT_CHECKED} no database is known for a test write")
+            self.tell(f"{_NOT_CHECKED} no database is known (see the setting `database`). {_GOES_AHEAD}")
 
     def _known_database(self) -> str:
         return next(iter(known_databases(self.view, self.target.network, self.policy)), "")
@@ -198,15 +201,19 @@ class InteractiveAdmin(ClusterAdmin):
         if member.replaced and self.view.find(member.address).would_lead_alone:
             self.console.warning(f"{member.address} lists only itself as a voter. Stop it first, or it may lead alone")
         elif member.replaced:
-            self.console.notice(f"{member.address} does not count: another node runs at its address")
+            self.console.notice(
+                f"{member.address} does not count for the quorum, because another node runs at its address"
+            )
         elif member.cut_off:
-            self.console.notice(f"{member.address} does not count: it answers, but does not follow the leader")
+            self.console.notice(
+                f"{member.address} answers, but does not follow the leader, so it does not count for the quorum"
+            )
         if member.drained_by_others:
             self.console.notice(member.maintenance)
         gets_unknown_vote = member.keeps_role and member.role != VOTER and (member.address, VOTER) in plan.new_roles
         if gets_unknown_vote and plan.leaves is not None:
             self.console.warning(
-                "the application sends no heartbeats until `undrain`, so both members count as offline"
+                "until you run `undrain`, the application sends no heartbeats, and shows both members as offline"
             )
         elif gets_unknown_vote and member.address not in plan.next_leaders:  # or a lent vote is given back
             self.warn_of_unknown_vote(member.address)
@@ -243,7 +250,7 @@ class InteractiveAdmin(ClusterAdmin):
             role = "the leader" if node.leads else f"a {role_name(node.role)}"
             state = role if node.answers else f"{role} that does not answer"
             if node.replaced or node.unusable:
-                state = f"{role} that does not count"
+                state = f"{role} that does not count for the quorum"
             sentences = [f"{node.address} is {state}.", *about_steps(plan, node.address)]
         if plan.former_leaders:
             sentences.append(consequences(plan.former_leaders, self.target.network))
@@ -258,7 +265,10 @@ class InteractiveAdmin(ClusterAdmin):
         if not has_go_dqlite or [one.role for one in plan.after] != [VOTER, VOTER]:
             return ""
         who = "go-dqlite usually" if application is None else application.title
-        return f"Of two members, {who} keeps only one voter. The other soon becomes a spare, which gets no data."
+        return (
+            f"With two members, {who} keeps only one voter, and soon makes the other member a spare, which gets no "
+            "data. To avoid that, add a third member."
+        )
 
     def with_names(self, text: str) -> str:
         """The text with the application's name for each node, where it first has that node's address."""
@@ -294,7 +304,7 @@ class InteractiveAdmin(ClusterAdmin):
         if self.relies_on_test_write:
             return self._proven_or_with_check(plan, question, node, database)
         if database and (obstacle := check_writes_without(node.address, database, self.target, self.console)):
-            self.console.caveat(f"{_NOT_CHECKED} {obstacle}")
+            self.console.caveat(f"{_NOT_CHECKED} {obstacle}. {_GOES_AHEAD}")
         return plan
 
     def _proven_or_with_check(self, plan: Plan, question: str | None, node: Member, database: str) -> Plan:
@@ -312,8 +322,8 @@ class InteractiveAdmin(ClusterAdmin):
             _, members = self.members()
             if quorum_check.write_suffices(members, still_present(members, node.id, node.address)):
                 return plan
-            obstacle = "a voter that may go down is running now"
-        self.console.notice(f"a test write cannot take the place of the quorum check, because {obstacle}")
+            obstacle = "a voter that may soon go down is running, and may have helped to commit it"
+        self.console.notice(f"the test write has proved nothing, because {obstacle}. A quorum check is needed instead")
         checked = self._with_needed_check(plan, node)
         if checked.has_check:
             self.show_plan(checked)
@@ -346,13 +356,16 @@ class InteractiveAdmin(ClusterAdmin):
         try:
             _, after = self.members()
         except (NoLeader, Refused) as error:
-            text = f"{what}; but since then: {error.message}"
+            text = f"{what}; the change was made, but the cluster has had a problem since then: {error.message}"
             if self.has_format:
                 self.console.warning(text)
         else:
             found = [] if planned is None else differences(planned, after)
             if undone := [one for one in found if one.address == fields["node"] and one.change in MEMBERSHIP_CHANGES]:
-                what = f"{what}; but since then: {joined(*map(str, undone))}"
+                what = (
+                    f"{what}; that change was made, but the member was changed again since then: "
+                    f"{joined(*map(str, undone))}"
+                )
                 if self.has_format:
                     self.console.warning(what)
             quorum_state = QuorumState(after)
@@ -389,7 +402,9 @@ class InteractiveAdmin(ClusterAdmin):
         try:
             return self.members()[1]
         except (Unavailable, Refused) as error:
-            self.console.warning(f"it is done, but the state of the cluster is not known: {error.message}")
+            self.console.warning(
+                f"the change was made, but dqshell could not check the cluster afterwards: {error.message}"
+            )
             return None
 
     # Clusters that an application manages.
@@ -401,7 +416,8 @@ class InteractiveAdmin(ClusterAdmin):
     def check_addition(self) -> None:
         """Object if an application adds its members itself."""
         if application := self._guarded_application:
-            self._refuse_or_warn(application, "prepares new members itself", f"Instead, {application.how_to_add()}")
+            why = "prepares new members itself, and does not set up a node that dqshell adds"
+            self._refuse_or_warn(application, why, f"Instead, {application.how_to_add()}")
 
     def check_new_role(self, node: Member, role: int) -> None:
         """Object if an application chooses the roles."""
@@ -416,7 +432,10 @@ class InteractiveAdmin(ClusterAdmin):
             advice = f"To add a member, {application.how_to_add()}"
         else:
             name = self.view.names().get(node.address, "")
-            advice = f"To remove it for good, {application.how_to_remove(name, node.address, is_lost=not node.answers)}"
+            advice = (
+                "To remove the member for good, "
+                f"{application.how_to_remove(name, node.address, is_lost=not node.answers)}"
+            )
         self._refuse_or_warn(application, why, advice)
 
     def check_removal(self, node: Member) -> None:
@@ -431,7 +450,7 @@ class InteractiveAdmin(ClusterAdmin):
         listed = next((one for one in found.members if is_same(one, Node(node.address, node.id))), None)
         if found.members and listed is None:
             return  # only dqlite knows it
-        why = f"does not learn of this, and keeps {node.address} in its own list"
+        why = f"does not learn of the removal, and keeps {node.address} in its own list"
         if application.re_adds_members:
             why = f"would take {node.address} in again within seconds"
         elif application.manages:
@@ -451,7 +470,8 @@ class InteractiveAdmin(ClusterAdmin):
         application = self.target.network.application
         assert application is not None
         self.console.warning(
-            f"{application.title} on {address} does not learn of a vote that dqshell gives it. Restart it before it "
+            f"{application.title} on {address} does not learn of a vote that dqshell gives it. Restart "
+            f"{application.title} there before that node "
             "leads, or all members go offline"
         )
 
@@ -463,7 +483,7 @@ class InteractiveAdmin(ClusterAdmin):
             return
         found = self._membership()
         if found.application and (why := found.application.demotes(found.members, new)):
-            self.console.notice(f"{found.application.title} will take this back within seconds: {why}")
+            self.console.notice(f"{found.application.title} will take the new role back within seconds: {why}")
 
     def _membership(self) -> Membership:
         from ...cluster.status import application_members  # all applications take long to import, and Tab needs none

@@ -82,7 +82,7 @@ def _sqlite3_option(flag: str, name: str = "ignored", **more: Any) -> Decorator:
         is_known = name == "ignored" or any(param.name == name and param.expose_value for param in ctx.command.params)
         if is_given and not is_known and not ctx.resilient_parsing:
             raise InterfaceError(
-                f"{ctx.command_path} has no option --{name}", advice=f"`{ctx.command_path} --help` lists all."
+                f"{ctx.command_path} has no option --{name}", advice=f"`{ctx.command_path} --help` lists all options."
             )
 
     return click.option(

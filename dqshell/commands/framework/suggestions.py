@@ -99,7 +99,10 @@ def mistaken_words(
     message = f"{shortened(first)!r} is not a command, and {shortened(second)!r} is not SQL"
     if not better:
         if os.path.isfile(second) or second.endswith(".sql"):
-            advice = "--read runs a script, import loads a table, and restore loads a backup."
+            message = f"{shortened(first)!r} is not a command, and {shortened(second)!r} is a file name, not SQL"
+            advice = (
+                "To run a script, use `--read FILE`. The command `import` loads a table, and `restore` loads a backup."
+            )
             return ConfigurationError(message, advice=advice)
         names_command = first in FOREIGN_COMMANDS or probable_command(first) or second in COMMANDS
         is_meant_as_sql = not names_command and len(words) == 2  # the server explains one mistyped word better

@@ -109,19 +109,23 @@ def mistaken_database(word: str, known: Sequence[str] = ()) -> ConfigurationErro
     if os.path.isfile(word):
         return ConfigurationError(
             f"{word!r} is a file, not a database of the cluster",
-            advice="restore copies an SQLite file into the cluster, import a table.",
+            advice="To copy an SQLite file into the cluster, use the command `restore`. To load a table, use `import`.",
         )
     if is_address(word):
         advice = f"Type:\n  {shell_command('dqshell', '-s', word, 'DATABASE')}"
         return ConfigurationError(f"{word!r} is a server, not a database", advice=advice)
     if resembles_sql(word):
         verb = _closest(word.upper().split()[0], VERBS)
-        advice = f"Did you mean {verb}?" if verb else "To run it, put the name of a database before it."
+        advice = (
+            f"Did you mean {verb}?"
+            if verb
+            else "To send this text to a database anyway, put the database's name before it."
+        )
         return ConfigurationError(f"{shortened(word)!r} is not a database, and does not begin like SQL", advice=advice)
     if word == "completion":
         advice = how_to_complete(os.path.basename(os.environ.get("SHELL", "bash")))
     elif meant := probable_command(word) or _probable_database(word, known):
-        advice = f"Did you mean {meant}? To create a database instead, put the word sql before its name."
+        advice = f"Did you mean {meant}? If you want to create the database {word!r}, type `sql` before its name."
     else:
         return None
     return ConfigurationError(f"{word!r} is neither a command nor a database", advice=advice)

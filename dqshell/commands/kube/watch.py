@@ -85,7 +85,7 @@ class WritesScreen:
 
     def lines(self, width: int, height: int, now: float) -> list[str]:
         last = self.samples[-1]
-        lines = [f"{self._title}   {strftime('%H:%M:%S', localtime(now))}   q leaves"]
+        lines = [f"{self._title}   {strftime('%H:%M:%S', localtime(now))}   q quits"]
         if last.compaction is None:
             lines += [last.error, ""]
         else:

@@ -118,7 +118,10 @@ def check(call: Call) -> CommandResult:
     variables = call.environment.variables
     own = settings.locate(variables)
     if own is None:
-        raise ConfigurationError("no configuration file is used", advice=f"{settings.CONFIG} is empty.")
+        raise ConfigurationError(
+            "no configuration file is used",
+            advice=f"{settings.CONFIG} is empty, which turns the file off. Unset it, or set it to the file's path.",
+        )
     rows = []
     for path in settings.paths(variables) or [own]:
         found, denied = (mistakes(call, path), []) if path == own else mistakes_of_machine(call, path)

@@ -83,7 +83,8 @@ def doctor(call: Call, *, cluster: str | None, servers: str | None) -> ExitCode:
     if call.names_cluster and "cluster" not in findings:
         health = shell_command("dqshell", "health")
         call.console.notice(
-            f"the cluster was not checked, because neither -C nor -s names it. To check it:\n  {health}"
+            "the cluster was not checked, because doctor does that only with -C or -s. To check the cluster of your "
+            f"settings, run:\n  {health}"
         )
     if any(finding.state == BAD for finding in findings.values()):
         return ExitCode.NOT_HEALTHY
@@ -104,7 +105,7 @@ def _check_terminal(call: Call) -> CheckResult:
     if call.environment.variables.get("NO_COLOR"):
         description += ", no colours (NO_COLOR)"
     if call.environment.is_dumb:
-        return CheckResult(WARNING, description, "The prompt is plain on such a terminal.")
+        return CheckResult(WARNING, description, "On such a terminal, the prompt has no line editing and no colours.")
     return CheckResult(OK, description)
 
 
@@ -121,7 +122,10 @@ def _check_library(call: Call) -> CheckResult:
     try:
         version = library_version()
     except NodeError as error:
-        advice = "Only the sandbox needs it. On Debian and Ubuntu:\n  apt-get install libdqlite0"
+        advice = (
+            "The library cannot be used, but only the sandbox needs it. To install it on Debian and Ubuntu:\n  "
+            "apt-get install libdqlite0"
+        )
         return CheckResult(WARNING, str(error), advice)
     if version == WITHOUT_VERSION:
         return CheckResult(OK, f"a release {version}")
@@ -132,7 +136,7 @@ def _check_sandbox(call: Call) -> CheckResult:
     """Start a sandbox of one node in a temporary directory, and remove it again."""
     if _check_library(call).state != OK:
         return CheckResult(WARNING, "cannot start without libdqlite")
-    unaffected = "This does not affect the work with other clusters."
+    unaffected = "No sandbox can be started here. This does not affect the work with other clusters."
     try:
         # Not the sandbox's usual port, which may belong to a real node that is just restarting.
         with socket.socket() as probe:
@@ -167,7 +171,12 @@ def _check_state_directory(call: Call) -> CheckResult:
     if denied := _first_denied(directories.state()) or _first_denied(directories.data()):
         return CheckResult(WARNING, str(path), _with_remedy(f"{denied} cannot be read or changed.", denied))
     if path.exists() and path.stat().st_mode & (stat.S_IWGRP | stat.S_IWOTH):
-        return CheckResult(WARNING, str(path), f"Others may write to it:\n  {shell_command('chmod', '700', str(path))}")
+        return CheckResult(
+            WARNING,
+            str(path),
+            "Other users may write to this directory. To prevent that, run:\n  "
+            f"{shell_command('chmod', '700', str(path))}",
+        )
     return CheckResult(OK, str(path))
 
 
@@ -201,7 +210,7 @@ def _check_configuration(call: Call) -> CheckResult:
             return CheckResult(state, error.message, error.advice)
         if messages:
             check = shell_command("dqshell", "config", "check")
-            return CheckResult(state, messages[0], f"`{check}` shows all mistakes in it.")
+            return CheckResult(state, messages[0], f"`{check}` shows all mistakes in the file.")
     return CheckResult(OK, ", ".join(paths) or f"{own} (not there)")
 
 

@@ -36,8 +36,9 @@ def _connect_by_address(shell: Shell, addresses: str, database: str | None) -> N
         given = servers.read_dsn(addresses, ".connect")
     if others := given.keys() - {"servers", "database"}:
         raise InterfaceError(
-            f".connect uses this cluster's settings, which {', '.join(sorted(others))} might change",
-            advice="Start another dqshell with -s instead.",
+            ".connect keeps the present cluster's settings, so the URL cannot set "
+            f"{', '.join(map(repr, sorted(others)))}",
+            advice="To use this URL, start another dqshell, and give the URL with -s.",
         )
     if database is None:
         database = str(given.get("database", shell.session.database))

@@ -112,7 +112,7 @@ def _references(shell: Shell, table: str, *key: str) -> None:
     """
     referrers = references(shell.session, table, key)
     if not referrers:
-        shell.console.notice("no row refers to it by a foreign key")
+        shell.console.notice("no row refers to this row by a foreign key")
     rows: list[list[Cell]] = []
     for referrer in referrers:
         foreign = referrer.key

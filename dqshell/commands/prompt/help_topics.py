@@ -36,11 +36,11 @@ _EVERYDAY = {
 }
 _KEYS = {
     "Enter": "run the input if it is complete, or else start a new line",
-    "Alt-Enter": "start a new line in any case",
+    "Alt-Enter": "start a new line, even if the input is complete",
     "Tab": "complete a keyword, a name, or the condition of a join",
     "Right, Ctrl-E": "accept the grey suggestion",
     "Ctrl-P, Ctrl-N": "go to the previous or next entry of the history",
-    "Up, Down": "the same, among the entries that begin with what you typed",
+    "Up, Down": "go through the history entries that begin as your input does",
     "Ctrl-R": "search the history; Enter selects, and a second Enter runs",
     "Ctrl-A, Ctrl-E": "go to the beginning or the end of the line",
     "Alt-B, Alt-F": "go back or forward by one word",

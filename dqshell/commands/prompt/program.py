@@ -114,9 +114,9 @@ def _edit(shell: Shell, statement: str = "") -> bool | None:
         with open(file.name, encoding="utf-8", errors="surrogateescape", newline="") as changed:
             edited = changed.read()
     if code:
-        raise Error(f"{editor} ended with {code}, and nothing was run")
+        raise Error(f"the editor {editor} ended with the exit code {code}, so nothing was run")
     if edited.strip() in ("", text.strip()):  # many editors add a line end
-        shell.console.notice("nothing was changed, and nothing was run")
+        shell.console.notice("the text in the editor was empty or unchanged, so nothing was run")
         return None
     shell.console.line(edited.rstrip())
     shell.console.edited(edited)
@@ -145,7 +145,9 @@ def _read(shell: Shell, path: str) -> bool:
         return _run_script(shell, path)
     except Quit:
         if shell.chosen_exit_code is None:
-            shell.console.caveat(f"{path} ends the whole run; sqlite3 and psql would leave only that file")
+            shell.console.caveat(
+                f"a quit command in {path} ends the whole run. In sqlite3 and psql, it would end only that file"
+            )
         raise
 
 

@@ -340,7 +340,7 @@ def _timing(shell: Shell, flag: str = "") -> None:
     shell.options.timer = on_off(flag) if flag else not shell.options.timer
     message = f"timing is {on_or_off(shell.options.timer)}"
     if shell.console.has_footer:
-        message += "; the line below each result has the time in any case"
+        message += ". The line below each result shows the time even if timing is off"
     _tell(shell, message)
 
 

@@ -169,5 +169,5 @@ def _load(loading: FileLoader, table: TargetTable, source: ImportSource, console
 def _failure(cause: Error | Cancelled, loading: FileLoader, is_atomic: bool) -> Error:
     error = cause if isinstance(cause, Error) else Interrupted("interrupted")
     if loading.bulk is not None and loading.bulk.stopped_at is not None:
-        error = error.amended(context=f"line {loading.bulk.stopped_at.line} of the file")
+        error = error.amended(context=f"line {loading.bulk.stopped_at.line} of the data file")
     return error.amended(detail="no row was copied") if is_atomic else loading.with_progress(error)

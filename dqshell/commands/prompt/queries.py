@@ -68,9 +68,10 @@ def find(name: str, preferences: Preferences) -> str:
             raise InterfaceError(f"cannot read {path}: not UTF-8") from None
     if name in preferences.queries:
         return preferences.queries[name]
-    known = ", ".join(names(preferences)) or "none yet: .save NAME saves the last statement"
+    saved = ", ".join(map(repr, names(preferences)))
+    known = f"The saved queries are: {saved}" if saved else "None is saved yet; `.save NAME` saves the last statement"
     advice = " ".join(preferences.about_ignored) or None
-    raise InterfaceError(f"there is no query {name!r}; there are: {known}", advice=advice)
+    raise InterfaceError(f"there is no query {name!r}. {known}", advice=advice)
 
 
 def save(name: str, sql: str) -> Path:

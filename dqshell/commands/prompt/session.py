@@ -145,8 +145,8 @@ def _timeout(shell: Shell, milliseconds: str) -> None:
 def _reconnect(shell: Shell) -> None:
     """Close the connection, and open a new one."""
     if shell.session.transaction.is_open:
-        shell.console.confirm("the open transaction would be lost")
-    shell.session.reconnect("the connection was closed on request")
+        shell.console.confirm("Reconnecting rolls back the open transaction")
+    shell.session.reconnect("the connection was closed by .reconnect")
     shell.session.temporary.forget()
     shell.session.counters.forget()
 
@@ -221,7 +221,9 @@ def _save(shell: Shell, name: str, statement: str = "") -> None:
     sql = statement or queries.last_statement(shell)
     if not sql:
         raise InterfaceError("there is no last statement to save")
-    shell.console.notice(f"the statement was saved in {queries.save(name, sql)}; .backup saves the database")
+    shell.console.notice(
+        f"the statement was saved in {queries.save(name, sql)}. To save the database instead, use .backup"
+    )
 
 
 @_command("run [QUERY] [ARGUMENT...]", short="ru")

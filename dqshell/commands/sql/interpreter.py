@@ -160,7 +160,7 @@ class Interpreter:
             session.temporary.take_over(temporary)
         elif temporary.are_there:
             temporary.disconnected()
-            self.console.caveat(f"lost with the last connection: {temporary.lost}")
+            self.console.caveat(f"these temporary objects were lost with the last connection: {temporary.lost}")
         session.keeper.idle.is_attended = self.session.keeper.idle.is_attended
         self.session.close()
         self._executor.session = session
@@ -325,7 +325,10 @@ class Interpreter:
             return False
         error = Interrupted("interrupted; the rest of the script was not run")
         if may_be_cut_off:
-            advice = "Ctrl-C may have cut the piped script off. To commit, send .quit in the same write as the .watch."
+            advice = (
+                "Ctrl-C may also have stopped the program that pipes the script in, so the script may be incomplete. "
+                "To commit after a .watch, let that program print the .watch and a .quit at once, as with one printf."
+            )
             return self._report_failure(error.amended(advice=advice), None)
         self._held_interrupt = self._held_interrupt or (error, None)
         return True
@@ -533,7 +536,7 @@ class Interpreter:
             if self.session.transaction.is_lost:
                 return interrupted(self.session.transaction.loss)
             if self.session.transaction.in_progress:
-                return Interrupted(f"interrupted after {ran.verb}, which is part of the open transaction")
+                return Interrupted(f"interrupted after {ran.verb} had run; the open transaction is not committed yet")
             return interrupted_behind(ran.sql)
         return Interrupted("interrupted")
 
@@ -623,7 +626,7 @@ class Interpreter:
             self.failures.report(Error("the input ended inside a transaction, which is rolled back: not applied"))
         if self._in_script and self.options.keeps_going and self.failures.count > 1:
             self.console.notice(
-                f"{self.failures.count} of {self.position.number} failed; the exit code is that of the first"
+                f"{self.failures.count} of {self.position.number} failed; the exit code is that of the first failure"
             )
         if self.position.number < self.position.first - 1 and self.failures.exit_code is ExitCode.OK:
             self.console.caveat(f"no statement was run: the input ends before statement {self.position.first}")

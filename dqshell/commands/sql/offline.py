@@ -182,7 +182,7 @@ class OfflineDatabase:
         if len(rows) > _MAX_SHOWN_ROWS:
             console.notice(f"and {len(rows) - _MAX_SHOWN_ROWS} more rows")
         if not rows:
-            console.notice(f"no row is changed, but {len(transaction.pages)} pages of the database are")
+            console.notice(f"no row is changed, but {len(transaction.pages)} pages of the database are rewritten")
         if transaction.shrinks and not unsafe:
             raise Refused(f"not done: {_SHRUNK}", advice="If no node is that old, use --unsafe.")
         inspect = shell_command("dqshell", "inspect", "DIR...")
@@ -191,7 +191,7 @@ class OfflineDatabase:
         backup, voters = transaction.write(log.place, partial(_ask_the_others, console, cluster, unsafe))
         for line in step_lines(f"written: {directory}", _restart_steps(directory, voters), console):
             console.line(line)
-        console.notice(f"the directory as it was before: {backup}")
+        console.notice(f"the directory as it was before is kept in {backup}")
 
 
 def _ask_the_others(console: Console, cluster: str | None, unsafe: bool, home: NodeDirectory) -> None:
@@ -212,9 +212,15 @@ def _ask_the_others(console: Console, cluster: str | None, unsafe: bool, home: N
                 f"not done: {problem}",
                 advice="Run the SQL on the cluster, or stop the nodes on all machines. To change a copy, use --unsafe.",
             )
-        console.warning(f"{problem}. Never start a node with this data where it can reach that cluster")
+        console.warning(
+            f"{problem}. Never start a node with this data where it can reach that cluster. Start it only in a "
+            "separate network"
+        )
     elif unknown := [*answers.answering, *answers.listening, *answers.unreached]:
-        console.caveat(f"not known to be stopped: {listed(unknown)}. Make sure of that before you start this node")
+        console.caveat(
+            f"{listed(unknown)} may still be running. Make sure that all other members are stopped before you start "
+            "this node"
+        )
 
 
 def _restart_steps(directory: str, voters: int) -> list[NextStep]:

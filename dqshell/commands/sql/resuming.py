@@ -95,7 +95,10 @@ class ResumeTracker:
         """A script begins, perhaps inside another one."""
         ledger = self._ledger
         if self._is_on and self._sources and not self._is_translating and self._entered_at != ledger.number:
-            ledger.obstruct(f"the command at {ledger.where()} has run statements that cannot be counted again")
+            ledger.obstruct(
+                f"the command at {ledger.where()} has run further statements, and dqshell cannot skip those without "
+                "running them"
+            )
         self._sources.append(source)
 
     def leave(self) -> None:
@@ -143,8 +146,8 @@ class ResumeTracker:
         if use is not None and use.nested is not None:  # the first item to be run may be in there
             if use.runs_shell_command:
                 shell.console.warning(
-                    f"the command at {ledger.where()} is run again, to count its statements. Unless it prints the same "
-                    "SQL as before, the wrong statements are skipped"
+                    f"the command at {ledger.where()} is run again, to find the statement to resume at. The wrong "
+                    "statements are skipped if it prints other SQL than before, so check the result afterwards"
                 )
             return use.command.run(shell, use.words)
         if use is not None and use.command.name in _ERROR_SWITCHES and place.number in repeats:
@@ -156,7 +159,11 @@ class ResumeTracker:
         session, name = self._shell.session, self._sources[0].name
         self._identity = sorted(session.addresses), session.database, name and os.path.abspath(name), item.text
         if self._first > 1 and (reason := self._record().reason(self._first)):
-            return self._refuse(reason, f"If that no longer holds, move {self._record().path} aside, and try again.")
+            advice = (
+                f"{BY_HAND} Only if you have removed the cause, move the last run's record {self._record().path} "
+                "aside, and try again."
+            )
+            return self._refuse(reason, advice)
         return True
 
     def end(self, place: InputPlace) -> None:
@@ -193,8 +200,10 @@ class ResumeTracker:
         if not self._is_on:
             return
         if ledger.set_at == ledger.number:
-            ledger.obstruct(f"the setting at {ledger.where()} has failed, and would take effect in another run")
-        reason = f"the last run went on after the error at {ledger.where()}, so the rest would run twice"
+            ledger.obstruct(
+                f"the setting at {ledger.where()} has failed in this run, but would take effect in a resumed run"
+            )
+        reason = f"the last run went on after the error at {ledger.where()}, so the later statements would run twice"
         for first in self._shell.position.began, ledger.number + 1:
             if len(self._gone_past) < _MAX_WITHHELD_NUMBERS:
                 self._gone_past.setdefault(first, reason)
@@ -224,7 +233,7 @@ class ResumeTracker:
         ledger, shell = self._ledger, self._shell
         if ledger.began:
             advice = f"A transaction can only be run whole, from statement {ledger.began} on."
-            return self._refuse("that is inside a transaction", advice)
+            return self._refuse("that statement is inside a transaction", advice)
         if reason := self._missing_state(self._first, item):
             return self._refuse(reason)
         if not all(map(self._repeat, ledger.repeats.values())):
@@ -283,7 +292,7 @@ class ResumeTracker:
         ledger = self._ledger
         for path in ledger.scripts_before(first):
             if self._fingerprints.get(path) != _fingerprint(path):
-                return f"{path} has changed since it was run"
+                return f"the script {path} has changed since it was run"
         if ledger.output is not None and (path := _missing_file(ledger.output)):
             return f"the output file {path} was moved or removed while it was open"
         if first > ledger.number:  # nothing is run again
@@ -292,7 +301,7 @@ class ResumeTracker:
             if fingerprint != _fingerprint(path):
                 return f"{path} has changed since it was imported"
         if path := self._point.written_twice():
-            return f"{path} already has results that it would get again"
+            return f"the output {path!r} already has results that would be written to it again"
         return ""
 
     def caveat(self, first: int) -> str:

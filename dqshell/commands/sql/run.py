@@ -190,7 +190,7 @@ def _check_words(call: Call, database: str | None, words: Sequence[str]) -> None
     if database is not None and is_to_be_run(database):
         raise ConfigurationError(
             f"{shortened(database)!r} is not the name of a database",
-            advice=f"Put the database's name before it. {call.which_databases()}",
+            advice=f"Put the database's name before the SQL or dot-command. {call.which_databases()}",
         )
     if words[1:] and is_address(words[1]):
         advice = "See `dqshell --help`."
@@ -267,7 +267,7 @@ def _run_offline(call: Call, words: Sequence[str]) -> int:
         if code == ExitCode.OK:
             data.write_changes(output, values["cluster"], unsafe=values["unsafe"])
         elif code == ExitCode.REFUSED and data.readonly:
-            output.notice(f"nothing can be changed: {data.readonly}")
+            output.notice(f"nothing can be changed in these files, because {data.readonly}")
         elif data.node.has_changed():
             output.caveat(f"nothing was written to {path}")
     return code

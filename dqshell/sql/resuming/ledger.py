@@ -175,7 +175,7 @@ class Ledger:
         if statement.yields_rows or self.reports or statement.verb in _SHOWING_VERBS:
             self.shows()
         self._note_uses(statement)
-        self._make(_LAST_STATEMENT, "the statement before it, to run it again", is_guarded=True)
+        self._make(_LAST_STATEMENT, "the previous statement, which a command runs again", is_guarded=True)
         if statement.pragma is not None:
             self._note_pragma(statement, statement.pragma[0], set_again)
         elif statement.control:
@@ -205,7 +205,11 @@ class Ledger:
         states = self.needs.states
         for counter in counters:
             if counter != TOTAL_CHANGES or (_COUNTER, counter) not in states:  # the total goes back to the first change
-                self._make((_COUNTER, counter), f"{counter}() of a statement that is skipped", is_guarded=True)
+                self._make(
+                    (_COUNTER, counter),
+                    f"{counter}() of an earlier statement, which a resumed run would skip",
+                    is_guarded=True,
+                )
             if _TOTAL_SHOWN not in states:
                 self._make(_TOTAL_SHOWN, "the total that .changes writes into the output file", is_guarded=True)
 
@@ -289,7 +293,9 @@ class Ledger:
         uses_state = not is_constant and self.names(expression)
         for counter in counters_called(expression):
             uses_state |= self.needs.use((_COUNTER, counter), self.number)
-        state = ProcessState(self.number, f"the value that {name} got at {self.where()}, which may be another one now")
+        state = ProcessState(
+            self.number, f"the value that {name} got at {self.where()}, and that value may be different now"
+        )
         if self.computed.set(name, expression, state, is_constant, uses_state):
             self.repeat(set_again)
 
@@ -329,7 +335,7 @@ class Ledger:
             return
         self.needs.use(_OUTPUT, self.number)
         if not (output.has_results or output.can_be_continued):
-            self._make(_OUTPUT, f"the output {output.path}, which has results already and cannot be continued")
+            self._make(_OUTPUT, f"the output {output.path}, which has results already and cannot be appended to")
         if not output.has_results:
             self.output = output._replace(has_results=True)
 
@@ -341,7 +347,9 @@ class Ledger:
         """The item writes or removes this file."""
         self._written[os.path.abspath(path)] = self.number
         if read_at := self._scripts.get(os.path.abspath(path)):
-            self.obstruct(f"{path} was run, and then changed at {self.where()}", since=read_at)
+            self.obstruct(
+                f"the script {path} was run, and the command at {self.where()} then changed that file", since=read_at
+            )
 
     def runs_shell_command(self) -> None:
         self.shell_at = self.number

@@ -81,9 +81,12 @@ class LookAhead:
             pass
         except InputNotVisible:
             if self._unguarded() and self._missed() is None:
-                return f"the rest cannot be read in advance, and may need {self._unguarded()[0].what}"
+                return (
+                    "dqshell cannot read the remaining statements in advance, and they may need "
+                    f"{self._unguarded()[0].what}"
+                )
         missed = self._missed()
-        return "" if missed is None else f"the rest needs {missed.what}"
+        return "" if missed is None else f"the remaining statements need {missed.what}"
 
     def _missed(self) -> ProcessState | None:
         return self._ledger.needs.missed(self._first)
