@@ -106,7 +106,7 @@ def test_it_says_what_it_does_not_do(script: str, reason: str, shell: Shell) -> 
 def test_quit_in_a_nested_script_says_that_it_ends_everything(shell: Shell) -> None:
     session = shell.interpreter.session
     done = within("-s", session.addresses[0], session.database, stdin="\\i quit.sql\nSELECT 1;\n")
-    assert (done.stdout, done.stderr) == ("", Facts("quit.sql ends the whole run"))
+    assert (done.stdout, done.stderr) == ("", Facts("quit command in", "quit.sql ends the whole run"))
 
 
 def test_a_resumed_script_does_not_copy_again(shell: Shell) -> None:

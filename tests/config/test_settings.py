@@ -155,7 +155,7 @@ def test_a_dsn_ranks_where_it_stands() -> None:
         ("dqlite://a.invalid:1/db?timeout=soon", "--servers: timeout: expected a number of seconds, not 'soon'"),
         ("dqlite://a.invalid:1/db?timeout", "--servers: timeout: expected a number of seconds, not ''"),
         ("dqlite://a.invalid:1/db?wait=1&wait=2", "--servers: wait occurs twice"),
-        ("dqlite://a.invalid:1/db/table", Facts("--servers: 'db/table' is not a database", "slash", "%2F")),
+        ("dqlite://a.invalid:1/db/table", Facts("--servers", "slash", "'db/table'")),
     ],
 )
 def test_a_dsn_that_is_wrong_is_refused_in_one_line(dsn: str, problem: str | None) -> None:

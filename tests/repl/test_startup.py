@@ -106,7 +106,7 @@ def test_a_startup_command_that_fails_skips_the_rest(cluster: Sandbox, database:
     results, messages = at_prompt(cluster.addresses, database, config, ".print typed\r")
     assert results == "before\n"
     assert messages == Facts("no such table", "config.toml, line 1", "1 later command was not run")
-    assert messages == Facts("1 statement after it was not run"), "what was typed ahead depends on it, too"
+    assert messages == Facts("1 later statement was not run"), "what was typed ahead depends on it, too"
 
 
 def test_without_a_leader_the_prompt_opens_and_says_what_was_not_run() -> None:

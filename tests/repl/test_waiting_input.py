@@ -98,7 +98,7 @@ def test_the_rest_is_counted_and_can_be_recalled(way_out, prompt, rows):
     prompt.type(".bail off\rDELETE FROM t;\rINSERT INTO t\rVALUES (3); INSERT INTO t VALUES (4);\r-- the end\r")
     prompt.expect("Go on? [y/N]")
     prompt.type(way_out)
-    prompt.expect(f"{3 if 'please' in way_out else 2} statements after it were not run")
+    prompt.expect(f"{3 if 'please' in way_out else 2} later statements were not run")
     prompt.prompt()
     assert rows() == [1, 2]
     prompt.type(CTRL_P)
@@ -114,7 +114,7 @@ def test_a_program_can_still_leave_behind_a_failure(end, prompt, rows):
     with prompt.busy():
         prompt.type(f"SELECT x;\nINSERT INTO t VALUES (3);\n  SELECT 'secret';\n{end}")
     assert (prompt.wait_for_end(), rows()) == (1, [1, 2])
-    assert prompt.text == Facts("2 statements after it were not run")
+    assert prompt.text == Facts("2 later statements were not run")
     history = prompt.home / "dqshell/history"
     assert not history.exists() or "secret" not in history.read_text()
 
@@ -132,7 +132,7 @@ def starting(kind: str, rows: object, cluster: Sandbox, database: str, tmp_path:
 @pytest.mark.parametrize("end", ["-- done\n.exit 0\n-- bye\n", "\\q\nexit\n", ".quit\nc\n", f"{CTRL_D}\n"])
 def test_leaving_behind_dropped_statements_rolls_back(end, prompt, rows):
     prompt.type(FAILING + end)
-    assert (prompt.wait_for_end(), rows(), prompt.text) == (1, [1, 2], Facts("1 statement after it", "rolled back"))
+    assert (prompt.wait_for_end(), rows(), prompt.text) == (1, [1, 2], Facts("1 later statement", "rolled back"))
 
 
 @both_terminals
@@ -155,14 +155,14 @@ def test_a_script_that_is_fed_ends_with_a_true_exit_code(script, code, left, sta
 @both_terminals
 def test_the_end_of_such_a_script_may_come_late(starting, rows):
     starting.type(FAILING)
-    starting.expect("1 statement after it")
+    starting.expect("1 later statement")
     starting.type(CTRL_D)
     assert (starting.wait_for_end(), rows()) == (1, [1, 2])
 
 
 def test_a_person_who_leaves_after_a_failed_paste_is_still_asked(prompt, rows):
     prompt.type(FAILING)
-    prompt.expect("1 statement after it")
+    prompt.expect("1 later statement")
     prompt.type(".quit\n")
     prompt.expect("[c/r/S]")
     prompt.type("c\n")
@@ -179,7 +179,7 @@ def test_a_line_that_is_being_typed_is_not_cut_in_two(prompt, rows):
 
 def test_a_paste_of_many_pieces_stops_as_a_whole(prompt, rows):
     prompt.type("SELECT x;\r" + "".join(f"INSERT INTO t VALUES ({number});\r" for number in range(1000)))
-    prompt.expect("1,000 statements after it were not run")
+    prompt.expect("1,000 later statements were not run")
     assert prompt.run("SELECT count(*) FROM t;") == ["2"]
 
 
@@ -210,7 +210,7 @@ def test_ctrl_c_stops_a_long_paste_wherever_it_comes(prompt, rows):
     for _ in range(5):
         prompt.read_until("INSERT")
     prompt.type(CTRL_C)
-    prompt.expect("statements after it were not run")
+    prompt.expect("later statements were not run")
     assert len(rows()) < 900
 
 
@@ -233,7 +233,7 @@ def test_ctrl_c_in_a_watch_stops_the_paste(watch, prompt, rows):
     prompt.type(f"{watch}\rDELETE FROM t WHERE a > 0;\r")
     prompt.expect("seen")
     prompt.type(CTRL_C)
-    prompt.expect("1 statement after it was not run")
+    prompt.expect("1 later statement was not run")
     assert rows() == [1, 2]
 
 

@@ -189,7 +189,7 @@ def test_a_paste_runs_nothing_behind_a_failure_or_a_no(
         if obstacle == QUESTION:
             terminal.expect("Go on? [y/N]")
             terminal.type(f"n{ENTER}")
-        terminal.expect(" after it w")
+        terminal.expect(" later statement")
         if terminal.prompt().endswith("*>"):
             terminal.run("COMMIT;")
         assert found(session) == by_sqlite(steps[:place]), f"{send.__name__} on {kind}:\n{terminal.text}"

@@ -322,7 +322,7 @@ class InteractiveAdmin(ClusterAdmin):
             _, members = self.members()
             if quorum_check.write_suffices(members, still_present(members, node.id, node.address)):
                 return plan
-            obstacle = "a voter that may soon go down is running, and may have helped to commit it"
+            obstacle = "a voter that may soon go down is running now, and may have helped to commit the write"
         self.console.notice(f"the test write has proved nothing, because {obstacle}. A quorum check is needed instead")
         checked = self._with_needed_check(plan, node)
         if checked.has_check:
