@@ -116,7 +116,10 @@ class Console(Listener):
         return self._preferences
 
     def attend(self, session: Session) -> None:
-        """Tell the environment which session the results come from, so that signals and output take it into account."""
+        """Tell the environment which session the results come from, so that signals and output take it into account.
+
+        `is_pressed` means that an open read transaction endangers the node, so output must not wait for a slow reader.
+        """
         self.environment.in_flight = session.in_flight
         self.environment.is_pressed = session.holds_snapshot
         self._known_databases = lambda: session.known_databases
@@ -303,6 +306,7 @@ class Console(Listener):
     def done(self) -> None:
         """End a statement or command: hide waiting messages, and flush the result for people.
 
+        The output file `lasts` for a number of statements and dot-commands (.once), and is then closed.
         Raises Error if the result went to a file or command that failed.
         """
         self.waiting("")

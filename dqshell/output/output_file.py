@@ -55,7 +55,7 @@ class OutputFile:
         self.path = path
         self.lasts = lasts  # for how many more commands it is used; None for no limit
         self.settings = settings  # how results look in it, if not as on the console
-        self.is_pressed: Callable[[], bool] = bool  # see OutputStream
+        self.is_pressed: Callable[[], bool] = bool  # whether an open read endangers the node; `bool()` is False
         self.written = 0  # characters
         self._process: Popen[bytes] | None = None
         self._target: BufferedWriter | None = None  # what a compressed file is written into

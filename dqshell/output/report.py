@@ -7,6 +7,9 @@ became of the statement, then shows the statement if that is not obvious, and en
       INSERT INTO t VALUES (1)
     hint: To resume at this statement (number 7), run the same input with `--resume-from 7`.
 
+Two facts steer the choice: `error.survives` means that the connection can still be used, and `error.stays` that a part
+of the statement was done, and is not undone.
+
 The console prints these lines. It also passes every message through `without_keys`, so that none shows a private key.
 """
 

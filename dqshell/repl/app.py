@@ -87,7 +87,7 @@ class Prompt:
 
     def run(self) -> None:
         """Read and run input until the user leaves."""
-        self._console.works_on = True
+        self._console.works_on = True  # a person waits to type, so unwanted results are discarded in the background
         ends = nullcontext() if self._is_plain else orderly_ends(self._stop_work)
         try:
             with using(self._writer), ends:
@@ -185,7 +185,7 @@ class Prompt:
         input is another attempt to leave, it does not wait again.
         """
         console = self._console
-        way_out = harmless_end()
+        way_out = harmless_end()  # the command that ends the abandoned queries without a restart, or ""
         if not way_out or self._has_cancelled_exit or not self._writer.at_prompt:
             return True
         deadline = Deadline(self._interpreter.session.limits.discard)

@@ -94,6 +94,7 @@ class PromptConsole(Console):
         return super().renderer(fits, red)
 
     def write(self, text: str) -> None:
+        # While watching, results follow each other by themselves, so no pager may wait for a key.
         if self._pager is None and self.on_terminal and self.environment.interactive and not self.is_watching:
             command = self._pager_command()
             if command:
@@ -302,6 +303,7 @@ def _further_rows(done: RecentStatement) -> str:
     statement = done.statement
     if not isinstance(statement, MeasuredDelete) or not statement.further_rows:
         return ""
+    # The number is not exact if it may include the internal rows of a virtual table.
     count = f"{statement.further_rows:,}" if statement.is_exact else "some"
     if not done.changed:  # as in a view
         return f" directly, but {count} by triggers"

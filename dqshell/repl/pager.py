@@ -23,7 +23,9 @@ class Pager:
 
     So does a table that is wider than the screen, to be scrolled sideways. Other long lines are folded.
 
-    `is_left` is called before the pager gets the terminal, and returns whether the user has left it in advance.
+    `is_left` is called before the pager gets the terminal, and returns whether the user has already typed q.
+    Then no pager is started. The default, `bool`, returns False. The environment's `is_pressed` returns whether an open
+    read transaction endangers the node, so that the output must not wait for the pager.
 
     If the pager cannot be run, the output goes to the screen, and nothing is lost. Text takes one of three ways:
 

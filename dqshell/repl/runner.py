@@ -70,7 +70,11 @@ class Runner:
             self.must_stop = not interpreter.options.keeps_going
 
     def _run_ended(self, ending: BackslashEnding) -> bool:
-        """Run input that ends with a command of psql, which does its work on the last statement."""
+        """Run input that ends with a command of psql, which does its work on the last statement.
+
+        For example, `SELECT 1 \\g`. `ending.before` has the earlier items, which run first. If they fail, the last
+        statement is only noted as left out.
+        """
         interpreter = self._interpreter
         if ending.before and not interpreter.run(as_text(ending.before)):
             interpreter.left_out += items_of(ending.statement)

@@ -131,7 +131,7 @@ def _name_advice(error: Error, session: Session, console: Console) -> str:
         if not error.advice and (name := _similar_name(error.reason, error.statement or "", session)):
             return f"Did you mean {name}?"
     except (Cancelled, Interrupted):  # the interrupt is noted, and takes effect after the error was reported
-        note()
+        note()  # records the interrupt again
     except Error:  # the next statement will run into the same problem, and report it
         pass
     return ""

@@ -85,7 +85,7 @@ class Description:
         try:
             table = schema.table(relation.name)
         except DatabaseError as error:
-            if is_ordinary or not error.survives:
+            if is_ordinary or not error.survives:  # the connection does not survive the error
                 raise
             table = None
             broken.append(error.message)  # a view of something that does not exist
@@ -133,7 +133,7 @@ def _index_lines(table: Table | None, indexes: Sequence[Index], objects: Sequenc
             indexed = _text(words[words.index(Token("(")) :])
             unique = "UNIQUE " if index.is_unique else ""
             yield f"{identifier(index.name)} {unique}{indexed}"
-        elif index.origin == "u":
+        elif index.origin == "u":  # made by a UNIQUE constraint
             yield f"UNIQUE {_name_list(str(name) for name, _ in index.columns)}"
 
 

@@ -116,7 +116,7 @@ class Executor:
         sent = self._pipeline.take(sql)
         statement = sent or _parse(sql)
         if statement.verb == "DELETE" and self._console.has_footer:
-            statement = MeasuredDelete(sql)
+            statement = MeasuredDelete(sql)  # also counts the rows that foreign keys and triggers change
         along: Sequence[Statement] = ()
         if sent is None and params is None and behind and self._may_send_ahead():
             along = self._pipeline.fill(statement, behind)
@@ -158,6 +158,8 @@ class Executor:
 
     def _admits(self, statement: Statement, is_typed: bool) -> bool:
         """Ask the user if the statement is dangerous. Returns False if it is to be skipped. Raises Error."""
+        # This snapshot is not Raft's, but an open read transaction, on a release that crashes from long readers.
+        # `deliver` flushes standard output, and waits for its reader.
         if statement.writes and self.session.holds_snapshot():
             self._console.environment.deliver()  # do not write if the reader of our output has left too early
         was_asked = not statement.reads and self._application.guard(statement, is_typed)
@@ -261,7 +263,7 @@ class Executor:
         assert self._combiner is not None
         run = partial(self.one_transaction.run, place=place) if self.one_transaction else self.session.run
         self._combiner.run(batch, run, self.session.transaction)
-        self.options.is_behind = True
+        self.options.is_behind = True  # the counts lack this batch, so `.changes on` must ask the server
         # Only the last ones are recorded, because `recent` would forget the others at once.
         for statement in batch.statements[: batch.done][-MAX_KEPT_STATEMENTS:]:
             self.ran = Statement(statement.text)

@@ -13,6 +13,10 @@ the leadership through the voters that remain (see cluster/leadership/quorum_che
 a test write, which changes no row, takes its place. If a check is needed and cannot be made, the user is told that the
 quorum is "not proven".
 
+`is_proven` is False in that case. `plan.leaves` is the id of a member that goes down after the steps, as in a drain. A
+member `keeps_role` if its application would not learn of a role that we give it. An application `manages` the members
+if it reverts a change by another program, or is broken by it.
+
 With --dry-run, nothing is performed, and the result names the `conditions` that only a real run can check.
 """
 

@@ -83,6 +83,7 @@ def sql(call: Call, *words: str) -> int:
     _check_for_a_variable(call, words)
     if _is_offline(call, words):
         return _run_offline(call, words)
+    # `call.named`: the word "sql" was typed. A word `is_to_be_run` if it is SQL or a dot-command, and so no database.
     if words and not call.named and _is_server(call, words):
         _check_behind_server(words)
         call.values["servers"] = call.environment.choices.options["servers"] = words[0]
