@@ -150,7 +150,8 @@ class Failures:
             self._has_said_that_it_goes_on = True
             return (
                 place,
-                "dqshell goes on with the next statements, so the input cannot be resumed here: they would run twice.",
+                "dqshell goes on after errors, so the input cannot be resumed here: the later statements would run "
+                "twice.",
             )
         if error.stays and position.if_interrupted is not None:
             # A dot-command that is partly done must be finished first. Its error says how.

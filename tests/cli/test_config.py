@@ -216,7 +216,7 @@ def test_at_a_terminal_the_only_cluster_on_this_machine_is_offered(
     variables = with_dqshell(tmp_path, DQSHELL_ROOT=str(tmp_path))
     with Screen(["dqshell", "leader"], variables, tmp_path) as screen:
         screen.wait_for(lambda: screen.before_cursor.endswith("[y/N] "), "the question")
-        assert "there is a Juju controller on this machine, which is `-C juju`" in screen.lines[-1]
+        assert "will use a Juju controller on this machine, as with `-C juju`" in screen.lines[-1]
         screen.type(f"{answer}\r")
         screen.wait_for(lambda: any(line.startswith(expected) for line in screen.lines), "the answer")
 

@@ -230,11 +230,11 @@ def test_wherever_an_interrupt_comes_no_item_is_done_twice(job):
 @pytest.mark.parametrize(
     ("script", "first", "reason"),
     [
-        (".output a\nSELECT 1;\nBEGIN;\nSELECT 2;\nINSERT INTO t VALUES ('lost');\nCOMMIT;\n", 3, "a already has"),
+        (".output a\nSELECT 1;\nBEGIN;\nSELECT 2;\nINSERT INTO t VALUES ('lost');\nCOMMIT;\n", 3, "'a' already has"),
         ("SELECT 1;\nBEGIN;\n.once '|cat >> a'\nSELECT 2;\nINSERT INTO t VALUES ('lost');\n", 2, "already has"),
         (f".output '|sort > a'\nSELECT 1;\n{LOST}SELECT 2;\n", 3, "cannot be appended to"),
         (f".output a.zip\nSELECT 1;\n{LOST}SELECT 2;\n", 3, "cannot be appended to"),
-        (f".output a\n.changes on\nINSERT INTO t VALUES (1);\n{LOST}", 4, "a already has"),
+        (f".output a\n.changes on\nINSERT INTO t VALUES (1);\n{LOST}", 4, "'a' already has"),
     ],
 )
 def test_a_file_that_would_be_wrong_prevents_resuming(job, script, first, reason):
@@ -261,7 +261,7 @@ def test_an_unknown_outcome_gets_only_the_number_that_is_exact(job):
         (f"{COUNT}INSERT INTO t VALUES (?1);", "DELETE FROM t WHERE a = ?1;", "value that ?1 got at line 3"),
         (f"{COUNT}INSERT INTO t VALUES (5);", '.parameter set ?2 "?1 + 1"', "?1"),
         (f"{COUNT}SELECT ?1;", ".read uses.sql", "?1"),
-        (f"{COUNT}SELECT ?1;", ".read '|cat uses.sql'", "needs the value"),
+        (f"{COUNT}SELECT ?1;", ".read '|cat uses.sql'", "need the value"),
         (f"{COUNT}SELECT ?1;", ".read '|sh -c true'", "statements in advance"),
         ("CREATE TEMP TABLE b (a);", ".system true\n.read uses.sql", "statements in advance"),
         (f'{COUNT}.parameter set ?2 "?1 + 1"\nSELECT ?2;', "SELECT ?2;", "?2"),

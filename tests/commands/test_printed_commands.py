@@ -37,7 +37,7 @@ ALLOWED: dict[str, str | tuple[str, ...]] = {
     "tools/import_export/importing/reading.py": "Save it as",
     "sandbox/forming.py": "",  # a sandbox needs no sudo
     "sandbox/starting.py": "Install it",
-    "commands/program/doctor.py": ("only the sandbox", "Try sudo"),
+    "commands/program/doctor.py": ("The library cannot be used", "Try sudo"),
     "applications/lxd.py": "steps_for_lost",  # `recover` says where its steps are run
     "applications/juju.py": "steps_for_lost",  # a constant names the machine
     "tools/recovery/placing.py": "",  # the lines of scripts, which get sudo as a whole

@@ -148,7 +148,7 @@ class Trial:
             advice = if_applied if was_applied else if_not
         if _REFUSALS.search(error["message"] + advice):
             return None
-        if len(errors) > 1 and "goes on with the next statements" in done.stderr:
+        if len(errors) > 1 and "goes on after errors" in done.stderr:
             return None
         self._finish_import(error, was_applied)
         first = error["resume_from"] or 1
