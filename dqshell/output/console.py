@@ -116,7 +116,10 @@ class Console(Listener):
         return self._preferences
 
     def attend(self, session: Session) -> None:
-        """Tell the environment which session the results come from, so that signals and output take it into account."""
+        """Tell the environment which session the results come from, so that signals and output take it into account.
+
+        `is_pressed` means that an open read transaction endangers the node, so output must not wait for a slow reader.
+        """
         self.environment.in_flight = session.in_flight
         self.environment.is_pressed = session.holds_snapshot
         self._known_databases = lambda: session.known_databases
@@ -303,6 +306,7 @@ class Console(Listener):
     def done(self) -> None:
         """End a statement or command: hide waiting messages, and flush the result for people.
 
+        The output file `lasts` for a number of statements and dot-commands (.once), and is then closed.
         Raises Error if the result went to a file or command that failed.
         """
         self.waiting("")
@@ -475,7 +479,7 @@ class Console(Listener):
     def stuck(self, message: str) -> None:
         if self.shows_progress:  # then `waiting` shows it
             return
-        message += ". Ctrl-C or SIGTERM ends the wait"
+        message += ". dqshell keeps waiting. Ctrl-C or SIGTERM ends the wait"
         if "statement_timeout" not in self.lacks:
             message += ", and --statement-timeout SECONDS limits it"
         self.notice(message)
@@ -604,7 +608,7 @@ class Console(Listener):
             return
         question = f"This creates the database {database!r}, which does not exist"
         if self.usual_database:
-            question += f"; the usual one is {self.usual_database!r}"
+            question += f". The usual database is {self.usual_database!r}"
         self.confirm(question)
 
     def no_such_database(self, database: str) -> str:
@@ -613,7 +617,7 @@ class Console(Listener):
 
         message = f"Nothing was ever created in the database {database!r}."
         if self.usual_database:
-            message += f" The usual one is {self.usual_database!r}."
+            message += f" This cluster's usual database is {self.usual_database!r}."
         return f"{message} {which_databases(self._known_databases(), database)}"
 
     def joined(self, members: Sequence[ServerInfo]) -> None:

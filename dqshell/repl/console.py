@@ -94,6 +94,7 @@ class PromptConsole(Console):
         return super().renderer(fits, red)
 
     def write(self, text: str) -> None:
+        # While watching, results follow each other by themselves, so no pager may wait for a key.
         if self._pager is None and self.on_terminal and self.environment.interactive and not self.is_watching:
             command = self._pager_command()
             if command:
@@ -257,12 +258,12 @@ def _for_this_release(error: Interrupted, session: Session) -> Error:
         return error
     advice = error.advice
     if not is_discarding():  # or the background says it
-        state = ", and answer nothing meanwhile" if session.kind.may(RUNS_ALONE) else ""
+        state = ", and may answer nothing meanwhile" if session.kind.may(RUNS_ALONE) else ""
         if session.kind.may(WAITS_FOR_STATEMENTS):
             advice = f"{KEEP_THE_LEADER}. {advice}"
         advice = (
-            f"dqlite cannot cancel a statement, so the node may still run it{state}. Do not repeat it. Wait for its "
-            f"end. If it never ends, restart that node. {advice}"
+            f"dqlite cannot cancel a statement, so the node may still run it{state}. Do not repeat the statement "
+            f"before it has ended. If it never ends, restart that node. {advice}"
         ).rstrip()
     short = Interrupted(error.reason, node=error.node, statement=error.statement, advice=advice)
     return short.amended(*error.effects, context=error.context, partial=error.partial)
@@ -302,6 +303,7 @@ def _further_rows(done: RecentStatement) -> str:
     statement = done.statement
     if not isinstance(statement, MeasuredDelete) or not statement.further_rows:
         return ""
+    # The number is not exact if it may include the internal rows of a virtual table.
     count = f"{statement.further_rows:,}" if statement.is_exact else "some"
     if not done.changed:  # as in a view
         return f" directly, but {count} by triggers"

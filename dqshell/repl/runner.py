@@ -52,7 +52,7 @@ class Runner:
         sql = (items[0].text if items else text).strip(" \t\n")
         word = unknown_word(text)
         if is_yes(text):  # a program that answers in advance cannot always know whether it will be asked
-            self._console.notice(f"there was no question for the answer {text.strip()!r}")
+            self._console.notice(f"the input {text.strip()!r} was ignored, because there was no question to answer")
         elif asks_for_help(text):
             _, *topic = text.strip().rstrip(";").split()  # `help mode;`
             command = "\\help" if len(topic) > 1 else ".help"  # `help create table`
@@ -70,7 +70,11 @@ class Runner:
             self.must_stop = not interpreter.options.keeps_going
 
     def _run_ended(self, ending: BackslashEnding) -> bool:
-        """Run input that ends with a command of psql, which does its work on the last statement."""
+        """Run input that ends with a command of psql, which does its work on the last statement.
+
+        For example, `SELECT 1 \\g`. `ending.before` has the earlier items, which run first. If they fail, the last
+        statement is only noted as left out.
+        """
         interpreter = self._interpreter
         if ending.before and not interpreter.run(as_text(ending.before)):
             interpreter.left_out += items_of(ending.statement)

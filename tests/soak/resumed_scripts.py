@@ -143,7 +143,7 @@ class Trial:
         errors = [message for message in messages if message["level"] == "error"]
         error = errors[-1]
         advice = error["advice"] or ""
-        if "If it was applied," in advice:
+        if "If the statement was applied," in advice:
             if_applied, _, if_not = advice.partition("If it was not,")
             advice = if_applied if was_applied else if_not
         if _REFUSALS.search(error["message"] + advice):

@@ -83,6 +83,7 @@ def sql(call: Call, *words: str) -> int:
     _check_for_a_variable(call, words)
     if _is_offline(call, words):
         return _run_offline(call, words)
+    # `call.named`: the word "sql" was typed. A word `is_to_be_run` if it is SQL or a dot-command, and so no database.
     if words and not call.named and _is_server(call, words):
         _check_behind_server(words)
         call.values["servers"] = call.environment.choices.options["servers"] = words[0]
@@ -190,7 +191,7 @@ def _check_words(call: Call, database: str | None, words: Sequence[str]) -> None
     if database is not None and is_to_be_run(database):
         raise ConfigurationError(
             f"{shortened(database)!r} is not the name of a database",
-            advice=f"Put the database's name before it. {call.which_databases()}",
+            advice=f"Put the database's name before the SQL or dot-command. {call.which_databases()}",
         )
     if words[1:] and is_address(words[1]):
         advice = "See `dqshell --help`."
@@ -267,7 +268,7 @@ def _run_offline(call: Call, words: Sequence[str]) -> int:
         if code == ExitCode.OK:
             data.write_changes(output, values["cluster"], unsafe=values["unsafe"])
         elif code == ExitCode.REFUSED and data.readonly:
-            output.notice(f"nothing can be changed: {data.readonly}")
+            output.notice(f"nothing can be changed in these files, because {data.readonly}")
         elif data.node.has_changed():
             output.caveat(f"nothing was written to {path}")
     return code
