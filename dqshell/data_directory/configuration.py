@@ -56,7 +56,7 @@ def decode_configuration(data: bytes, index: int = 0) -> RaftConfiguration:
     if len(data) < 9:
         raise CutOff("the list of members is cut off", len(data))
     if data[0] != FORMAT:
-        raise Damaged(f"a list of members of format {data[0]}", 0, "format")
+        raise Damaged(f"the list of members has the unknown format {data[0]}", 0, "format")
     count = int.from_bytes(data[1:9], "little")
     members: dict[int, StoredMember] = {}  # by id
     offset = 9  # after the format and the count
@@ -67,7 +67,7 @@ def decode_configuration(data: bytes, index: int = 0) -> RaftConfiguration:
         id = int.from_bytes(data[offset : offset + 8], "little")
         role = data[nul + 1]
         if role >= len(_ROLES):  # a newer release may have written it
-            raise Damaged(f"a member with the unknown role {role}", offset, "format")
+            raise Damaged(f"a member has the unknown role {role}", offset, "format")
         if id in members or not id:
             raise Damaged("the list of members makes no sense", offset)
         members[id] = StoredMember(id, data[offset + 8 : nul].decode("utf-8", "surrogateescape"), _ROLES[role])
@@ -78,15 +78,15 @@ def decode_configuration(data: bytes, index: int = 0) -> RaftConfiguration:
 def decode_snapshot_meta(data: bytes) -> RaftConfiguration:
     """The members at the time of the snapshot. Raises Damaged."""
     if len(data) < _SNAPSHOT.size:
-        raise CutOff(f"{len(data)} bytes instead of {_SNAPSHOT.size} and more", len(data))
+        raise CutOff(f"the file has {len(data)} bytes instead of {_SNAPSHOT.size} or more", len(data))
     form, crc, index, length = _SNAPSHOT.unpack_from(data)
     if form != FORMAT:
-        raise Damaged(f"format {form} instead of {FORMAT}", 0, "format")
+        raise Damaged(f"the file has format {form} instead of {FORMAT}", 0, "format")
     if not 0 < length <= MAX_MEMBER_LIST_BYTES:
-        raise Damaged(f"a list of members of {length} bytes", 24)
+        raise Damaged(f"the list of members has the impossible size of {length} bytes", 24)
     end = _SNAPSHOT.size + length
     if end > len(data):
-        raise CutOff(f"{len(data)} bytes instead of {end}", len(data))
+        raise CutOff(f"the file has {len(data)} bytes instead of {end}", len(data))
     if checksum(data[16:end]) != crc:
         raise Damaged("the checksum is wrong", 8)
     try:

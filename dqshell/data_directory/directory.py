@@ -166,7 +166,7 @@ class _DirectoryReader:
             except (Damaged, OSError) as error:
                 self.damaged(name, error)
         if len(copies) == 2 and copies[0].version == copies[1].version:
-            self.damaged("metadata2", Damaged(f"version {copies[0].version}, as in metadata1", 8))
+            self.damaged("metadata2", Damaged(f"the file has version {copies[0].version}, the same as metadata1", 8))
         self.directory.metadata = max(copies, key=lambda metadata: metadata.version, default=None)
 
     def check_term(self) -> None:
@@ -176,7 +176,7 @@ class _DirectoryReader:
             term, file = metadata.term, metadata.file
         is_reported = any(damage.file.startswith("metadata") for damage in self.directory.damage)
         if term < self.directory.last.term and not is_reported:
-            what = f"the term is {term}, but the log has entries of term {self.directory.last.term}"
+            what = f"the file records term {term}, but the log has entries of term {self.directory.last.term}"
             self.damaged(file, Damaged(what, 16, "behind"))
 
     def read_snapshots(self) -> None:
@@ -191,7 +191,7 @@ class _DirectoryReader:
             complete = names[-1:]  # no node starts from it, but it has the data
         for name in reversed(names):
             if name not in complete:
-                self.note(name.file, "unused", f"without its {META}")
+                self.note(name.file, "unused", f"the snapshot lacks its {META} file")
                 continue
             collector: Collector = self.collector
             if any(newer.sound for newer in snapshots):
@@ -236,7 +236,7 @@ class _DirectoryReader:
             with self.files.source(name.file) as source:
                 size = source.size
                 if not size:
-                    self.note(name.file, "empty", "nothing is in it")
+                    self.note(name.file, "empty", "the file is empty")
                     return None
                 compressed = is_compressed(source)
                 wal = read_snapshot(source, collector)
@@ -261,7 +261,7 @@ class _DirectoryReader:
         half_deleted = [database for database in deleted if database in self.collector.longer]
         sound = snapshot.sound
         if self.to_start and sound and half_deleted and not snapshot.wal:
-            what = f"it has the pages of the deleted database {half_deleted[0]!r}"
+            what = f"the snapshot still has pages of the deleted database {half_deleted[0]!r}, so no node can load it"
             self.directory.damage.append(FileFinding(snapshot.file, DELETED, what))
             sound = False
         headers = dict(self.collector.pages)
@@ -336,7 +336,7 @@ class _DirectoryReader:
                 self.note(name, "put-aside", "a node could not read this file, and renamed it")
                 put_aside.append(name)
             elif name.startswith(INCOMPLETE):
-                self.note(name, "unused", "it was never completed")
+                self.note(name, "unused", "the node never finished writing this file")
             elif name != LOCK and not is_read_by_nodes(name):
                 self.directory.foreign.append(name)
         return put_aside
@@ -347,7 +347,10 @@ class _DirectoryReader:
         is_open = self.reader.file.startswith("open-") and entry.index > self.covered
         # Terms only go down if the node forgot its own, or in dqlite's own recovery, which writes a closed segment.
         if is_open and directory.metadata and entry.term < directory.last.term <= directory.metadata.term:
-            why = f"it has entries of term {entry.term}, after some of term {directory.last.term}"
+            why = (
+                f"it is an outdated file, whose entries (term {entry.term}) are older than the end of the log (term "
+                f"{directory.last.term})"
+            )
             raise _Stale(self.reader.file, why)
         if entry.type == CONFIGURATION:
             self.take_members(source, entry)
@@ -356,7 +359,9 @@ class _DirectoryReader:
             self.collector.is_watching = is_open
             self.take_pages(source, entry)
             if self.collector.went_back and directory.has_all_pages:  # there is no damaged snapshot to blame
-                raise _Stale(self.reader.file, "it has older pages than the entries before it")
+                raise _Stale(
+                    self.reader.file, "it is an outdated file, whose changes are older than the end of the log"
+                )
         directory.entries[entry.index] = fingerprint(source, entry)
         if not directory.terms or directory.terms[-1].term != entry.term:
             directory.terms.append(LogPosition(entry.term, entry.index))
@@ -388,7 +393,7 @@ class _DirectoryReader:
     def take_pages(self, source: ByteSource, entry: Entry) -> None:
         """Check that a node can apply an entry, and pass its pages on. Raises Damaged."""
         if entry.type not in (COMMAND, BARRIER, CONFIGURATION):
-            raise Damaged(f"an entry of type {entry.type}", entry.at, "unfit")
+            raise Damaged(f"an entry has the unknown type {entry.type}", entry.at, "unfit")
         if entry.type != COMMAND or not (frames := read_command(source, entry)):
             return
         if not check_frames(source, frames, self.collector.pages.get(frames.database, b"")):

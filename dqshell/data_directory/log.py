@@ -107,14 +107,14 @@ class LogReader:
             self.read_closed(segment)
         if chain.cut_off:
             first, last = self.next, chain.cut_off[0].first - 1
-            error = Damaged(f"{entries(first, last)} should come before it", 0, "gap")
+            error = Damaged(f"{entries(first, last)} should come before this file, but cannot be found", 0, "gap")
             self.damaged(chain.cut_off[0].file, error, first, last)
         for segment in chain.cut_off:
             self.read_closed(segment)
         for file in chain.opened:
             self.read_open(file)
         for file in chain.unplaced:
-            what = "a closed segment before it is missing, or it is from an older copy"
+            what = "a closed segment before this file is missing, or this file is from an older copy"
             self.report(FileFinding(file, "behind", what))
 
     def damaged(self, file: str, error: Damaged | OSError, first: int, last: int) -> None:
@@ -155,7 +155,9 @@ class LogReader:
                     offset = batch.end
                 if self.next != segment.last + 1 and not segment.is_cut:
                     first = segment.first - segment.skipped
-                    raise Damaged(f"{self.next - first} entries instead of {segment.last - first + 1}", size)
+                    raise Damaged(
+                        f"the file has {self.next - first} entries instead of {segment.last - first + 1}", size
+                    )
         except (Damaged, OSError) as error:
             if self.next > segment.last:  # all entries were read
                 self.report(finding(segment.file, error))

@@ -70,11 +70,11 @@ def decompress(source: ByteSource) -> Iterator[bytes]:
     offset = frame.blocks_at
     while length := int.from_bytes(source.read(offset, 4), "little") & 0x7FFFFFFF:
         if length > frame.block_size:
-            raise Damaged(f"a block of {length} bytes", offset)
+            raise Damaged(f"a block has the impossible size of {length} bytes", offset)
         try:
             content = decode(source.read(offset, 4 + length + checksum_size))
         except ValueError as error:
-            raise Damaged(f"the block that begins here cannot be decompressed: {error}", offset) from None
+            raise Damaged(f"a block of the file cannot be decompressed: {error}", offset) from None
         yield content
         size += len(content)
         offset += 4 + length + checksum_size
@@ -82,13 +82,13 @@ def decompress(source: ByteSource) -> Iterator[bytes]:
     if frame.flags & _CONTENT_CHECKSUM:
         end += 4
     if frame.content_size not in (None, size):
-        raise CutOff(f"{size} bytes of content instead of {frame.content_size}", offset)
+        raise CutOff(f"the file has {size} bytes of content instead of {frame.content_size}", offset)
     try:
         decode(source.read(offset, end - offset))
     except ValueError:
-        raise Damaged("the checksum is wrong: a byte after this one was changed", frame.blocks_at) from None
+        raise Damaged("the checksum is wrong, so some of the file's content has changed", frame.blocks_at) from None
     if end != source.size:
-        raise Damaged(f"{source.size - end} bytes follow the end", end)
+        raise Damaged(f"{source.size - end} bytes follow the end of the snapshot", end)
 
 
 @cache

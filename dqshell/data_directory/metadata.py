@@ -38,18 +38,18 @@ class RaftMetadata:
 def decode_metadata(data: bytes) -> RaftMetadata:
     """Decode the file. Raises Damaged; nodes remove a file that raises CutOff, and use the other one."""
     if len(data) < _LAYOUT.size:
-        raise CutOff(f"{len(data)} bytes instead of {_LAYOUT.size}", len(data))
+        raise CutOff(f"the file has {len(data)} bytes instead of {_LAYOUT.size}", len(data))
     if len(data) > _LAYOUT.size:
-        raise Damaged(f"{len(data)} bytes instead of {_LAYOUT.size}", _LAYOUT.size)
+        raise Damaged(f"the file has {len(data)} bytes instead of {_LAYOUT.size}", _LAYOUT.size)
     form, version, term, vote = _LAYOUT.unpack(data)
     if form != FORMAT:
-        raise Damaged(f"format {form} instead of {FORMAT}", 0, "format")
+        raise Damaged(f"the file has format {form} instead of {FORMAT}", 0, "format")
     if version == 0:
-        raise Damaged("version 0", 8)
+        raise Damaged("the file has the impossible version 0", 8)
     if version >= _IMPLAUSIBLE_ELECTION_COUNT:
-        raise Damaged(f"version {version}, which no node reaches", 8)
+        raise Damaged(f"the file has version {version}, which no node reaches", 8)
     if term >= _IMPLAUSIBLE_ELECTION_COUNT:
-        raise Damaged(f"term {term}, which no node reaches", 16)
+        raise Damaged(f"the file has term {term}, which no node reaches", 16)
     return RaftMetadata(version, term, vote)
 
 

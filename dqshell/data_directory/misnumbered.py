@@ -103,7 +103,10 @@ def _items_of(files: Folder, segment: ClosedSegment) -> list[ReadEntry | None]:
 
 def _finding(segment: ClosedSegment, snapshot: Snapshot, *, is_placed: bool) -> FileFinding:
     """`is_placed`: the run of the segment begins right after the snapshot."""
-    what = f"the numbers in its name are wrong: it has later changes than the snapshot up to entry {snapshot.index}"
+    what = (
+        "the numbers in the file's name are wrong, because its changes are newer than the snapshot, which ends with "
+        f"entry {snapshot.index}"
+    )
     proper_name = ""
     if is_placed:
         proper_name = closed_name(snapshot.index + segment.first, snapshot.index + segment.last)

@@ -66,7 +66,7 @@ class MisplacedFiles:
                 self._check_file(name)
             except PermissionError:
                 if "/" in name:
-                    self._note(name, ASIDE, "it may not be read, so it was not checked")
+                    self._note(name, ASIDE, "dqshell has no permission to read this file, and has not checked it")
                 elif segment_in(name):  # others are keys, for example
                     raise
 
@@ -78,7 +78,7 @@ class MisplacedFiles:
         folders: dict[str, list[str]] = {}
         for path in self._files.names_below():
             if path.endswith("/"):
-                self._note(path, ASIDE, "it could not be searched for files of the log")
+                self._note(path, ASIDE, "dqshell could not search this folder for files of the log")
             elif not basename(path).startswith(INCOMPLETE) and self._may_be_of_a_log(path):
                 folders.setdefault(dirname(path), []).append(path)
         loose = []
@@ -90,10 +90,16 @@ class MisplacedFiles:
                 elif any(basename(path) in METADATA for path in paths):
                     self._check_copy(f"{folder}/", other)
                 else:
-                    self._note(f"{folder}/", ASIDE, "it has files of a log")
+                    self._note(
+                        f"{folder}/", ASIDE, "this subfolder has files of a log, but nodes do not read subfolders"
+                    )
                     loose += paths
             except PermissionError:
-                self._note(f"{folder}/", NEWER, "it has files of a log that may not be read; try sudo")
+                self._note(
+                    f"{folder}/",
+                    NEWER,
+                    "this subfolder has files of a log that dqshell has no permission to read; try sudo",
+                )
         return loose
 
     def _may_be_of_a_log(self, name: str) -> bool:
@@ -123,7 +129,7 @@ class MisplacedFiles:
         uncounted = max([snapshot.index for snapshot in other.snapshots], default=0)
         if other.lost:
             uncounted = other.lost.last
-        what = "it is a data directory of its own"
+        what = "this subfolder is a data directory of its own"
         if count:
             self._note(folder, NEWER, f"{what}, with {counted(count, 'transaction')} that the log lacks")
         elif uncounted > self._directory.last.index:
@@ -147,7 +153,7 @@ class MisplacedFiles:
                 continue
             present.add(snapshot.file)  # a second copy of it is not needed
             part = "the members" if snapshot.file.endswith(META) else "the data"
-            what = f"it has {part} of the snapshot up to entry {index}"
+            what = f"the file has {part} of the snapshot up to entry {index}"
             if index > directory.last.index and snapshot.term < directory.last.term:  # the node has gone on without it
                 self._note(name, NEWER, what)
             else:
@@ -183,15 +189,15 @@ class MisplacedFiles:
         if segment and is_needed:
             self._wanted = {index for index in self._wanted if not segment.first <= index <= segment.last}
             self._wanted.add(segment.last + 1)
-            self._report(name, f"it has {entries(segment.first, segment.last)}", original_name(name) or "")
+            self._report(name, f"the file has {entries(segment.first, segment.last)}", original_name(name) or "")
         elif "/" in name:  # one in the directory itself is named as an unknown file
-            self._note(name, ASIDE, "it is a segment of a log")
+            self._note(name, ASIDE, "this file is a segment of a log, but nodes do not read subfolders")
 
     def _check_packed(self, segment: ClosedSegment) -> None:
         """Go by the name of a segment that was compressed, for example to make room on a full disk."""
         if segment.last <= self._directory.last.index:
             return
-        what = f"it has {entries(segment.first, segment.last)}"
+        what = f"the file has {entries(segment.first, segment.last)}"
         if "/" in segment.file and segment.first not in self._wanted:
             self._note(segment.file, NEWER, what)
         else:
@@ -219,7 +225,12 @@ class MisplacedFiles:
             read_snapshot(source, collector)
         for database, header in collector.headers.items():
             if database not in self._headers or is_older(self._headers[database], header):
-                self._note(name, NEWER, f"it is a snapshot with more of the database {database} than the log has")
+                self._note(
+                    name,
+                    NEWER,
+                    f"this file is a snapshot that no node reads, and it has newer data of the database {database!r} "
+                    "than the log",
+                )
                 return
 
     def _report(self, name: str, what: str, proper_name: str) -> None:
@@ -228,5 +239,11 @@ class MisplacedFiles:
             finding = FileFinding(name, "packed", f"{what}, but no node reads a compressed file")
         else:
             where = "in a subfolder" if "/" in name else "under this name"
-            finding = FileFinding(name, "renamed", f"{what}, but no node reads it {where}", proper_name=proper_name)
+            finding = FileFinding(
+                name,
+                "renamed",
+                f"{what}, but no node reads it {where}. Its proper name is {proper_name}, directly in the data "
+                "directory",
+                proper_name=proper_name,
+            )
         self._directory.damage.append(finding)

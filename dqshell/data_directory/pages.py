@@ -139,14 +139,14 @@ def read_snapshot(source: ByteSource, collector: Collector, together: int = 1) -
     except Damaged as error:
         for _ in lz4.decompress(source):  # its checksums may show the real problem
             pass
-        raise Damaged(f"{error.what} (byte {error.at} of what was compressed)", 0, error.kind) from None
+        raise Damaged(f"{error.what} (at byte {error.at} of the decompressed content)", 0, error.kind) from None
 
 
 def read_content(pieces: Iterator[bytes], collector: Collector, together: int = 1) -> bool:
     """Read the uncompressed content of a snapshot, which comes in pieces. Returns and raises as `read_snapshot`."""
     stream = _Stream(pieces)
     if (form := stream.number()) != FORMAT:
-        raise Damaged(f"a snapshot of format {form} instead of {FORMAT}", 0, "format")
+        raise Damaged(f"the snapshot has format {form} instead of {FORMAT}", 0, "format")
     has_wal = False
     for _ in range(stream.number()):
         offset = stream.position
@@ -215,9 +215,9 @@ def _database_pages(
         head = stream.take(512)
         size = page_size(head)
         if not head.startswith(MAGIC) or size < 512 or size & (size - 1):
-            raise Damaged("this is not an SQLite database", offset)
+            raise Damaged("a part of the snapshot is not an SQLite database", offset)
         if main_size % size:
-            raise Damaged(f"a database of {main_size} bytes, with pages of {size}", offset)
+            raise Damaged(f"a database has {main_size} bytes, which does not fit its page size of {size}", offset)
         yield 1, head + stream.take(size - 512)
         end = main_size // size + 1
         for number in range(2, end, together):
@@ -248,12 +248,12 @@ def _wal_pages(stream: _Stream, length: int) -> Iterator[tuple[int, bytes]]:
     """Yield the number and content of each page in a WAL of `length` bytes."""
     offset = stream.position
     if length < _WAL_HEADER_BYTES:
-        raise Damaged(f"a WAL of {length} bytes", offset)
+        raise Damaged(f"a WAL has only {length} bytes", offset)
     size = int.from_bytes(stream.take(_WAL_HEADER_BYTES)[8:12], "big")
     if length == _WAL_HEADER_BYTES:
         return
     if not 512 <= size <= 1 << 16 or (length - _WAL_HEADER_BYTES) % (_FRAME_HEADER_BYTES + size):
-        raise Damaged(f"a WAL of {length} bytes, with pages of {size}", offset)
+        raise Damaged(f"a WAL has {length} bytes, which does not fit its page size of {size}", offset)
     for _ in range((length - _WAL_HEADER_BYTES) // (_FRAME_HEADER_BYTES + size)):
         frame = stream.take(_FRAME_HEADER_BYTES + size)
         yield int.from_bytes(frame[:4], "big"), frame[_FRAME_HEADER_BYTES:]

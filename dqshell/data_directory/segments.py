@@ -91,7 +91,7 @@ def read_format(source: ByteSource) -> None:
     """Check the beginning of a segment. Raises Damaged."""
     form = int.from_bytes(source.read(0, FIRST_BATCH_OFFSET), "little")
     if form != FORMAT:
-        raise Damaged(f"format {form} instead of {FORMAT}", 0, "format")
+        raise Damaged(f"the file has format {form} instead of {FORMAT}", 0, "format")
 
 
 def may_be_segment(head: bytes) -> bool:
@@ -107,7 +107,7 @@ def read_batch(source: ByteSource, offset: int) -> EntryBatch:
     is damaged."""
     batch = read_batch_header(source, offset)
     if source.checksum(offset + _PREAMBLE.size + batch.count * _HEADER.size, batch.end) != batch.crc:
-        raise DamagedBatch("the checksum of a batch's data is wrong", batch)
+        raise DamagedBatch("the checksum of an entry's data is wrong", batch)
     return batch
 
 
@@ -115,15 +115,15 @@ def read_batch_header(source: ByteSource, offset: int) -> EntryBatch:
     """As `read_batch`, but the data is neither read nor checked."""
     header_crc, data_crc, count = _PREAMBLE.unpack(source.read(offset, _PREAMBLE.size))
     if not 0 < count <= MAX_BATCH_ENTRIES:
-        raise Damaged(f"a batch of {count} entries", offset)
+        raise Damaged(f"a header announces an impossible number of entries ({count})", offset)
     headers = source.read(offset + _PREAMBLE.size, count * _HEADER.size)
     if checksum(count.to_bytes(8, "little") + headers) != header_crc:
-        raise Damaged("the checksum of a batch's header is wrong", offset)
+        raise Damaged("the checksum of an entry's header is wrong", offset)
     data_offset = offset + _PREAMBLE.size + len(headers)
     end = data_offset + sum(size for _, _, size in _HEADER.iter_unpack(headers))
     if end > source.size:
         missing = end - source.size
-        raise CutOff(f"the file ends {missing} bytes before the end of the batch that begins here", offset, missing)
+        raise CutOff(f"the file is cut off, and lacks at least {missing} bytes", offset, missing)
     return EntryBatch(offset, headers, end, data_crc)
 
 
@@ -233,7 +233,7 @@ def read_command(source: ByteSource, entry: Entry) -> Frames | None:
     """Read a command. Returns None if it changes nothing. Raises Damaged."""
     head = source.read(entry.at, min(entry.size, _COMMAND_HEAD_BYTES))
     if len(head) < 8 or head[0] != FORMAT or not _OPEN <= head[1] <= _CHECKPOINT:
-        raise Damaged("an unknown command", entry.at, "format")
+        raise Damaged("an entry has an unknown command", entry.at, "format")
     if head[1] != _FRAMES:
         return None
     nul = head.find(0, 8)
@@ -242,7 +242,7 @@ def read_command(source: ByteSource, entry: Entry) -> Frames | None:
         raise CutOff("a command is too short", entry.at)
     _, _, commit, count, size = _FIELDS.unpack_from(head, offset)
     if not commit:
-        raise Damaged("a part of a transaction, as only dqlite 0.x wrote it", entry.at, "format")
+        raise Damaged("an entry has only a part of a transaction, as only dqlite 0.x wrote it", entry.at, "format")
     size = size or 1 << 16  # 65536 does not fit into the field, and is written as 0
     offset += _FIELDS.size
     if offset + count * (8 + size) != entry.size:

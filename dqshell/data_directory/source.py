@@ -49,7 +49,9 @@ class ByteSource:
     def read(self, offset: int, size: int) -> bytes:
         """Read exactly `size` bytes from this offset on. Raises CutOff. Never allocates more than the file contains."""
         if offset + size > self.size:
-            raise CutOff(f"{size} bytes should be here, and {max(self.size - offset, 0)} are", offset)
+            raise CutOff(
+                f"the file is cut off, and has only {max(self.size - offset, 0)} of the next {size} bytes", offset
+            )
         if size >= _WINDOW_BYTES:
             data = self._fetch(offset, size)
         else:
@@ -58,7 +60,7 @@ class ByteSource:
                 self._start = offset
             data = self._window[offset - self._start : offset - self._start + size]
         if len(data) != size:  # the file has shrunk
-            raise CutOff(f"{size} bytes should be here, and {len(data)} are", offset)
+            raise CutOff(f"the file is cut off, and has only {len(data)} of the next {size} bytes", offset)
         return data
 
     def forget(self) -> None:

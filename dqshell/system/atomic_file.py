@@ -54,12 +54,15 @@ class AtomicFile:
             with explained("write", self.partial):
                 self.file: BinaryIO = on_failure.enter_context(open(self.partial, "r+b", opener=_open_private))
             if not self._lock(needs_lock):
-                raise Refused(f"{self.partial} is being written by another process", advice="Wait until it is done.")
+                raise Refused(
+                    f"{self.partial} is being written by another process", advice="Wait until that process is done."
+                )
             # Only with the lock is the file ours to empty or remove.
             on_failure.callback(os.unlink, self.partial)
             if not replace and os.path.lexists(path):
                 raise Refused(
-                    f"{path} already exists, and is not replaced", advice="Choose another name, or move it aside."
+                    f"cannot write the file {path}: it already exists, and is not replaced",
+                    advice="Choose another name, or move the existing file aside.",
                 )
             self.file.truncate()
             os.fchmod(self.file.fileno(), 0o600)  # a file that was left behind may have another mode

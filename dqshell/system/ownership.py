@@ -45,13 +45,13 @@ def _why_writable(path: Path, status: os.stat_result) -> str:
     if stat.S_ISDIR(status.st_mode) and status.st_mode & stat.S_ISVTX:  # only a file's owner can replace it there
         return ""
     if status.st_mode & stat.S_IWOTH:
-        return f"everybody may write {path}"
+        return f"everybody may write to {path}"
     if status.st_mode & stat.S_IWGRP and _has_acl(path):  # the group's bits are then the limit for all whom it names
-        return f"an ACL may let other users write {path}"
+        return f"an ACL may let other users write to {path}"
     # Many systems give each user a group of their own, which may write their files.
     is_own_group = (status.st_uid, status.st_gid) == (os.geteuid(), os.getegid())
     if status.st_mode & stat.S_IWGRP and status.st_gid != 0 and not is_own_group:
-        return f"group {status.st_gid} may write {path}"
+        return f"group {status.st_gid} may write to {path}"
     return ""
 
 

@@ -41,7 +41,8 @@ def start_thread(
         if isinstance(error, KeyError):
             raise
         raise OperationalError(
-            "the system allows no more threads", advice="Raise the limit of processes (ulimit -u), or end some."
+            "the system allows no more threads",
+            advice="Raise the limit of processes (ulimit -u), or end some processes.",
         ) from None
 
 

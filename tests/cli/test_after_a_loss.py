@@ -121,7 +121,7 @@ def test_of_two_clusters_both_are_saved_and_the_recovered_one_is_kept(split: San
     own = split.addresses[2]
     assert_two_clusters(split)
     wait_for_row(split, 1, "returned")
-    assert inspect_copies(split, tmp_path) == Facts("parted", "shop")
+    assert inspect_copies(split, tmp_path) == Facts("diverged", "shop")
     for copy, value in ("copy3", "recovered"), ("copy1", "returned"):
         file = str(tmp_path / f"{copy}.db")
         assert within("backup", "shop", file, "--directory", str(tmp_path / copy)).code == 0

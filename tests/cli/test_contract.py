@@ -123,7 +123,7 @@ def rows_of(cluster: Sandbox, *words: str) -> list[dict[str, Any]]:
     done = within(*options, *words, **variables)
     assert done.code == 0, (words, done)
     if name == "recover" and "--dry-run" not in words:
-        assert re.search("perhaps lost|the old directory lacks", done.stderr), "-q has hidden a loss"
+        assert re.search("perhaps lost|lacks all changes", done.stderr), "-q has hidden a loss"
     rows = json.loads(done.stdout)
     if name in BARE_OBJECT and "--verify" not in words:
         rows = [rows]

@@ -163,7 +163,7 @@ def test_a_node_keeps_its_data_under_a_new_address_and_gets_the_old_one_back(fre
     cluster.stop(1)
     done = within("recover", home, "--keep", "1", "--move", f"1={moved}", "--yes")
     assert done.code == 0, done
-    assert ("new nodes" in done.stdout, "fresh nodes" in done.stdout) == (False, False), "none was lost"
+    assert "new nodes" not in done.stdout, "none was lost"
     cluster.start(1, moved)
     assert rows(moved) == "1\n"
     assert members(moved) == {(moved, "voter")}

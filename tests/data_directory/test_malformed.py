@@ -42,9 +42,9 @@ TWICE = RaftConfiguration(ONE.members * 2)
     ("content", "fact"),
     [
         (snapshot_data(db=(first_page(1), b"")) + bytes(8), "follows the last database"),
-        (snapshot_data(db=(first_page(1) + bytes(8), b"")), "a database of 4104 bytes"),
-        (snapshot_data(db=(first_page(1), bytes(8))), "a WAL of 8 bytes"),
-        (snapshot_data(db=(first_page(1), wal((1, 1, first_page(1)))[:-8])), "a WAL of 4144 bytes"),
+        (snapshot_data(db=(first_page(1) + bytes(8), b"")), "a database has 4104 bytes"),
+        (snapshot_data(db=(first_page(1), bytes(8))), "a WAL has only 8 bytes"),
+        (snapshot_data(db=(first_page(1), wal((1, 1, first_page(1)))[:-8])), "a WAL has 4144 bytes"),
         (snapshot_data(**{"n" * 9000: (b"", b"")}), "has no end"),
     ],
     ids=["rest", "part of a page", "part of a WAL's header", "part of a frame", "long name"],
@@ -53,7 +53,7 @@ def test_a_malformed_snapshot_is_refused(content: bytes, fact: str, is_compresse
     with pytest.raises(Damaged) as caught:
         read_snapshot(source_of(compress(content) if is_compressed else content), SizeCollector())
     assert caught.value.what == Facts(fact)
-    assert ("of what was compressed" in caught.value.what) == is_compressed
+    assert ("of the decompressed content" in caught.value.what) == is_compressed
 
 
 def test_a_fault_in_the_members_of_a_snapshot_has_its_offset_in_the_file() -> None:
@@ -81,7 +81,7 @@ def test_the_log_ends_before_an_entry_that_cannot_be_applied(tmp_path: Path, typ
     assert found.last.index == 5
 
 
-@pytest.mark.parametrize(("version", "fact"), [(0, "version 0"), (1, "as in metadata1")])
+@pytest.mark.parametrize(("version", "fact"), [(0, "version 0"), (1, "the same as metadata1")])
 def test_metadata_with_an_impossible_version_are_damaged(tmp_path: Path, version: int, fact: str) -> None:
     Home(tmp_path).snapshot(4)
     (tmp_path / "metadata2").write_bytes(encode_metadata(RaftMetadata(version, 9, 0)))

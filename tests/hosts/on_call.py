@@ -212,8 +212,8 @@ class Operator:
         elif step.startswith("Add new nodes"):
             [self.contact] = hosts or [here]
         else:  # `replace` does it
-            assert "cannot start with the old data" in step, step
-            assert not self.hosts_in(step.partition("cannot start")[0]), step
+            assert "must never start with the old data" in step, step
+            assert not self.hosts_in(step.partition("must never start")[0]), step
 
     # The result
 

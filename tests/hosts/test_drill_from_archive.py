@@ -58,7 +58,7 @@ def follow(application: Application, host: Host, step: str) -> None:
         for other in application.hosts:
             if other is not host:
                 application.join(other, host)
-    elif "cannot start with the old data" in step:
+    elif "must never start with the old data" in step:
         pass  # that data was lost with its machines
     elif commands_in(step):
         host.run(command_in(step))

@@ -160,7 +160,7 @@ def test_incus_with_a_damaged_member_and_then_without_a_majority(incus: Incus) -
     own.as_root(f"truncate -s 40 $(ls {incus.directory(own)}/0* | tail -1)")
     said = operator.health_everywhere()
     assert not any("recover" in text for text in said.values())
-    own.run(command_in(line_in(said[own], "from the others"), "mv "))
+    own.run(command_in(line_in(said[own], "needs a new copy of the data"), "mv "))
     # Until its next heartbeat, Incus may still list the emptied member as a voter.
     operator.health_everywhere("3 voters, 3 online")
     incus.wait_for_voters(3)

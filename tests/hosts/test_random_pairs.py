@@ -50,9 +50,9 @@ class Investigator(Operator):
             "Make room": self.make_room,
             "Give the machine that address again": self._restore_address,
             "Put the listed certificate": self.put_certificate_back,
-            "can get all data from the others": self._refill,
+            "needs a new copy of the data": self._refill,
             "Start it": lambda host, text: self.start(host, told=line_in(text, "Start it")),
-            "or restart it": lambda host, text: self.restart(host, line_in(text, "See its log")),
+            "or restart the node": lambda host, text: self.restart(host, line_in(text, "or restart the node")),
         }
 
     def _restore_address(self, host: Host, _: str) -> None:
@@ -61,11 +61,11 @@ class Investigator(Operator):
         power_on(host)
 
     def _refill(self, host: Host, text: str) -> None:
-        advice = line_in(text, "can get all data from the others")
-        if "Keep it stopped" in advice:
+        advice = line_in(text, "needs a new copy of the data")
+        if "With the node stopped" in advice:
             self.stop(host)
         self.type(host, command_in(advice))
-        if "Keep it stopped" in advice:
+        if "With the node stopped" in advice:
             self.start(host)
 
     def _visit_the_absent(self, said: Said) -> str:

@@ -77,7 +77,7 @@ def test_two_lost_members_come_back_after_a_recovery(shop: Shop) -> None:
     operator = Operator(shop, servers=lost)
     for host in lost:
         failures.lose_host(shop, host)
-    ask = command_in(operator.health_everywhere("was not asked")[own], "dqshell health")
+    ask = command_in(operator.health_everywhere("has not asked it")[own], "dqshell health")
     advice = wait_for(lambda: only_if("lost for good", operator.type(own, ask, code=None).text), "the advice")
     operator.recover({own: advice})
     operator.check()
@@ -93,7 +93,7 @@ def test_two_lost_members_come_back_after_a_recovery(shop: Shop) -> None:
     for host in shop.hosts:
         copy(host, shop.directory(host), own, f"copy-{host.name}")
     inspect = command_in(said[own], "dqshell inspect").replace("DIR1 DIR2 ...", "copy-*")
-    assert "parted" in operator.type(own, inspect).text
+    assert "diverged" in operator.type(own, inspect).text
     for host in lost:
         operator.type(host, f"sudo mv {shop.directory(host)} old")
     operator.start(own)

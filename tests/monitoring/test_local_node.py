@@ -111,4 +111,4 @@ def test_a_leader_that_only_we_cannot_reach_is_not_restarted(fresh_cluster, monk
     monkeypatch.setattr("socket.getaddrinfo", elsewhere)
     monkeypatch.setattr("dqshell.tools.recovery.data_owner._is_locked", lambda _: True)
     said = within("health", *servers, "--wait", "0", "--directory", str(leader.home)).stdout
-    assert (said, "restart it" in said) == (Facts("keep it running"), False)
+    assert (said, "restart the node" in said) == (Facts("Keep the node running"), False)

@@ -59,4 +59,4 @@ def test_a_running_node_that_the_servers_do_not_name_is_asked_instead_of_restart
     cluster.kill(1)
     cluster.kill(2)
     said = within("-s", ",".join(named), "health", "--directory", str(cluster.nodes[2].home)).stdout
-    assert (said, "restart" in said) == (Facts("was not asked", f"dqshell health -s {own}"), False)
+    assert (said, "restart" in said) == (Facts("has not asked it", f"dqshell health -s {own}"), False)

@@ -73,7 +73,9 @@ def test_a_stopped_node_is_told_from_one_that_is_cut_off(site: Site) -> None:
     site.deafen(site.nodes[0])
     done = recover_last(site, "--yes")
     assert done.code == 0, done
-    assert done.stderr == Facts(f"refused: {site.addresses[1]}", f"could not be asked: {site.addresses[0]}", "cut off")
+    assert done.stderr == Facts(
+        f"no node seems to run at {site.addresses[1]}", f"{site.addresses[0]} (", "could not be asked", "cut off"
+    )
 
 
 @pytest.mark.slow

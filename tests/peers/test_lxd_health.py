@@ -113,8 +113,8 @@ def test_each_problem_is_mended_by_its_command(members, free_port):
     members.kill(1)  # the first member would found a cluster if its directory were empty
     segment = min((first.home / "database/global").glob("0*-0*"), key=lambda path: path.name)
     segment.write_bytes(segment.read_bytes()[:-16] + b"\xff" * 16)
-    wait_until(lambda: "from the others" in members.dqshell("health").stdout, "no cure for the damage")
-    members.follow(members.problem("from the others").removesuffix(" && systemctl restart lxd --no-block"))
+    wait_until(lambda: "needs a new copy of the data" in members.dqshell("health").stdout, "no cure for the damage")
+    members.follow(members.problem("needs a new copy of the data").removesuffix(" && systemctl restart lxd --no-block"))
     first = members.start(1)
     wait_until(members.can_lose_a_member, "it is no voter again")
 

@@ -129,7 +129,7 @@ def test_a_member_with_a_damaged_log_gets_a_new_one_as_advised(machines: list[Ma
     m1, m2, m3, m4, _ = machines
     m3.kill()
     flip(m3.state / "database/open-1", 2000)
-    command = command_in(wait_for_health(m3, "can get all data from the others"), "remove --force --yes")
+    command = command_in(wait_for_health(m3, "needs a new copy of the data"), "remove --force --yes")
     m3.succeed(f"snap() {{ :; }}; {command}")  # there is no snapd, so the test stops and starts the daemon
     m3.start()
     wait_for_health(m3, "green: 3 voters")

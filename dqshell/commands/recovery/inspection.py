@@ -63,7 +63,7 @@ def inspect(call: Call, *directories: str, more_directories: list[str]) -> Comma
     says whether the node starts, what is lost, and what to do; the exit code is then 1.
 
     With several directories, it also says which is the newest, and whether the others contain something that it lacks.
-    If their logs have parted at a recovery, it counts the transactions that each side has on its own.
+    If their logs have diverged at a recovery, it counts the transactions that each side has on its own.
     The node may be running: only its files are read.
     """
     paths = [*directories, *more_directories] or call.data_directories()
@@ -165,7 +165,7 @@ def _report(inspection: Inspection, reach: LogReach | None) -> Iterator[str]:
     directory = inspection.directory
     last_entry = f"{directory.last.index}, in term {directory.last.term}"
     if has_several_voters(directory):
-        last_entry += "; the last ones may be unconfirmed"
+        last_entry += "; the newest entries may not be committed yet"
     yield _labelled_line("last entry", last_entry)
     members = [
         (member.address, ROLE_NAMES[member.role], f"{member.id:x}", inspection.names.get(member.address, ""))
@@ -239,7 +239,7 @@ def _describe_node(inspection: Inspection) -> str:
     if inspection.running:
         return f"{known}; RUNNING: {inspection.reason}"
     if inspection.running is None:
-        return f"{known}; the node is running, unless this is a copy: {inspection.reason}"
+        return f"{known}; the node is running ({inspection.reason}), unless this directory is a copy"
     return f"{known}; stopped"
 
 
@@ -299,15 +299,15 @@ def _describe_differences(inspections: Sequence[Inspection], newest: Inspection)
     """Yield the lines that say which directory is the newest, and how each other one differs from it."""
     if partings := [inspection.parting for inspection in inspections if inspection.parting]:
         surest = max(partings, key=lambda parting: parting.is_certain)
-        yield f"These logs {surest}, so neither side replaces the other."
+        yield f"These logs {surest}, so each may have changes that the other lacks."
         yield from _own_parts(inspections, newest.place.shown)
-        yield "Each side may have committed its transactions, and they cannot be merged."
+        yield "Each side may have committed its own transactions, and the two sides cannot be merged."
         yield HOW_TO_CHOOSE
         yield "Keep every directory. To see what each side has changed, run:"
         yield f"  {shell_command('dqshell', 'history', '--directory', 'DIR')}"
         return
     if all(inspection.newest for inspection in inspections):
-        yield "All end with the same entry: none is newer."
+        yield "All directories end with the same entry, so none is newer."
     else:
         yield f"newest: {', '.join(inspection.place.shown for inspection in inspections if inspection.newest)}"
     sound = [inspection for inspection in inspections if not inspection.damage]
@@ -327,10 +327,10 @@ def _own_parts(inspections: Sequence[Inspection], newest: str) -> Iterator[str]:
         if inspection.parting:
             yield f"{shown} {'has' if inspection.parting.is_certain else 'may have'} {inspection.own_part}"
         elif inspection.strange:
-            yield f"{shown} has none of its members: it may belong to another cluster"
+            yield f"{shown} may belong to another cluster: it has no member in common with {newest}"
         elif inspection.alone:
             first, last = inspection.alone
             which = f"entries {first} to {last}" if last > first else f"entry {first}"
-            yield f"{shown} has {which}, which {newest} lacks: never confirmed by a majority"
+            yield f"{shown} has {which}, which {newest} lacks, but which a majority never confirmed"
         elif not inspection.newest:
             yield f"{shown} has nothing that {newest} lacks"

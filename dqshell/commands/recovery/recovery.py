@@ -140,7 +140,10 @@ def recover(
 def _end_dry_run(call: Call, recovery: Recovery, refusals: list[str]) -> None:
     """Say whether a real run would go ahead. `refusals`: the dangers that would stop it."""
     if recover_directory.is_mount_point(os.path.realpath(recovery.target.path)):
-        refusals = [*refusals, f"{recovery.target.shown} is a mount point"]
+        refusals = [
+            *refusals,
+            f"{recovery.target.shown} is a mount point, which dqshell cannot replace (recover a copy instead)",
+        ]
     result = _result(call, recovery, dry_run=True)
     if refusals:
         call.console.caveat(f"a real run would be refused: {joined(*refusals)}")
@@ -257,17 +260,24 @@ def _read_settled_home(console: Console, place: DataPlace, dry_run: bool) -> Nod
     copies = recover_directory.copies_before(place.path)  # the old directories DIR.before-TIME
     if last is None or not copies:
         return home
-    interrupted = f"an earlier recovery of {place.shown} was interrupted after it had replaced the directory"
+    interrupted = f"an earlier recovery of {place.shown} was interrupted when the new directory was already in place"
     if last != str(home.directory.last.index):
-        console.notice(f"{interrupted}; the node has run since, so this one begins with its present members")
+        console.notice(
+            f"{interrupted}. The node has run since then, so dqshell keeps that recovery, and starts from the members "
+            "that the node has now"
+        )
     elif dry_run:
-        console.notice(f"{interrupted}; without --dry-run, that one is undone first, so the plan may differ")
+        console.notice(
+            f"{interrupted}. A real run first undoes that recovery, so its plan may differ from the plan below"
+        )
     else:
         console.notice(interrupted)
         with unchanged([home]):
-            console.confirm("Undo that one first")
+            console.confirm("Undo the earlier recovery first")
         undone = _put_old_back(console, home, copies[0])
-        console.notice(f"it is undone; its directory is kept as {_as_named(place.shown, undone)}")
+        console.notice(
+            f"the earlier recovery is undone; the directory that it wrote is kept as {_as_named(place.shown, undone)}"
+        )
         return _read_home(console, DataPlace(place.path, place.shown))
     return home
 
@@ -290,7 +300,7 @@ def _carry_out(call: Call, recovery: Recovery, force: bool) -> None:
     call.show(_result(call, recovery, dry_run=False, kept_as=_as_named(shown, before)))
     console.conclude(f"original directory: {_as_named(shown, before)}")
     if recovery.corrected:
-        console.notice(f"the members were also corrected in {', '.join(recovery.corrected)}")
+        console.notice(f"dqshell has also updated the list of members in {', '.join(recovery.corrected)}")
     _explain_steps(console, recovery)
     _warn_shell(console, before)
     recover_directory.mark_as_reported(recovery.target.path)
@@ -308,12 +318,12 @@ def _explain_steps(console: Console, recovery: Recovery) -> None:
     places_files = machine is not None and machine.saved is not None and not recovery.is_drill
     if machine and places_files:
         console.notice(
-            f"the steps keep whatever is in the way in {machine.folder_for_replaced(shown)}; "
-            "if one of them fails or is interrupted, run it again"
+            f"the commands above move all files that they replace to {machine.folder_for_replaced(shown)}. If a "
+            "command fails or is interrupted, run it again"
         )
     if recovery.application is not PLAIN and not recovery.is_drill:
         first = recovery.for_the_application.named(recovery.kept[0])
-        console.notice(f"unless a step names another machine, run its command on that of {first}")
+        console.notice(f"run the commands above on the machine of {first}, unless a step names another machine")
     elif machine and not places_files and os.stat(recovery.target.path).st_uid == 0:
         chown = shell_command("chown", "-R", "USER:", "--", shown)
         console.notice(f"the files belong to root; if the node runs as another user, first run here:\n  {chown}")
@@ -336,19 +346,22 @@ def _undo(call: Call, directory: str, dry_run: bool) -> None:
     old = now if recovered else _read_home(console, DataPlace(other, shown))
     if recovered:
         call.tell(
-            "an earlier undo was interrupted after it had put the old directory back; this one finishes it", wraps=True
+            "an earlier undo was interrupted when the old directory was already back in place; this command finishes "
+            "that undo",
+            wraps=True,
         )
     else:
-        call.tell(f"after the undo: {shown}, {old.position}", wraps=True)
+        call.tell(f"after the undo: {old.position}, with the data that is now kept in {shown}", wraps=True)
     if reasons := running([now]):
-        raise Refused(f"not done: a node is running: {reasons[0]}", advice="Stop it first.")
+        raise Refused(f"not done: a node is running: {reasons[0]}", advice="Stop the node first.")
     # This is no reason to refuse: that cluster may be the old one, to which the undo brings the node back.
     if not recovered and (sign := _ask(call, now, now.directory.members).sign_of_life):
         console.caveat(
-            f"the cluster is running: {sign}. If that is the recovered one, this node must not return to it with its "
-            "old data, and an undo here changes nothing on the other machines"
+            f"the cluster is running: {sign}. The undo changes nothing on the other machines. If the running cluster "
+            "was formed by the recovery that you are undoing, do not start this node afterwards, because its old "
+            "data must not return to that cluster"
         )
-    loss = "the old directory lacks all changes since the recovery"
+    loss = "the undo brings back the old data, which lacks all changes made since the recovery"
     result = partial(
         CommandResult.change,
         steps=["finish the interrupted undo" if recovered else f"put {shown} back"],
@@ -381,7 +394,8 @@ def _check_no_mount_point(directory: str) -> None:
         back = copy_data(older[0], directory, folder_for_replaced(older[0]))
         raise Refused(
             f"{directory} is a mount point, so it cannot be replaced",
-            advice=f"Stop the node, and copy the old files back. They lack all changes since the recovery:\n  {back}",
+            advice="Stop the node, and copy the old files back with the command below. They lack all changes since the "
+            f"recovery.\n  {back}",
         )
 
 
@@ -404,7 +418,9 @@ def _put_old_back(console: Console, now: NodeDirectory, before: str) -> str:
         try:
             now.owner.family.restore_files(now.path, recover_directory.suffix_of(before))
         except OSError as error:
-            console.notice(f"the members in the application's own files could not be restored: {reason_of(error)}")
+            console.notice(
+                f"dqshell could not restore the old list of members in the application's own files: {reason_of(error)}"
+            )
 
     return recover_directory.undo(now.path, before, restore_application_files)
 
@@ -422,7 +438,9 @@ def _warn_shell(console: Console, old: str) -> None:
     """Warn that a shell whose current directory was replaced is still in the old one."""
     try:
         if os.path.samefile(os.curdir, old):
-            console.notice("your shell is still in the old directory: leave it with cd, and return")
+            console.notice(
+                "your shell is still in the old directory, which has been renamed; use cd to enter the new directory"
+            )
     except OSError:
         pass
 
@@ -433,36 +451,44 @@ def _remedy(recovery: Recovery) -> str:
         return "If this recovery was already done on another machine, follow the steps that were printed there."
     if recovery.splits_the_cluster and (len(recovery.before) > 1 or not recovery.running):
         return (
-            "A recovery would split the cluster in two. Start this node as it is, or replace it if it is damaged or "
-            "has moved. To practise, recover a copy, and give it an unused address with --move. To recover anyway, "
-            "first stop the nodes on all machines."
+            "A recovery would split the cluster in two. Start this node without a recovery, or replace the node if "
+            "it is damaged or has moved. To practise, recover a copy, and give it an unused address with --move. To "
+            "recover anyway, first stop the nodes on all machines."
         )
     if recovery.objection and not recovery.splits_the_cluster:
         return _how_to_find_out(recovery.answers)
     if recovery.running and recovery.is_drill:
         return f"If {recovery.target.shown} is a copy that no node uses, add --force."
     if recovery.running:
-        risk = "--force does it anyway, but a node that runs during a recovery may lose or damage data."
-        if stop := recovery.application.service(recovery.target.path).stop_advice("On the machine of each, run"):
+        risk = "--force recovers anyway, but a node that runs during a recovery may lose or damage data."
+        if stop := recovery.application.service(recovery.target.path).stop_advice("To stop a node, run on its machine"):
             return f"Stop all nodes first. {risk} {stop}"
         return f"Stop all nodes first. {risk}"
     if recovery.moved and (instead := recovery.application.move_objection(recovery.source.tables)[1]):
         return instead
+    inspect = shell_command("dqshell", "inspect", recovery.source.shown)
     if any(finding.proper_name for finding in recovery.source.directory.damage):
-        inspect = shell_command("dqshell", "inspect", recovery.source.shown)
-        return f"--force goes on without these files. To see how to put them back, run:\n  {inspect}"
-    return "--force does it anyway."
+        return (
+            "Some files have a wrong name or place, and --force would recover without their data. To see how to put "
+            f"them back, run:\n  {inspect}"
+        )
+    if recovery.source.directory.damage:
+        return f"--force recovers despite the damage. First see whether the damage has a better remedy:\n  {inspect}"
+    return "--force recovers anyway."
 
 
 def _how_to_find_out(answers: MemberAnswers) -> str:
     """The advice if members are running that cannot be asked."""
-    cause = "If the nodes need certificates, name the cluster with -C."
+    cause = "If the nodes need certificates, check that -C names a cluster that has the right ones."
     if answers.rejecting:
-        cause = "Check whether this member was removed, as by a recovery, or its certificate is no longer trusted."
+        cause = (
+            "This member may have been removed from the cluster, for example by an earlier recovery, or its "
+            "certificate may no longer be trusted."
+        )
     return (
         f"A recovery could split the cluster in two. {cause} To see whether the cluster works, "
-        f"{run_health_on(answers.unusable)}. If it needs this recovery, first stop the nodes on all machines. --force "
-        "does it anyway."
+        f"{run_health_on(answers.unusable)}. If the cluster does not work, stop the nodes on all machines, and run "
+        "this command again. --force recovers despite the risk."
     )
 
 
@@ -472,6 +498,9 @@ def _check_application(homes: Sequence[NodeDirectory], cluster: str | None, forc
     application = application_of(newest.owner, newest.directory, newest.shown, cluster)
     problem = f"{newest.shown} belongs to an application that also keeps its own list of members"
     if not newest.archived and (command := application.recover_command(newest.path)):  # that cannot read an archive
-        raise Refused(problem, advice=f"Use its own command, on the machine with the newest data:\n  {command}")
+        raise Refused(
+            problem,
+            advice=f"Use the application's own recovery command, on the machine with the newest data:\n  {command}",
+        )
     if not force and (advice := application.recovery_objection()):
         raise Refused(problem, advice=advice)

@@ -77,8 +77,12 @@ def check_both_missing(directory: DataDirectory, owner: Owner, member: StoredMem
     is_first_node = member is not None and member.id == BOOTSTRAP_ID
     if owner.kind != APP and belongs_to_app(directory, owner) and not is_first_node:
         finding = FileFinding("", "missing", f"there is neither {INFO} nor {CLUSTER}")
-        means = "Without them, a program made with go-dqlite starts under another ID."
-        yield Diagnosis(finding, means, "Put them back. If the cluster needs a recovery anyway, that writes them, too.")
+        means = "Without these two files, a program made with go-dqlite starts its node under another ID."
+        yield Diagnosis(
+            finding,
+            means,
+            "Put both files back. If the cluster needs a recovery anyway, the recovery writes them for you.",
+        )
 
 
 def check_app_files(
@@ -91,7 +95,9 @@ def check_app_files(
     for name, other in ((INFO, CLUSTER), (CLUSTER, INFO)):
         remedy = remedies[name]
         if name not in directory.foreign:
-            yield Diagnosis(FileFinding(name, "missing", f"there is only {other}"), _NO_START, *remedy)
+            yield Diagnosis(
+                FileFinding(name, "missing", f"the file is missing, although {other} exists"), _NO_START, *remedy
+            )
             continue
         try:
             nodes = _read_nodes(directory.files, name)
@@ -102,12 +108,12 @@ def check_app_files(
             if is_about_this_process(error):
                 raise
             finding = FileFinding(name, "unreadable", f"it cannot be read: {reason_of(error)}")
-            yield Diagnosis(finding, "It was not checked.", *remedy)
+            yield Diagnosis(finding, "dqshell has not checked this file.", *remedy)
         else:
             if name == INFO:
                 yield from _check_info(nodes[0], directory, member, shown, application)
             elif directory.members and not _lists_a_member(nodes, directory.members):
-                finding = FileFinding(name, "contradiction", "it lists the address of no member that the log has")
+                finding = FileFinding(name, "contradiction", "none of the addresses in this file belongs to a member")
                 yield Diagnosis(finding, "The program finds no leader.", *remedy)
 
 
@@ -122,27 +128,35 @@ def _check_info(
     """Compare `node`, which is the content of info.yaml, and the file join with the members in the log."""
     listed = next((stored for stored in directory.members if stored.id == node.id), None)
     if listed and JOIN in directory.foreign:
-        finding = FileFinding(JOIN, "contradiction", "it says that the node has yet to join, but it is a member")
-        yield Diagnosis(finding, "The program does not start, or never gets ready.", "Move it out of the directory.")
+        finding = FileFinding(
+            JOIN, "contradiction", "this file says that the node has yet to join, but the node is already a member"
+        )
+        yield Diagnosis(
+            finding, "The program does not start, or never gets ready.", "Move the file out of the directory."
+        )
     knows_members = directory.members and not directory.lost  # an unreadable entry may have added this node
     if knows_members and not listed and JOIN not in directory.foreign:
-        finding = FileFinding(INFO, "contradiction", f"no member has its ID {node.id}")
-        means = "The node never votes or leads: it was removed from the cluster, or the file is wrong."
+        finding = FileFinding(INFO, "contradiction", f"the file has the ID {node.id}, which belongs to no member")
+        means = (
+            "With this ID, the node never votes or leads. Either the node was removed from the cluster, or the file "
+            "is wrong."
+        )
         yield Diagnosis(finding, means, *_info_remedy(member))
     elif listed and listed.address != node.address:
-        problem = f"it has the address {node.address}, but the log has {listed.address}"
+        problem = f"the file has the address {node.address}, but the log has {listed.address}"
         finding = FileFinding(INFO, "contradiction", problem)
         means = "The program and the other nodes look for the node at the address in the log."
-        advice = f"Write {listed.address} into it again, unless the node has really moved."
+        advice = f"If the node has not moved, write {listed.address} into {INFO} again."
         if len(directory.members) == 1:
             words = ["recover", shown, "--keep", listed.address, "--move", f"{listed.address}={node.address}"]
-            advice += " If it has, stop it, and run on this machine:"
+            advice += " If the node has moved, stop the node, and run on this machine:"
             recover = shell_command("dqshell", *words, *application.recover_options)
             yield Diagnosis(finding, means, advice, [application.recover_command(directory.path) or recover])
         else:
             advice += (
-                " If a recovery on another machine has recorded the move, just start it. If the others have a leader, "
-                f"remove the node, and add it again. Otherwise, {how_to_move(directory.members, application)}."
+                " If a recovery on another machine has recorded the move, just start the node. If it has moved and "
+                "the other nodes have a leader, remove the node, and add it again. Otherwise, "
+                f"{how_to_move(directory.members, application)}."
             )
             yield Diagnosis(finding, means, advice)
 
@@ -159,7 +173,10 @@ def how_to_move(members: Sequence[StoredMember], application: Application) -> st
 def _info_remedy(member: StoredMember | None) -> tuple[str, list[str]]:
     """The remedy for a wrong info.yaml, and the lines to type."""
     if member is None:
-        return f"Write the node's own Address, ID (decimal) and Role into {INFO}.", []
+        return (
+            "Find this node in the list of members that the inspect command shows, and write its Address, ID and "
+            f"Role into {INFO}. The list shows the ID in hexadecimal, but the file needs it in decimal."
+        ), []
     return f"Write this into {INFO}:", _info_text(member).splitlines()
 
 

@@ -77,7 +77,9 @@ def causes(
     is_removed = view.leader_is_confirmed and all(member.address != address for member in view.members())
     if address and is_removed:
         join = _ending_with(application.add_command())
-        step = f"Do not start it with this data. Move that aside, and let it join as a new member{join}"
+        step = (
+            f"Do not start the node with its old data. Move the data aside, and let the node join as a new member{join}"
+        )
         step = f"{caveat_about_leader(view)} {step}".lstrip()
         yield Finding(f"{subject} is not a member any more", step, address, Fact.WRONGLY_LISTED)
         return
@@ -122,7 +124,7 @@ def _file_faults(inspection: Inspection, application: Application, view: View, a
     if more := damage[_MAX_SHOWN_DIAGNOSES:]:
         yield Finding(f"has damage in {counted(len(more), 'more place')}", f"Run:\n  {inspect}")
     if refill:
-        yield Finding("can get all data from the others", refill, fact=Fact.DATA_LOST)
+        yield Finding("needs a new copy of the data, which the leader can send", refill, fact=Fact.DATA_LOST)
 
 
 def _refill_advice(inspection: Inspection, application: Application, view: View, address: str) -> str:
@@ -160,14 +162,18 @@ def _refill_advice(inspection: Inspection, application: Application, view: View,
         effect = service.stop_effect
     commands = " && ".join(step for step in steps if step)
     if service.start:
-        return f"Do that on this machine. {effect}".rstrip() + f" Run:\n  {commands}"
+        return (
+            f"The command below moves the damaged log aside, and adds the node to the cluster again. {effect}".rstrip()
+            + f" Run on this machine:\n  {commands}"
+        )
     promotion = ""
     if application is PLAIN and INFO not in inspection.directory.foreign and member.role != SPARE:
         # No program assigns the roles, and only a running node can get one.
         assign = application.dqshell("assign", member.address, role_name(member.role))
-        promotion = f" Once it runs, give it its role back with `{assign}`."
+        promotion = f" Finally, give the node its role back with `{assign}`."
     return (
-        f"Keep it stopped, and start it after the commands at the end, on this machine.{promotion} Run:\n  {commands}"
+        "With the node stopped, first run the command below on this machine. It moves the damaged log aside, and "
+        f"adds the node to the cluster again. Then start the node.{promotion} Run:\n  {commands}"
     )
 
 
@@ -187,21 +193,26 @@ def _move_advice(inspection: Inspection, application: Application, view: View, a
     if view.leader_is_confirmed:
         remove = application.remove_command(view.names().get(address, ""), address, is_lost=True)
         remove = remove or application.dqshell("remove", address)
-        join = f"Or move its data aside, remove it, and let it join again. {application.removal_effect}".rstrip()
-        return f"{join} To remove it, run this on another member:\n  {remove}"
-    first = "Or, if most voters have kept their addresses, start those, and run this check again."
+        join = "Or move the node's data aside, remove the node, and let it join again."
+        join = f"{join} {application.removal_effect}".rstrip()
+        return f"{join} To remove the node, run this on another member:\n  {remove}"
+    first = "Or, if most voters have kept their addresses, start those voters, and run this check again."
     objection, instead = application.move_objection(())
     if objection:
         stop = application.service(inspection.place.path).stop_advice("To stop a member, run on its machine")
         return f"{first} Otherwise, stop all members. {instead} {stop}".rstrip()
     if command := application.recover_command(inspection.place.path):
-        return f"{first} Otherwise, stop all members, and run this only on the one with the newest data:\n  {command}"
+        return (
+            f"{first} Otherwise, stop all members, and run this only on the member with the newest data:\n  {command}"
+        )
     members = inspection.directory.members
     if not members:
         return "Or run this check on the machine of a voter, because this node has no data."
     if len(members) == 1:
         words = ["recover", inspection.place.shown, "--keep", address, "--move", f"{address}=NEW_ADDRESS"]
-        return f"Or stop it, and on this machine run:\n  {application.dqshell(*words, *application.recover_options)}"
+        return (
+            f"Or stop the node, and on this machine run:\n  {application.dqshell(*words, *application.recover_options)}"
+        )
     return f"{first} Otherwise, {how_to_move(members, application)}."
 
 
@@ -216,21 +227,33 @@ def _about_the_process(inspection: Inspection, application: Application, view: V
     absent = view.absent(view.nodes)
     if absent.rejecting:
         state = "running" if inspection.running else "stopped"
-        step = "First find out why the others reject this machine."
+        step = "First find out why the other nodes reject this machine."
         return Finding(f"is {state}, and no fault was found in its log", step, fact=Fact.STOPPED)
     running = f"is running ({inspection.reason})"
     if inspection.reason and address in absent.possible_nodes:
-        return Finding(f"{running}, but cannot be asked", "Check the certificates, and see its log.")
+        return Finding(
+            f"{running}, but dqshell cannot talk to it",
+            "Check the certificates, and read the messages that the node's program logs.",
+        )
     if inspection.running and address and not any(address in (node.address, node.listed_as) for node in view.nodes):
-        step = f"Here, run:\n  {shell_command('dqshell', 'health', '-s', address)}"
-        return Finding("is running, but was not asked, because the servers do not name that address", step)
+        step = f"On this machine, run:\n  {shell_command('dqshell', 'health', '-s', address)}"
+        return Finding(
+            "is running, but dqshell has not asked it, because its address is not among the servers that were given",
+            step,
+        )
     if inspection.running:
-        step = f"See its log, or restart it. {service.restart_advice('For the restart, run')}".rstrip()
+        step = (
+            "Read the messages that the node's program logs, or restart the node. "
+            f"{service.restart_advice('For the restart, run')}"
+        ).rstrip()
         if address and any(node.named_leader == address for node in view.voters):
-            step = "Other voters name it as their leader, so keep it running. See its log, and check again."
-        return Finding(f"{running}, and its files show no fault", step)
+            step = (
+                "Keep the node running, because other voters name it as their leader. Read the messages that its "
+                "program logs, and run this check again."
+            )
+        return Finding(f"{running} but does not answer, although its files show no fault", step)
     if taken := why_running(inspection.place.path, [address]):
-        step = f"To see which program has it, run:\n  {shell_command('ss', '-ltnp')}"
+        step = f"To see which program has the port, run:\n  {shell_command('ss', '-ltnp')}"
         return Finding(f"may be unable to use its port: {taken}", step)
     # These are only notes if libdqlite on this machine is not affected. But the node's program may bring its own.
     for note in inspection.notes:

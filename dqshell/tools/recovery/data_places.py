@@ -166,8 +166,9 @@ class _Archive:
         except (tarfile.TarError, EOFError, zlib.error, LZMAError) as error:
             if isinstance(error, tarfile.ReadError) and not tarfile.is_tarfile(path):
                 raise Error(
-                    f"cannot unpack {path}: it is {'not a tar file' if os.path.getsize(path) else 'empty'}",
-                    advice="Name a node's data directory, an archive, or a tar file that contains one.",
+                    f"cannot read {path} as a node's data: it is "
+                    f"{'not a tar file or directory' if os.path.getsize(path) else 'empty'}",
+                    advice="Name a node's data directory, an archive, or a tar file that contains either.",
                 ) from None
             raise Error(
                 f"cannot unpack {path}: {error}", advice="Unpack what can be read with tar, and name that directory."

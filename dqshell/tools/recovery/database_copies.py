@@ -59,7 +59,7 @@ class DatabaseCopies(SizeCollector):
         copy = self.files.get(database)
         if copy is None:
             if len(self.files) == _MAX_OPEN_COPIES:
-                raise MachineError(f"there are more than {_MAX_OPEN_COPIES} of them")
+                raise MachineError(f"there are more than {_MAX_OPEN_COPIES} databases")
             file, self.connections[database] = scratch_database()
             copy = self.files[database] = PageFile(file)
             if self.budget < 0:
@@ -68,7 +68,7 @@ class DatabaseCopies(SizeCollector):
         copy.write(number, page)
         self.budget -= copy.end - before  # a page that replaces another one needs no space
         if self.budget < 0:
-            problem = f"{scratch_directory()} has too little free space to copy them"
+            problem = f"{scratch_directory()} has too little free space to copy the databases"
             raise MachineError(problem, advice="Set TMPDIR to a larger disk.")
 
     def check(self, progress: ReportProgress) -> dict[str, IntegrityResult]:

@@ -36,7 +36,7 @@ def check_deletions(directory: DataDirectory, library: Callable[[], str]) -> Ite
     version = library()
     is_new = bool(version) and not Releases(version, version).may(CANNOT_DELETE)
     if snapshot and snapshot.half_deleted:
-        what = f"it has the pages of the deleted {_named(snapshot.half_deleted)}"
+        what = f"the snapshot still has pages of the deleted {_named(snapshot.half_deleted)}"
         finding = FileFinding(snapshot.file, DELETED, what)
         means = "The node starts with dqlite up to 1.18.2, but not with a later release."
         remedy = "To upgrade this node, remove it from the cluster, move its data aside, and add it as a new one."
@@ -44,12 +44,17 @@ def check_deletions(directory: DataDirectory, library: Callable[[], str]) -> Ite
     elif is_new:
         return
     elif snapshot and in_snapshot and not snapshot.wal:
-        finding = FileFinding(snapshot.file, DELETED, f"it has the deleted {_named(in_snapshot)}")
+        finding = FileFinding(snapshot.file, DELETED, f"the snapshot still has the deleted {_named(in_snapshot)}")
         yield Diagnosis(finding, "The node starts only with dqlite 1.18.3 or later.", ""), False
     elif directory.deleted:
-        finding = FileFinding("", DELETED, f"the log deletes the {_named(directory.deleted)}")
-        means = "With dqlite before 1.18.3, the node may crash at its next snapshot, or not start after it."
-        yield Diagnosis(finding, means, "If it has such a release, stop it now, and upgrade it."), False
+        finding = FileFinding("", DELETED, f"the log records the deletion of the {_named(directory.deleted)}")
+        means = (
+            "With dqlite before 1.18.3, the node may crash at its next snapshot, or fail to start after that snapshot."
+        )
+        yield (
+            Diagnosis(finding, means, "If the node runs such a release, stop the node now, and upgrade dqlite."),
+            False,
+        )
 
 
 def _named(databases: list[str]) -> str:

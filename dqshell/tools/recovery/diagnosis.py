@@ -43,8 +43,9 @@ ODD_ENTRY = "odd-entry"
 """The kind of finding for the first entry that differs from the one in most other directories."""
 
 _UNLESS_ALONE = (
-    "The lost entries may have added voters. If the cluster has other voters, do not start this node, because it "
-    "would lead alone. Start the others, remove it from the cluster, and add a new node."
+    "This node's files list no other voter, but the lost entries may have added some. If you know of other voters, "
+    "do not start this node, because it would lead alone. Instead, start those voters, remove this node from the "
+    "cluster, and add a new node."
 )
 
 
@@ -142,33 +143,34 @@ class Diagnostician:
         if self._directory.has_all_pages and self._directory.members and not has_own_recovery:
             if len(self._directory.members) > 1:  # inspect may advise a recovery on the other machines, too
                 condition = (
-                    " If other nodes still have data, recover only once, on one machine: add copies of their "
-                    "directories, and their addresses, to the command below."
+                    " Recover only once, on one machine. If other nodes still have data, put copies of their "
+                    "directories into the command before --keep, and add their addresses after --keep."
                 )
-            goal = "continue with all that can be read"
+            goal = "form a new cluster from the data that is still readable"
             address = self._member.address if self._member else "ADDRESS"
             options = self._application.recover_options
             command = shell_command("dqshell", "recover", self._shown, "--keep", address, *options)
         else:  # recover would refuse
-            goal = "save what can be read"
+            goal = "save the data that is still readable"
             command = shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", self._shown)
         if self._is_needed and self._knows_the_voters:
             remedy = (
-                f"Do not start this node, and keep its data: there is no majority without it.{condition} To {goal}:"
+                "Do not start this node, and keep its data. The cluster has no majority without this node, so it "
+                f"cannot repair the node.{condition} To {goal}:"
             )
         elif self._is_needed:
             remedy = (
                 "Do not start this node, and keep its data. Its files do not show whether the cluster works without "
-                "it. If other nodes have a leader, remove it from the cluster, and add a new node. If they are "
-                "stopped, start them first. The rest applies only if there are no others, or if they cannot get a "
+                "this node. Start the other nodes, if there are any. Once they have a leader, remove this node from "
+                "the cluster, and add a new node. Use the command below only if no other node can become the "
                 f"leader.{condition} To {goal}:"
             )
         else:
             release = " with dqlite 1.18.3 or later" if finding.kind == DELETED else ""
             remedy = (
-                "Do not start this node. If the others have a leader, remove it from the cluster, move its data "
-                f"aside, and add it as a new one{release}. If they are stopped, start them first. The rest applies "
-                f"only if they cannot get a leader.{condition} To {goal}:"
+                "Do not start this node. Make sure that the other nodes run. Once they have a leader, remove this "
+                f"node from the cluster, move its data aside, and add it as a new node{release}. Use the command "
+                f"below only if the other nodes cannot elect a leader.{condition} To {goal}:"
             )
         return Diagnosis(finding, means or self._prediction, remedy, [command], is_loss=True)
 
@@ -203,10 +205,12 @@ class Diagnostician:
         if finding.kind in (WRONG_PAGES, "unfit", "misnumbered"):
             if self.start.fails_at:
                 return self._give_up(finding)
-            means = "The node starts with it or not, depending on the release, and has wrong or missing rows."
+            means = (
+                "Whether the node starts depends on its release of dqlite. If it starts, it has wrong or missing rows."
+            )
             return self._give_up(finding, means)
         if finding.kind == "packed":
-            advice = "Unpack it before the node starts, and inspect the directory again."
+            advice = "Unpack the file before the node starts, and inspect the directory again."
             return Diagnosis(finding, self._prediction, advice)
         if finding.kind in ("overlap", "misplaced"):
             return self._diagnose_stray(finding)
@@ -223,7 +227,7 @@ class Diagnostician:
     def _start_advice(self) -> str:
         """Advice to start a node that has lost something, and so should not decide an election."""
         if self._would_lead_alone:
-            return f"{_UNLESS_ALONE} If there are no others, start this node."
+            return f"{_UNLESS_ALONE} If this node has always been the only voter, start it."
         if self._is_needed:
             return "Start this node after the other members."
         return "Start this node when the other members have a leader."
@@ -231,14 +235,15 @@ class Diagnostician:
     def _diagnose_renamed(self, finding: FileFinding) -> Diagnosis:
         command = shell_command("mv", "-i", "--", finding.file, finding.proper_name)
         advice = (
-            f"If that was done on purpose, move it out of {self._shown}. Otherwise, run this there, and inspect again:"
+            f"If the file was renamed or moved on purpose, move it out of {self._shown}. Otherwise, run this command "
+            "in that directory, and inspect again:"
         )
         return Diagnosis(finding, self._prediction, advice, [command])
 
     def _diagnose_stray(self, finding: FileFinding) -> Diagnosis:
-        advice = "Move it away before the node starts."
+        advice = "Move the file away before the node starts."
         if dropped := self._dropped.get(finding.file):
-            advice += f" Keep it: it has {dropped.described()} that the log lacks."
+            advice += f" Keep the file, because it has {dropped.described()} that the log lacks."
         return Diagnosis(finding, self._prediction, advice, moves=[finding.file])
 
     def _diagnose_metadata(self, finding: FileFinding) -> Diagnosis:
@@ -247,9 +252,12 @@ class Diagnostician:
         # There are two such files, and the node needs only one that knows the term of its last entry.
         knows_term = directory.metadata is not None and directory.metadata.term >= directory.last.term
         if finding.kind != "behind" and knows_term:
-            advice = f"Move {finding.file} away: the other one has what the node needs."
+            advice = f"Move {finding.file} away, because the other metadata file has all that the node needs."
             return Diagnosis(finding, self._prediction, advice, moves=[finding.file])
-        means = f"{self._prediction} It has lost the record of its last vote, and may vote twice in one election."
+        means = (
+            f"{self._prediction} The node has lost the record of its last vote, so it may vote twice in one election, "
+            "which could give the cluster two leaders."
+        )
         if self._is_needed:
             return self._give_up(finding, means)
         if finding.kind == "behind":
@@ -264,7 +272,7 @@ class Diagnostician:
         if finding.kind == "missing":  # one of the two files of the snapshot is not there
             if self._is_needed:
                 return self._give_up(finding)
-            means = f"{self._prediction} Perhaps it was receiving the snapshot."
+            means = f"{self._prediction} Perhaps the node was stopped while it received this snapshot."
             return Diagnosis(finding, means, self._start_advice())
         newest = directory.snapshots[-1]
         if directory.snapshot:
@@ -274,7 +282,7 @@ class Diagnostician:
         if directory.last.index < newest.index:  # only the damaged snapshot has the last entries
             return self._give_up(finding)
         others = "the log has" if directory.is_whole else "an older snapshot and the log have"
-        means = f"{self._prediction} But {others} the same data."
+        means = f"{self._prediction} But {others} the same data as this snapshot."
         return Diagnosis(finding, means, f"Move {file} and {file}{META} away.", moves=[file, file + META])
 
     def _diagnose_deleted(self, finding: FileFinding) -> Diagnosis:
@@ -293,12 +301,12 @@ class Diagnostician:
             return _harmless(finding, "a snapshot has its entries")
         if segment.last <= self._covered:
             older = [closed.file for closed in self._closed[: bisect_right(self._closed, segment)]]
-            advice = "Move it and all older segments away: a snapshot has their data."
+            advice = "Move this file and all older segments away. A snapshot has their data."
             return Diagnosis(finding, self._prediction, advice, moves=older)
         is_last = segment.last >= self._directory.end
         if finding.kind == "empty" and is_last and self.start.loads(segment.first - 1):
-            lost = f"If it ever had {entries(segment.first, segment.last)}, they are lost."
-            means = f"The node starts without this file, and loses nothing else. {lost}"
+            lost = f"Whatever the file held of {entries(segment.first, segment.last)} is lost."
+            means = f"{lost} The node starts without this file, and keeps all earlier entries."
             return Diagnosis(finding, means, self._start_advice())
         return self._give_up(finding)
 
@@ -310,8 +318,13 @@ class Diagnostician:
         # Only damage to the very last entry can come from a write that was cut short.
         if finding.first < finding.last or finding.at == 0:
             return self._give_up(finding)
-        means = f"{self._prediction} A power cut does that to the entry that is being written."
-        return Diagnosis(finding, means, "After a power cut, or a repair with truncate, just start the node.")
+        means = f"{self._prediction} Such damage to the last entry is typical of a power cut during a write."
+        return Diagnosis(
+            finding,
+            means,
+            "If the machine has lost power, or you have extended this file with truncate, just start the node. "
+            "Otherwise, check the disk first.",
+        )
 
     def _diagnose_cut_off(self, finding: FileFinding) -> Diagnosis:
         """A node drops a last batch that is damaged, but fails at one that its file is too short for."""
@@ -319,13 +332,15 @@ class Diagnostician:
         means = f"{self._prediction} {missing} and all that follows are missing."
         with self._directory.files.source(finding.file) as source:
             if source.size >= OPEN_SEGMENT_BYTES:  # only a batch that outgrows the allocated space is cut off here
-                means += " A kill or a power cut does that to a large commit that is being written."
+                means += " Such damage is typical of a kill or a power cut during a large commit."
         condition = "Otherwise,"
         if self._would_lead_alone:
-            condition = f"The rest applies only if you cannot. {_UNLESS_ALONE} If there are no others,"
+            condition = (
+                f"Read on only if that is not possible. {_UNLESS_ALONE} If this node has always been the only voter,"
+            )
         advice = (
-            f"If this is a copy, copy it again from the stopped node. {condition} "
-            "run this in the file's directory, and start the node without these entries:"
+            f"If this directory is a copy, make a new copy while the node is stopped. {condition} run this command in "
+            "the data directory, and then start the node, which will lack the missing entries:"
         )
         zeros = f"+{(finding.missing_bytes + OPEN_SEGMENT_BYTES) >> 20}M"
         return Diagnosis(finding, means, advice, [shell_command("truncate", "-s", zeros, finding.file)], extends=True)
@@ -344,7 +359,7 @@ def _is_needed_for_majority(member: StoredMember | None, members: Sequence[Store
 
 
 def _harmless(finding: FileFinding, why: str) -> Diagnosis:
-    means = f"The node does not need it: {why}."
+    means = f"The node does not need this file, because {why}."
     return Diagnosis(finding, means, "Check the disk: it may be failing.", is_harmless=True)
 
 
@@ -352,23 +367,31 @@ def odd_entry(finding: FileFinding) -> Diagnosis:
     """Explain a finding of the kind ODD_ENTRY."""
     return Diagnosis(
         finding,
-        "A node lacks a transaction without knowing it. A leader with a full disk can cause this.",
-        "Continue with the data of most members. Remove the others, move their data aside, and add them as new nodes.",
+        "One of the nodes lacks a transaction, and cannot notice that. A leader with a full disk can cause such a "
+        "difference.",
+        "Keep the members whose data is in the majority. Remove the other members, move their data aside, and add "
+        "them as new nodes.",
     )
 
 
 def explain_note(finding: FileFinding, directory: DataDirectory) -> Diagnosis:
     """Explain one of the directory's notes."""
     if finding.kind == UNCHECKED and finding.file:
-        return Diagnosis(finding, "No damage was found in the rest.", ASK_THE_SERVER)
+        return Diagnosis(finding, "No damage was found in the rest of the database.", ASK_THE_SERVER)
     if finding.kind == UNCHECKED:
         return Diagnosis(finding, "The node's files were checked.", "")
     left_out = next((one for one in directory.left_out if one.file == finding.file), None)
     contents = ""
     if left_out:
-        contents = f" It has {left_out.described()} that the log lacks."
+        contents = f" The file has {left_out.described()} that the log lacks."
     if finding.kind == "put-aside":
-        return Diagnosis(finding, f"The node started without it.{contents}", "Keep it until the cause is clear.")
+        return Diagnosis(
+            finding,
+            f"The node then started without the file.{contents}",
+            "Check the disk, and keep the file, because it may hold the only copy of some changes.",
+        )
     if finding.kind == "empty":
-        return Diagnosis(finding, "The node ignores it. A full disk leaves such files.", "Check the space on the disk.")
-    return Diagnosis(finding, f"The node ignores it.{contents}", "")
+        return Diagnosis(
+            finding, "The node ignores this file. A full disk leaves such files.", "Check the space on the disk."
+        )
+    return Diagnosis(finding, f"The node ignores this file.{contents}", "")

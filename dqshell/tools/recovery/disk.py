@@ -38,7 +38,7 @@ def disk_faults(directory: str, with_space: bool) -> Iterator[tuple[str, str]]:
     cure = "Make room on this machine"
     if mount is not None and mount.is_read_only:
         fault = f"has a read-only file system at {directory}"
-        cure = "Look for errors of the disk in this machine's kernel log, repair it"
+        cure = "Look for errors of the disk in this machine's kernel log, repair the disk"
     elif with_space and disk.f_blocks and free < needed:  # a file system without a limit reports a total of 0
         fault = f"has a full disk: {directory} has {readable_size(free)} of free space"
         fault += f", and needs {readable_size(needed)}"
@@ -47,8 +47,8 @@ def disk_faults(directory: str, with_space: bool) -> Iterator[tuple[str, str]]:
     else:
         return
     # If the cluster needs this node, it has no leader during the restart. LXD and Incus may then give up their start.
-    cure += ", and then restart the node. Afterwards, run this check again to see whether it has come back."
-    yield f"{fault}. It may store no more changes, so take no other node down", cure
+    cure += ", and then restart the node. Afterwards, run this check again to see whether the node has come back."
+    yield f"{fault}. The node may be unable to store changes, so take no other node down", cure
 
 
 def emptied_files(directory: str) -> Iterator[tuple[str, str]]:
@@ -56,7 +56,10 @@ def emptied_files(directory: str) -> Iterator[tuple[str, str]]:
     for name in INFO, CLUSTER:
         if _size(directory, name) == 0:
             inspect = shell_command("dqshell", "inspect", directory)
-            yield f"may not start again, because its {name} is empty", f"For the remedy, run this here:\n  {inspect}"
+            yield (
+                f"may not start again, because its {name} is empty",
+                f"For the remedy, run this on this machine:\n  {inspect}",
+            )
 
 
 def dropped_files(directory: str) -> Iterator[tuple[str, str]]:
@@ -68,11 +71,11 @@ def dropped_files(directory: str) -> Iterator[tuple[str, str]]:
     if names := sorted(name for name in os.listdir(directory) if name.startswith(PUT_ASIDE)):
         inspect = shell_command("dqshell", "inspect", directory)
         cure = (
-            f"This warning ends when you move the {PUT_ASIDE}* files out of the data directory. First check the disk, "
-            f"and run this here to see what they contain:\n  {inspect}"
+            f"Check the disk, and inspect the files with the command below. Afterwards, move the {PUT_ASIDE}* files "
+            f"out of the data directory, which ends this warning. Run on this machine:\n  {inspect}"
         )
         fault = f"has put damaged data aside as {listed(names)}"
-        yield f"{fault}: its transactions are lost, unless another node had them", cure
+        yield f"{fault}. The transactions in that data survive only if another node had them, too", cure
 
 
 def _size(directory: str, name: str) -> int | None:

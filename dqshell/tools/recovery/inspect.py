@@ -132,7 +132,7 @@ def _note_if_left_behind(why: str) -> Iterator[Diagnosis]:
     if why:
         finding = FileFinding("", "left-behind", f"the file {why}")
         advice = "For a backup or a recovery, prefer the data of a voter or a stand-by."
-        yield Diagnosis(finding, "Its data may be far behind the cluster.", advice)
+        yield Diagnosis(finding, "The data in this directory may be far behind the cluster.", advice)
 
 
 def _check_start(application: Application, files: Folder) -> Iterator[Diagnosis]:
@@ -141,7 +141,7 @@ def _check_start(application: Application, files: Folder) -> Iterator[Diagnosis]
     if fault:
         remedy, *to_type = map(str.strip, cure.splitlines())
         finding = FileFinding(application.beside, "contradiction", fault)
-        yield Diagnosis(finding, "That has cost no data.", remedy, to_type)
+        yield Diagnosis(finding, "No data is lost because of this fault.", remedy, to_type)
 
 
 def check_format(snapshot: Snapshot, version: str, compresses: bool) -> Iterator[tuple[Diagnosis, bool]]:
@@ -151,13 +151,18 @@ def check_format(snapshot: Snapshot, version: str, compresses: bool) -> Iterator
     """
     release = Releases(version, version)
     if snapshot.wal and version and release.may(ABORTS_ON_WAL):
-        finding = FileFinding(snapshot.file, "format", "it has a WAL, as nodes before dqlite 1.17 wrote it")
-        means = f"Nodes abort on it at every start with libdqlite {version}, which this machine has."
+        finding = FileFinding(
+            snapshot.file, "format", "the snapshot has the old format of dqlite before 1.17, with a WAL"
+        )
+        means = f"With libdqlite {version}, which this machine has, nodes abort on such a snapshot at every start."
         yield Diagnosis(finding, means, "Install another release of libdqlite."), True
     if not snapshot.compressed and compresses:
-        finding = FileFinding(snapshot.file, "format", "it is not compressed")
-        means = "Nodes do not start from it with dqlite 1.18.3 or later, unless their program turns compression off."
-        advice = "An older dqlite starts, and writes a new one after some 1,000 changes."
+        finding = FileFinding(snapshot.file, "format", "the snapshot is not compressed")
+        means = (
+            "With dqlite 1.18.3 or later, nodes do not start from such a snapshot, unless their program turns "
+            "compression off."
+        )
+        advice = "Start the node with an older dqlite, which writes a new snapshot after some 1,000 changes."
         yield Diagnosis(finding, means, advice), bool(version) and release.may(READS_ONE_COMPRESSION)
 
 
@@ -187,7 +192,7 @@ def read_and_check(
         directory.notes.append(FileFinding("", UNCHECKED, what.rstrip(". ")))
     incomplete = {f"database {name}" for name in directory.incomplete} - {finding.file for finding in directory.damage}
     for file in sorted(incomplete):
-        directory.damage.append(FileFinding(file, WRONG_PAGES, "the log lacks some of its pages"))
+        directory.damage.append(FileFinding(file, WRONG_PAGES, "the log lacks some pages of this database"))
     return directory
 
 
@@ -218,7 +223,9 @@ def _check_free_space(directory: DataDirectory) -> Iterator[Diagnosis]:
     needed = space_needed(snapshot.size for snapshot in directory.snapshots)
     if free < needed:
         finding = FileFinding("", "full", f"the disk has {readable_size(free)} of free space")
-        yield Diagnosis(finding, f"The node needs {readable_size(needed)} to continue.", "Make room before it starts.")
+        yield Diagnosis(
+            finding, f"The node needs {readable_size(needed)} to continue.", "Make room before the node starts."
+        )
 
 
 def compare(inspections: Sequence[Inspection]) -> Inspection:
@@ -235,8 +242,8 @@ def compare(inspections: Sequence[Inspection]) -> Inspection:
     odd_entries = find_odd_entries([inspection.directory for inspection in same_cluster])
     for inspection, odd in zip(same_cluster, odd_entries, strict=True):
         if odd and inspection.parting:
-            means = "Nodes take such entries for equal, and would mix the data of two clusters."
-            inspection.damage.append(Diagnosis(odd, means, "Never let the nodes of both run at the same time."))
+            means = "Nodes cannot notice this difference, so they would mix the data of two clusters."
+            inspection.damage.append(Diagnosis(odd, means, "Never let the nodes of both sides run at the same time."))
         elif odd:
             inspection.damage.append(odd_entry(odd))
     return newest
@@ -297,7 +304,7 @@ def find_odd_entries(directories: Sequence[DataDirectory]) -> list[FileFinding |
         known = [content for content in contents if content]
         if len({term for term, _ in known}) == len(set(known)):  # each term has one content
             continue
-        problem = f"entry {index} differs from the other directories, although its term is the same"
+        problem = f"entry {index} has other contents than in the other directories, although its term is the same"
         findings: list[FileFinding | None] = []
         for directory, content in zip(directories, contents, strict=True):
             if content is not None and known.count(content) < majority(len(known)):

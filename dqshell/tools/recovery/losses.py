@@ -65,18 +65,24 @@ def describe_losses(
     ids = {id for id, _ in directories.values()}
     if is_complete and not lost and len(whole) > 1:
         lost.append(
-            f"{NOTHING_LOST} that was committed, unless segments were deleted: a majority of the voters was read"
+            f"{NOTHING_LOST} that was committed, because dqshell has read the data of a majority of the voters. This "
+            "assumes that nobody has deleted segments"
         )
     elif is_complete and not lost:  # the cluster has a single voter
-        lost.append(f"{NOTHING_LOST} that these files hold")
-        lost.append("unknown: whether a last segment was deleted, which leaves no trace")
+        lost.append(f"{NOTHING_LOST}; the recovery keeps all data that is in these files")
+        lost.append(
+            "unknown: dqshell can never tell whether somebody has deleted the newest segment file. If nobody has, no "
+            "changes are missing at the end of the log"
+        )
         lost += _how_to_find_out(source, used, ids)
     elif left_behind and not is_complete:
-        lost.append(f"perhaps lost: all changes after entry {used.last.index}, which may be many: {left_behind}")
+        lost.append(
+            f"perhaps lost: all changes after entry {used.last.index}, which may be many, because {left_behind}"
+        )
         lost.append("a voter, a stand-by, a backup or an archive may have much newer data")
         lost += _how_to_find_out(source, used, ids)
     elif not lost or len(voters & ids) < majority(len(voters)):
-        lost.append(f"perhaps lost: the last changes ({len(whole)} of {len(voters)} voters read)")
+        lost.append(f"perhaps lost: the last changes (dqshell read {len(whole)} of {len(voters)} voters)")
         lost += _how_to_find_out(source, used, ids)
     return _about_files(source, used) + lost + dropped
 
@@ -87,7 +93,11 @@ def _voters(directory: DataDirectory) -> set[int]:
 
 def _about_files(source: str, used: DataDirectory) -> list[str]:
     """Name what is damaged, unchecked or unused in the directory that is used."""
-    lines = _labelled_lines("damaged", [f"{source}/{finding.file}: {finding.what}" for finding in used.damage])
+    damaged = []
+    for finding in used.damage:
+        place = f"{finding.file} in {source}" if finding.kind == WRONG_PAGES else f"{source}/{finding.file}"
+        damaged.append(f"{place}: {finding.what}")
+    lines = _labelled_lines("damaged", damaged)
     unknown = [f"{source}/{finding.file}, which is not used" for finding in unknown_files(used)]
     lines += _labelled_lines("unknown file", unknown)
     unchecked = [note for note in used.notes if note.kind == UNCHECKED]
@@ -98,7 +108,10 @@ def _about_files(source: str, used: DataDirectory) -> list[str]:
 
 def _lost_side(shown: str, other: DataDirectory, source: str, parting: Parting) -> str:
     label = "lost" if parting.is_certain else "perhaps lost"
-    return f"{label}: what only {shown} has, because it and {source} {parting}: {describe_own_part(other, parting)}"
+    return (
+        f"{label}: {describe_own_part(other, parting)}, which only {shown} has. The recovery uses {source}, and the "
+        f"two logs {parting}"
+    )
 
 
 def _how_to_find_out(shown: str, source: DataDirectory, read: Collection[int]) -> list[str]:
@@ -124,13 +137,16 @@ def _lost_in_source(shown: str, source: DataDirectory) -> list[str]:
     for part in source.left_out:
         # A segment in a subfolder may be another node's, unless it continues the log.
         label = "perhaps lost" if "/" in part.file and part not in source.dropped else "lost"
-        lost.append(f"{label}: {part.described()} in {shown}/{part.file}, which the log lacks")
-    lost += [f"perhaps lost: {shown}/{line}" for line in _notes(source, NEWER)]
+        lost.append(f"{label}: {part.described()} in {shown}/{part.file}. The recovery leaves these changes out")
+    lost += [f"perhaps lost: the changes in {shown}/{line}" for line in _notes(source, NEWER)]
     kinds = {finding.kind for finding in source.damage}
     if WRONG_PAGES in kinds:
-        lost.append("perhaps lost: rows of the damaged databases, which stay damaged")
+        lost.append("perhaps lost: rows of the damaged databases, because a recovery does not repair databases")
     if ODD_ENTRY in kinds:
-        lost.append("perhaps lost: a transaction, because the directories disagree")
+        lost.append(
+            "perhaps lost: one transaction, because the directories have different contents for the same entry, and "
+            f"the recovery keeps only the version in {shown}"
+        )
     return lost
 
 
@@ -139,7 +155,7 @@ def _perhaps_lost_in(shown: str, other: DataDirectory, source: DataDirectory) ->
     lost = []
     if other.lost and other.lost.last > source.end:
         lost.append(f"perhaps lost: {entries(source.end + 1, other.lost.last)}, which are damaged in {shown}")
-    lost += [f"perhaps lost: {shown}/{line}" for line in _notes(other, NEWER)]
+    lost += [f"perhaps lost: the changes in {shown}/{line}" for line in _notes(other, NEWER)]
     return lost + [f"perhaps lost: {dropped.described()} in {shown}/{dropped.file}" for dropped in other.dropped]
 
 

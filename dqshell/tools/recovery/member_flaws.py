@@ -49,7 +49,7 @@ MISSING = Flaw("is missing", Grade.NOTHING)
 EMPTY = Flaw("is empty", Grade.NOTHING)
 CUT_SHORT = Flaw("is cut short")
 _DAMAGED = Flaw("is damaged")
-_NO_YAML = Flaw("is not the YAML that it should be", Grade.UNKNOWN)
+_NO_YAML = Flaw("is not valid YAML of the expected form", Grade.UNKNOWN)
 
 _BEGIN = b"-----BEGIN "
 _KEY_LABEL = b"PRIVATE KEY-----"
@@ -209,7 +209,7 @@ def _as_pem(label: bytes, der: bytes) -> bytes:
 
 
 def _check_database(content: bytes) -> Flaw | None:
-    return None if is_sound_database(content) else Flaw("is not a sound SQLite database")
+    return None if is_sound_database(content) else Flaw("is not an intact SQLite database")
 
 
 def _check_uuid(content: bytes) -> Flaw | None:

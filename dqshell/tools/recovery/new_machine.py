@@ -72,11 +72,17 @@ class NewMachine:
         """Yield the warnings for the plan: why the member may not come back from this archive."""
         title = self.application.title
         if self.other:
-            yield f"the archive has the files of another member; to bring that one back, use `--keep {self.other}`"
+            yield f"the archive has the files of another member; to bring that member back, use `--keep {self.other}`"
         if self.lacks:
-            yield f"the archive lacks {listed(self.lacks)} of this member, without which {title} does not work"
+            yield (
+                f"the archive lacks this member's {listed(self.lacks)}. {title[0].upper()}{title[1:]} does not work "
+                "until you bring back what is missing from another copy"
+            )
         if not self.application.files.is_tested:
-            yield f"not tested: whether {title} comes back from an archive"
+            yield (
+                f"the authors of dqshell have not tested whether {title} can be recovered from an archive, so check "
+                "the result carefully"
+            )
 
     def corrected(self, recovered: RecoveryFacts) -> bytes | None:
         """The content of MEMBER in the recovered directory; None if it needs none. Raises Error.
@@ -121,12 +127,27 @@ class NewMachine:
         is_in_place = os.path.realpath(place) == os.path.realpath(shown)
         if self.application is not PLAIN or not is_in_place:
             stop = self.application.service(place).stop
-            yield NextStep(f"Install the same release of {title} as before, mount its disks, and stop it", stop)
-        yield NextStep("Give the data to its former owner alone", placing.make_private(shown, self.saved.owner))
+            yield NextStep(
+                f"Install the same release of {title} as before on this member's machine, and mount any disks that it "
+                f"used. Then stop {title}",
+                stop,
+            )
+        yield NextStep(
+            "Give the recovered data to its former owner, and keep other users out",
+            placing.make_private(shown, self.saved.owner),
+        )
         if not is_in_place:
-            yield NextStep(f"Copy it to where {title} had its data", placing.copy_data(shown, place, replaced))
+            yield NextStep(
+                f"Copy the recovered data to where {title} had its data. This command first moves the files that are "
+                f"there to {replaced}",
+                placing.copy_data(shown, place, replaced),
+            )
         if self.files:
             unpack = placing.unpack_files(os.path.join(place, MEMBER), root, replaced)
-            yield NextStep(f"Put {listed(list(self.files), 6)} back", unpack)
+            yield NextStep(
+                f"Restore the member's files ({listed(list(self.files), 6)}). This command unpacks and then deletes "
+                f"the copy of {MEMBER} in the data directory, and moves the files that it replaces to {replaced}",
+                unpack,
+            )
         if not is_in_place and placing.is_inside(shown, place):
             yield NextStep(f"Move {shown} out of the data directory, which has a copy of its files now")

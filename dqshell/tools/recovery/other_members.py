@@ -90,7 +90,10 @@ class MemberAnswers:
         voters = {member.address for member in members if member.role == VOTER}
         running = sorted(voters.intersection([*self.answering, *self.unusable]))
         if voters.intersection(self.unusable) and len(running) >= majority(len(voters)):
-            return f"a majority of its voters answers ({listed(running)}), though not all of them can be asked"
+            return (
+                f"a majority of its voters accepts connections ({listed(running)}), and dqshell could not ask all of "
+                "them whether they have a leader"
+            )
         return ""
 
     def doubts(self, read: Collection[str]) -> Iterator[str]:
@@ -98,19 +101,24 @@ class MemberAnswers:
         if self.sign_of_life:
             return
         if running := self.answering:
-            yield f"still running, without a leader, and perhaps with newer data: {listed(running)}"
+            yield (
+                f"{listed(running)} {plural(len(running), 'is', 'are')} still running without a leader, and may have "
+                "newer data than the directories that dqshell has read"
+            )
         if self.foreign:
-            yield f"in use by a cluster with other members: {listed(self.foreign)}"
+            yield f"another cluster, with other members, now uses {listed(self.foreign)}"
         if listening := {address: why for address, why in self.listening.items() if address not in self.rejecting}:
             yield (
-                f"could not be asked, although a program listens there: {_with_reasons(listening)}. The cluster "
-                "may still work. If it needs certificates, name it with -C"
+                f"{_with_reasons(listening)} could not be asked for the leader, although a program listens there. The "
+                "cluster may still work, so check that on the other machines. If the nodes need certificates, check "
+                "that -C names a cluster that has the right ones"
             )
         if unreached := {address: why for address, why in self.unreached.items() if address not in read}:
-            they_are = plural(len(unreached), "it is", "they are")
+            they_are = plural(len(unreached), "this node is", "these nodes are")
             yield (
-                f"could not be asked: {_with_reasons(unreached)}. If {they_are} only cut off from this machine, a "
-                "recovery splits the cluster"
+                f"{_with_reasons(unreached)} could not be asked whether the cluster still works. Make sure that "
+                f"{they_are} really down, and not just cut off from this machine. Otherwise, a recovery splits the "
+                "cluster in two"
             )
 
 

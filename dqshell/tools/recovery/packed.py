@@ -82,10 +82,10 @@ class PackedFolder(Folder):
         if run[0].first > 1 and not self.bases(run):
             first, last = self.missing() or (1, run[0].first - 1)
             again = shell_command("dqshell", "archive", "DIR", self.path)
-            advice = f"Run `{again}` again: it copies what the node still has."
+            advice = f"Run `{again}` again, to copy the entries that the node still has."
             if first > 1:
                 opening = shell_command("dqshell", "sql", "DATABASE", "--directory", self.path, "--at", str(first - 1))
-                advice += f" `{opening}` has what was before the gap."
+                advice += f" `{opening}` opens the data as it was before the gap."
             raise Error(
                 f"{self.path} has a gap: without {entries(first, last)}, no later point in time can be restored",
                 advice=advice,

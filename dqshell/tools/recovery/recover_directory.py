@@ -137,7 +137,9 @@ def _as_error(cause: OSError | Cancelled, directory: str, before: str) -> Error:
 def _describe_unchanged(directory: str, before: str) -> str:
     """The state of a directory whose name was not exchanged with `before`."""
     if os.path.lexists(before + ASIDE) and not os.path.lexists(directory):  # see `put_back`
-        return f"{directory} has the name {before + ASIDE} now, and gets its own back when you run this again"
+        return (
+            f"{directory} has the name {before + ASIDE} now, and gets its own name back when you run this command again"
+        )
     return f"{directory} is as it was"
 
 
@@ -170,8 +172,15 @@ def undo(directory: str, before: str, restore_others: Callable[[], None] = lambd
             if not os.path.lexists(directory) or not os.path.exists(os.path.join(recovered, marker)):
                 _remove_marker(directory, marker)
                 raise error.amended(detail=_describe_unchanged(directory, before)) from None
-            state = f"{directory} is in the state before the recovery; the recovered directory is {recovered}"
-            advice = "" if recovered == undone else "Run this command again: it only finishes this undo."
+            state = (
+                f"{directory} is in the state before the recovery; the data that the undo has replaced is now in "
+                f"{recovered}"
+            )
+            advice = (
+                ""
+                if recovered == undone
+                else "Run this command again to finish the undo. That will not undo anything more."
+            )
             raise error.amended(Effect.APPLIED, detail=state, advice=advice) from None
     _remove_marker(undone, marker)
     _log.info("undid the recovery of %s; the recovered directory is now %s", directory, undone)
@@ -216,10 +225,16 @@ def check_replaceable(directory: str) -> None:
     if not is_mount_point(directory):
         return
     copy = _unused_name(directory, COPY)
-    advice = f"Make a copy, and run this command on that:\n  {shell_command('cp', '-a', directory, copy)}"
+    advice = (
+        "Recover a copy of the directory instead. To make the copy, run:\n  "
+        f"{shell_command('cp', '-a', directory, copy)}"
+    )
     if not is_packed(directory):  # for an archive, the steps of the recovery say where the data goes
         back = copy_data(copy, directory, folder_for_replaced(copy))
-        advice += f"\nBefore the node starts, copy it back, which keeps the old files in {copy}{REPLACED}:\n  {back}"
+        advice += (
+            "\nThen repeat your recover command with the copy. Before you start the node, copy the recovered files "
+            f"back with the command below, which moves the old files to {copy}{REPLACED}:\n  {back}"
+        )
     raise Refused(f"{directory} is a mount point, so it cannot be replaced", advice=advice)
 
 
@@ -379,7 +394,7 @@ def _verify(new: str, log: RecoveredLog) -> None:
     if flaw := find_flaw(log, read_directory(new)):
         raise Error(
             f"nothing was replaced, because the new directory is not as planned: {flaw}",
-            advice="If the files were changed in the meantime, run it again. If not, the disk may be failing.",
+            advice="If the files have changed meanwhile, run this command again. If not, the disk may be failing.",
         )
 
 

@@ -245,24 +245,29 @@ class Recovery:
         """What the user must know about the other machines before deciding."""
         if self.is_drill:
             return [
-                f"the cluster is still running ({self.answers.sign_of_life}), so this makes a second, separate one, as "
-                "for a drill. If a node has only moved, do not recover it: remove it, and add it under its new address"
+                f"the cluster is still running ({self.answers.sign_of_life}), so this recovery makes a second, "
+                "separate cluster, which is good only for practice. If a node has only moved, do not recover it. "
+                "Remove the node instead, and add it under its new address"
             ]
         doubts = list(self.answers.doubts(self._read_addresses))
         with_data = {member.id for member in self.before if member.role != SPARE}
         read = self._read_addresses
         if unread := [one.address for one in self.kept if one.id in with_data and one.address not in read]:
             doubts.append(
-                f"not read: the data of {', '.join(unread)}. Recover on only one machine: if that was already done "
-                "there, this makes a second cluster"
+                f"dqshell has not read the data of {', '.join(unread)}. Make sure that nobody has already run a "
+                "recovery on another machine, because two recoveries make two separate clusters"
             )
         if self.target.unusable:
-            doubts.append(f"not used: {self.target.unusable}")
+            doubts.append(
+                f"{self.target.unusable}, so the recovery cannot restore the member's certificates and settings from "
+                "that file"
+            )
         if self.machine:
             doubts += self.machine.doubts()
         elif self.lacks:
             doubts.append(
-                f"this member lacks {listed(self.lacks)}, without which {self.application.title} does not work"
+                f"this member lacks {listed(self.lacks)}, without which {self.application.title} does not work. Put "
+                "back what is missing from a backup of this machine before you start the node"
             )
         return doubts
 
@@ -298,13 +303,15 @@ class Recovery:
         if self.lost:
             left_out = ", ".join(member.address for member in self.lost)
             if self.application.keeps_lost:
-                left_out += f"; spares until {self.application.title} removes them"
+                left_out += f" (kept as spares until {self.application.title} removes them)"
             lines.append(f"left out: {left_out}")
         stopped = [address for address in self.answers.stopped if address not in self._read_addresses]
         if stopped and with_minor:
-            lines.append(f"stopped, as the connection is refused: {', '.join(stopped)}")
+            lines.append(f"no node seems to run at {', '.join(stopped)} (the connection is refused)")
         lines += self._about_the_target(with_minor) + self.losses
-        return lines + [f"the node may abort even after the recovery: {obstacle}" for obstacle in self.obstacles]
+        return lines + [
+            f"the node may abort even after the recovery, because {obstacle}" for obstacle in self.obstacles
+        ]
 
     def _about_the_target(self, with_minor: bool) -> list[str]:
         lines = []
@@ -316,7 +323,10 @@ class Recovery:
         elif with_minor or self.source is not self.target:
             lines.append(f"to be written: {written}; the old directory is kept beside it")
         if not (self.machine or self._is_in_place) and (needed := self._not_beside):
-            lines.append(f"not checked: whether the member's machine still has its {listed(needed)}, which it needs")
+            lines.append(
+                f"not checked: whether the member's machine still has {listed(needed)}. Look in the directory of "
+                f"{self.application.title} there, because the member does not work otherwise"
+            )
         if INFO in (texts := {} if self.is_written else self.texts()):
             lines.append(f"{INFO} gets: ID {self.after[0].id}, address {self.after[0].address}")
         if JOIN in texts:
@@ -421,9 +431,9 @@ def plan(
     moving = {by_address[find_member(before, wanted, source.names)].id: address for wanted, address in moves.items()}
     kept = [by_address[find_member(before, wanted, source.names)] for wanted in keep]
     if len({member.id for member in kept}) < len(kept):
-        raise InterfaceError("a node is named twice")
+        raise InterfaceError("--keep names the same node twice")
     if unkept := [old.address for old in before if old.id in moving and old not in kept]:
-        raise InterfaceError(f"{unkept[0]} has a new address, but is not among those that are kept")
+        raise InterfaceError(f"{unkept[0]} gets a new address from --move, but --keep does not name that node")
     _assign_owners(homes, kept, before)
     target = _choose_target(homes, source, kept)
     application = application_of(target.owner, target.directory, target.shown, cluster)
@@ -490,7 +500,7 @@ def _check_addresses(members: Sequence[StoredMember]) -> None:
     addresses = [member.address for member in members]
     for address in addresses:
         if addresses.count(address) > 1:
-            advice = "Choose another one with --move."
+            advice = "Choose another address with --move."
             raise InterfaceError(f"two members would have the address {address}", advice=advice)
 
 
@@ -526,11 +536,12 @@ def _choose_target(
     if packed := next((home for home in homes if home.id in ids), None):
         raise InterfaceError(
             f"{packed.shown} is in an archive, which stays as it is",
-            advice="Unpack it, and name the directory instead.",
+            advice="Unpack the archive, and name the unpacked directory instead.",
         )
     raise InterfaceError(
         "none of the directories belongs to a node that is kept",
-        advice=f"{source.shown} has the newest data. Name the directory of a kept node, too, to put it there.",
+        advice=f"{source.shown} has the newest data. Name the directory of a kept node, too, so that dqshell can "
+        "put the data there.",
     )
 
 
@@ -542,12 +553,15 @@ def _obstacles(recovery: Recovery, library: Callable[[], str]) -> list[str]:
     if snapshot and (snapshot.wal or not snapshot.compressed):  # otherwise, the library need not be loaded
         for diagnosis, is_fatal in check_format(snapshot, library(), recovery.application.compresses):
             if is_fatal:
-                obstacles.append(f"libdqlite on this machine cannot load {snapshot.file}: {diagnosis.finding.what}")
+                obstacles.append(
+                    f"libdqlite on this machine cannot load {snapshot.file}, because {diagnosis.finding.what}. "
+                    f"{diagnosis.remedy.rstrip('.')}"
+                )
     if recovery.machine and recovery.moved:
         obstacles += filter(None, recovery.machine.application.move_objection(recovery.source.tables)[:1])
     for diagnosis, _ in check_deletions(directory, library):
         finding = diagnosis.finding
-        obstacles.append(f"{finding.file or recovery.source.shown}: {finding.what}. {diagnosis.means}")
+        obstacles.append(f"in {finding.file or recovery.source.shown}, {finding.what}. {diagnosis.means.rstrip('.')}")
     return obstacles
 
 

@@ -60,14 +60,17 @@ def _steps_of_a_drill(recovery: Recovery) -> Iterator[NextStep]:
     """The application's commands are left out, because they may act on the cluster that is in use."""
     live = listed(sorted(recovery.answers.addresses_in_use))
     yield NextStep(
-        f"Leave {live} untouched. The application may have these addresses in its own data or settings, so run it on "
-        "the copy only where it cannot reach them"
+        f"Leave {live} untouched. If you run the application on the recovered copy, use a machine that cannot reach "
+        "these addresses, because the application may still have them in its data or settings"
     )
     if recovery.machine and recovery.machine.files:
         packed = os.path.join(recovery.target.shown, MEMBER)
-        yield NextStep(f"If it needs the member's other files, unpack {packed} there")
+        yield NextStep(f"If the application needs the member's other files, unpack {packed} on that machine")
     yield from _starting(recovery, Service())
-    yield NextStep("After the drill, stop what you have started. Never add it to the other cluster")
+    yield NextStep(
+        "When you have finished practising, stop the nodes that you have started. Never add them to the original "
+        "cluster"
+    )
 
 
 def _before_the_start(recovery: Recovery) -> Iterator[NextStep]:
@@ -82,21 +85,24 @@ def _before_the_start(recovery: Recovery) -> Iterator[NextStep]:
         )
     if recovery.is_apart and application is not PLAIN:
         yield NextStep(
-            f"If this is a drill, go on only on a machine from which {application.title} cannot reach the old cluster"
+            f"If you are only practising a recovery, do the next steps on a machine from which {application.title} "
+            "cannot reach the original cluster"
         )
     yield from _about_the_lost(recovery)  # before anything is copied, because it may lead to another recovery
     machine = recovery.machine
     if machine and machine.lacks and application.database and application.files.is_tested:
         save = shell_command("dqshell", "backup", application.database, "FILE", "--directory", target.shown)
         yield NextStep(
-            f"Find this member's {listed(recovery.lacks)}. If you have no copy, skip the other steps, set "
-            f"{application.title} up anew with the members' old names, and restore the backup that this makes",
+            f"Find this member's {listed(recovery.lacks)}. If you have no copy, skip the other steps. Instead, make a "
+            f"backup with the following command, set {application.title} up anew with the members' old names, and "
+            "restore that backup",
             save,
         )
     if machine and machine.saved:
         if not is_of_this_machine(first.address):
             yield NextStep(
-                f"Copy {target.shown} to a machine with the address of {recovered.named(first)}, and go on there"
+                f"Copy {target.shown} to a machine with the address of {recovered.named(first)}, and do the next "
+                "steps there"
             )
         yield from machine.steps(target.shown)
         yield from _about_lacking_files(recovery, machine.root or target.shown)
@@ -106,7 +112,7 @@ def _before_the_start(recovery: Recovery) -> Iterator[NextStep]:
     if len(recovery.homes) > 1 and not is_of_this_machine(first.address) and not application.keeps_role:
         yield NextStep(
             f"Copy {target.shown} back to the machine of {recovered.named(first)}, in place of its data directory. "
-            "Move the old one away first, and give the files the same owner"
+            "Move the old directory away first, and give the new files the owner of the old ones"
         )
     # Files that the user has yet to bring for an archive were not corrected.
     yield from application.steps_before_start(recovered, recovery.corrected is not None and not machine)
@@ -125,13 +131,17 @@ def _starting(recovery: Recovery, service: Service) -> Iterator[NextStep]:
     command = service.start if recovery.obstacles or recovery.lacks else service.with_quorum().start
     start = partial(NextStep, f"Start {named(first)}", command)
     if recovery.obstacles:
-        yield start(after=f"It may abort, at once or later, because {recovery.obstacles[0]}.")
+        yield start(after=f"The node may abort, at once or later, because {recovery.obstacles[0]}.")
         save = shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", target.shown)
-        yield NextStep("If it does, keep the data of all nodes, and save what can be read for a new cluster", save)
+        yield NextStep(
+            "If the node aborts, keep the data of all nodes, and save what can be read for a new cluster", save
+        )
     elif recovery.lacks:
-        yield start(after=f"It works only with its former {listed(recovery.lacks, 6)}.")
+        yield start(after=f"The node works only with its former {listed(recovery.lacks, 6)}.")
     elif recovery.machine and not recovery.machine.application.files.is_tested:
-        yield start(after="Check its log, because it may need more than an archive has.")
+        yield start(
+            after="Check the application's log for errors, because it may need files that the archive does not have."
+        )
     else:
         yield start(after="It leads within seconds.")
     if not others:
@@ -144,9 +154,9 @@ def _starting(recovery: Recovery, service: Service) -> Iterator[NextStep]:
                 yield NextStep(f"Write '{address_line(moved.address)}' into {INFO} of {named(moved)}")
     yield from recovery.application.steps_for_others(recovered)
     if recovery.is_drill:  # the logs of their copies have the old members, whom they would ask for votes
-        yield NextStep(f"Start {named(*others)} only on a network without a route to the other cluster")
+        yield NextStep(f"Start {named(*others)} only on a network without a route to the original cluster")
     else:
-        yield NextStep(f"Start {named(*others)}, without a recovery or any other change of the data there")
+        yield NextStep(f"Start {named(*others)} as usual. Do not run a recovery there, and do not change the data")
 
 
 def _about_the_lost(recovery: Recovery) -> Iterator[NextStep]:
@@ -156,12 +166,13 @@ def _about_the_lost(recovery: Recovery) -> Iterator[NextStep]:
         return
     names = recovery.for_the_application.named(*lost)
     if recovery.is_apart:
-        they_start = plural(len(lost), "it starts", "they start")
+        they_start = plural(len(lost), "that node starts", "those nodes start")
         yield NextStep(
-            f"If this is a drill, leave {names} untouched. If not, move that data aside before {they_start} again"
+            f"In a real recovery, move the data of {names} aside before {they_start} again. If you are only "
+            "practising on a copy, leave that data untouched"
         )
         return
-    step = NextStep(f"Make sure that {names} cannot start with the old data: move it aside, and keep it")
+    step = NextStep(f"{names} must never start with the old data. Move that data aside, and keep it")
     if _is_protected_by_a_move(recovery):
         undo = shell_command("dqshell", "recover", "--undo", recovery.target.shown)
         old = {member.id: member.address for member in recovery.before}
@@ -169,8 +180,8 @@ def _about_the_lost(recovery: Recovery) -> Iterator[NextStep]:
         moves = " ".join(f"--move {quote(f'{address}=NEW_ADDRESS')}" for address in exposed)
         # Applications dial the port of their own settings, so no new member could join at another one.
         is_plain = recovery.application is PLAIN and recovery.source.by_tables is PLAIN
-        new = "a new address or port" if is_plain else "a new IP address with the same port"
-        step = step._replace(after=f"If you cannot, run `{undo}`, and recover to {new}: `{moves}`.")
+        new = "new address or port" if is_plain else "NEW_ADDRESS is a new IP address with the same port"
+        step = step._replace(after=f"If you cannot, run `{undo}`, and recover again, adding `{moves}` ({new}).")
     yield step
 
 
@@ -193,10 +204,12 @@ def _growing(recovery: Recovery) -> Iterator[NextStep]:
     if application is PLAIN and is_bare:  # no program assigns the roles
         here = ("dqshell", "-s", first.address)
         for member in others:
-            yield NextStep("When it has caught up, run", shell_command(*here, "assign", member.address, "voter"))
+            yield NextStep(
+                f"Once {member.address} runs, make it a voter", shell_command(*here, "assign", member.address, "voter")
+            )
         if not has_only_moved:
             add = shell_command(*here, "add", "ADDRESS", "--id", "ID", "--role", "voter")
-            yield NextStep("Add fresh nodes by their ids", add)
+            yield NextStep("Add new nodes by their configured ids", add)
     elif not has_only_moved:
         if command := application.add_command():
             when = f", once {application.title} lists this member as online" if application.has_heartbeats else ""

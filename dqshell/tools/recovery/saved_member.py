@@ -135,11 +135,11 @@ def _decode(packed: bytes) -> SavedMember:
                 files[entry.name] = SavedFile(content, entry.mode & 0o777, f"{entry.uname}:{entry.gname}")
             facts = json.loads(tar.pax_headers["comment"])
         if facts["format"] != _FORMAT_VERSION:
-            raise UnusableMember(f"{MEMBER}: it needs a newer dqshell")
+            raise UnusableMember(f"the archive's {MEMBER} needs a newer dqshell")
         application_name, address, root, owner = (str(facts[name]) for name in _TEXTS)
         return SavedMember(application_name, address, root, owner, files, list(map(str, facts["withheld"])))
     except (OSError, EOFError, zlib.error, tarfile.TarError, ValueError, KeyError, TypeError):
-        raise UnusableMember(f"{MEMBER}: it is damaged") from None
+        raise UnusableMember(f"the archive's {MEMBER} is damaged") from None
 
 
 def lacking_files(application: Application, saved: SavedMember | None) -> list[str]:

@@ -35,7 +35,7 @@ from .page_file import is_machine_failure, open_database
 from .unknown_schema import THIS_SQLITE, cannot_read, load_schema, named, objects_of, simplify, skip_unknown
 
 ASK_THE_SERVER = (
-    "The server may have another version of SQLite. To check everything, run `PRAGMA integrity_check` there."
+    "The server may have another version of SQLite. To check everything, run `PRAGMA integrity_check` on the server."
 )
 
 _STEPS_PER_INTERRUPT_CHECK = 1_000_000  # steps of SQLite's virtual machine between two checks for an interrupt

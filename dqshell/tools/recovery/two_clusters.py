@@ -44,8 +44,11 @@ def two_clusters(inspection: Inspection, service: Service, view: View, ask: Ask 
         if keys([own]) <= keys(leader.members):
             return _beside_a_leader(own.address, members, leader, service)
         if not keys(members).isdisjoint(keys(leader.members)):
-            text = f"{own.address} is not a member any more: {leader.address} leads a cluster without it"
-            step = "Start no former member with its old data. Move that aside, and let the node join as a new member."
+            text = f"{own.address} is not a member any more: {leader.address} leads a cluster without that node"
+            step = (
+                "Start no former member with its old data. Move the old data aside, and let the node join as a new "
+                "member."
+            )
             return [Finding(text, step, fact=Fact.CONFLICT)]
     return conflicts_in({node.address: node.members for node in nodes} | {own.address: members})
 
@@ -70,7 +73,9 @@ def _beside_a_leader(address: str, members: Sequence[ServerInfo], leader: Node, 
     how_to_stop = f", with `{service.stop}`" if service.stop else ""
     text = (
         f"{there_are} two clusters: the node of this machine, {address}, has the files of a cluster of its own, but "
-        f"{leader.address} leads another that still lists it"
+        f"{leader.address} leads another cluster that still lists this node"
     )
-    first = f"That leader could overwrite its data, so keep this node stopped{how_to_stop}. {service.stop_effect}"
+    first = (
+        f"That leader could overwrite this node's data, so keep this node stopped{how_to_stop}. {service.stop_effect}"
+    )
     return [conflict(text, first.rstrip())]

@@ -23,7 +23,7 @@ def unchanged(homes: Sequence[NodeDirectory]) -> Iterator[None]:
         if _files_of(home.path) != files:
             raise Refused(
                 f"not done: {home.shown} has changed in the meantime, so the plan no longer holds",
-                advice="See that its node is stopped, then try again.",
+                advice="Make sure that the node of this directory is stopped, and run this command again.",
             )
 
 

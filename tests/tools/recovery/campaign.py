@@ -100,7 +100,7 @@ class Trial:
     def check_verdict(self, inspection: Inspection, node: Verdict, rows: Rows | None) -> None:
         start, last = inspection.start, inspection.directory.last.index
         said = " ".join(one.means for one in inspection.damage)
-        if self.may_abort and ("starts with it or not" in said or (not node.starts and "may abort" in said)):
+        if self.may_abort and ("Whether the node starts depends" in said or (not node.starts and "may abort" in said)):
             return
         assert node.starts == ("does not start" not in said) == (not start.fails_at), f"{start}; the node: {node.says}"
         if node.starts and rows is not None and not start.wrong and inspection.directory.has_all_pages:
@@ -173,7 +173,7 @@ class Trial:
             assert "lost: nothing" in done.stderr, done
         if self.is_traceable and node.rows != self.made.rows:
             assert "lost: nothing" not in done.stderr, done
-        if self.is_real(before.rows) and "stay damaged" not in done.stderr:
+        if self.is_real(before.rows) and "does not repair databases" not in done.stderr:
             announced = sum(map(int, re.findall(r"lost: .*?(\d+) transaction", done.stderr)))
             assert len(set(before.rows) - set(node.rows or ())) <= announced, done
 

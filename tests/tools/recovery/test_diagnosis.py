@@ -42,14 +42,14 @@ def test_damage_to_the_very_last_entry_is_explained_by_a_power_cut(home: Home) -
 def test_a_file_that_the_node_has_put_aside_is_to_be_kept(home: Home) -> None:
     path = home.closed(5, 7)
     path.rename(path.with_name(f"corrupt-1790000000000-{path.name}"))
-    assert inspected(home) == (0, Facts("renamed it", "3 transactions that the log lacks", "Keep it"))
+    assert inspected(home) == (0, Facts("renamed it", "3 transactions that the log lacks", "keep the file"))
 
 
 def test_a_compressed_segment_is_to_be_unpacked(home: Home) -> None:
     path = home.closed(5, 7)
     path.rename(path.with_suffix(".gz")).write_bytes(gzip.compress(entries(5, 7, 1)))
     home.closed(8, 9)
-    assert inspected(home) == (1, Facts("Unpack it", "log no usable entries", "Lost: entries 5 to 9"))
+    assert inspected(home) == (1, Facts("Unpack the file", "log no usable entries", "Lost: entries 5 to 9"))
 
 
 def test_a_node_that_has_forgotten_its_vote_starts_after_the_election(home: Home) -> None:
@@ -75,7 +75,7 @@ def test_only_a_whole_log_shows_that_the_node_is_needed_for_a_majority(tmp_path:
     home = Home(tmp_path, term=1)
     home.snapshot(4, members=ONE)
     segment = home.closed(5, 7, term=3)
-    assert inspected(home) == (1, Facts("no majority without it"))
+    assert inspected(home) == (1, Facts("no majority without this node"))
     flip(segment, 60)
     assert "no majority" not in inspected(home)[1]
 
@@ -86,7 +86,7 @@ def test_damage_that_hides_the_other_voters_makes_a_recovery_the_last_resort(fre
     [segment] = Path(cluster.nodes[0].home).glob("0000000000000002-*")
     flip(segment, 60)
     said = " ".join(within("inspect", str(segment.parent)).stdout.split())
-    assert said == Facts("If other nodes have a leader", "remove it", "only if", "dqshell recover")
+    assert said == Facts("Once they have a leader", "remove this node", "only if", "dqshell recover")
     assert "no majority" not in said
 
 
@@ -107,7 +107,7 @@ def test_a_cut_off_segment_may_hide_the_other_voters(tmp_path: Path, members) ->
     home.snapshot(4, members=members)
     os.truncate(home.opened(1, 5, 7), 6000)
     code, said = inspected(home)
-    assert (code, said, "lead alone" in said) == (1, Facts("copy it again", "truncate"), members == ONE)
+    assert (code, said, "lead alone" in said) == (1, Facts("make a new copy", "truncate"), members == ONE)
 
 
 def test_the_loss_in_a_cut_off_segment_is_not_said_to_end_at_the_cut(home: Home) -> None:
@@ -136,7 +136,7 @@ def test_a_node_that_was_killed_during_a_large_commit_starts_after_the_advice(fr
         cluster.start(1)
 
     done = within("inspect", str(home))
-    assert (done.code, " ".join(done.stdout.split())) == (1, Facts("does not start", "A kill", "file's directory"))
+    assert (done.code, " ".join(done.stdout.split())) == (1, Facts("does not start", "a kill", "in the data directory"))
     [command] = re.findall("truncate .*", done.stdout)
     subprocess.run(command, shell=True, cwd=home, check=True)
     assert " ".join(within("inspect", str(home)).stdout.split()) == Facts("truncate, just start the node")
@@ -149,9 +149,9 @@ def test_a_node_that_was_killed_during_a_large_commit_starts_after_the_advice(fr
 def test_a_node_is_not_called_removed_if_damage_may_hide_its_addition(home: Home) -> None:
     (home.path / "info.yaml").write_text("ID: 77\nAddress: n7.invalid:1\nRole: 0\n")
     segment = home.closed(5, 7)
-    assert "has its ID" in inspected(home)[1]
+    assert "belongs to no member" in inspected(home)[1]
     flip(segment, 60)
-    assert "has its ID" not in inspected(home)[1]
+    assert "belongs to no member" not in inspected(home)[1]
 
 
 def test_directories_are_compared_with_the_newest(tmp_path: Path) -> None:

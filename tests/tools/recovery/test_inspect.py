@@ -100,7 +100,7 @@ def test_a_recovered_log_is_newer_than_the_one_that_it_was_made_of(tmp_path: Pat
         ("snapshot-1-4-77", "a newer snapshot", "Check the disk"),
         ("snapshot-1-8-77", "have the same data", "Move snapshot-1-8-77 and"),
         ("snapshot-1-8-77.meta", "have the same data", "Move snapshot-1-8-77 and"),
-        ("0000000000000003-0000000000000005", "does not start", "Move it and all older segments away"),
+        ("0000000000000003-0000000000000005", "does not start", "Move this file and all older segments away"),
         ("0000000000000006-0000000000000009", "loses entries 9 to 14", "Do not start"),
         ("open-1", "loses entries 10 to 14", "Do not start"),
     ],
@@ -136,8 +136,8 @@ def test_a_whole_log_replaces_the_only_snapshot(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("info", "cluster", "file", "what"),
     [
-        ("Address: n1.invalid:9001\nID: 1\n", None, "cluster.yaml", "there is only info.yaml"),
-        (None, "- Address: n1.invalid:9001\n", "info.yaml", "there is only cluster.yaml"),
+        ("Address: n1.invalid:9001\nID: 1\n", None, "cluster.yaml", "the file is missing, although info.yaml exists"),
+        (None, "- Address: n1.invalid:9001\n", "info.yaml", "the file is missing, although cluster.yaml exists"),
         ("", "- Address: n1.invalid:9001\n", "info.yaml", "it is empty"),
         ("Address: n1.invalid:9001\nID: 1\n", "", "cluster.yaml", "it is empty"),
         ("Address: n1.invalid:9001\nID: 1\n", "[]", "cluster.yaml", "it has no address"),
@@ -164,7 +164,7 @@ def test_a_snapshot_that_this_libdqlite_aborts_on(tmp_path: Path) -> None:
     assert not inspect(place, lambda: "1.18.2").damage
     first, second = inspect(place, lambda: "1.18.3").damage
     assert "abort" in first.means
-    assert second.finding.what == "it is not compressed"
+    assert second.finding.what == "the snapshot is not compressed"
 
 
 def test_a_snapshot_that_is_not_compressed(tmp_path: Path) -> None:
@@ -176,7 +176,7 @@ def test_a_snapshot_that_is_not_compressed(tmp_path: Path) -> None:
     assert not old.damage
     assert ["1.18.3 or later" in one.means for one in old.notes] == [True]
     new = inspect(place, lambda: "1.18.3")
-    assert [one.finding.what for one in new.damage] == ["it is not compressed"]
+    assert [one.finding.what for one in new.damage] == ["the snapshot is not compressed"]
     incus = inspect(place, lambda: "1.18.3", cluster="incus")
     assert not incus.damage + incus.notes
 
@@ -274,5 +274,5 @@ def test_an_empty_last_segment_is_not_missed(tmp_path: Path) -> None:
     home.closed(5, 7)
     (home.path / f"{8:016}-{9:016}").touch()
     [one] = look(home).damage
-    assert "starts without this file, and loses nothing else" in one.means
+    assert "starts without this file, and keeps all earlier entries" in one.means
     assert "delete" not in one.advice

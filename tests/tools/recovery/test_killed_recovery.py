@@ -90,7 +90,7 @@ def test_a_recovery_says_all_that_the_first_one_would_have_said(home: Path) -> N
     members = listed(home)
     for _ in after_each_kill(home, *RECOVER):
         done = within(*RECOVER, str(home))
-        assert (done.code, done.stdout) == (0, Facts("Make sure that n2.invalid:9", "--force --yes two")), done
+        assert (done.code, done.stdout) == (0, Facts("n2.invalid:9", "must never start", "--force --yes two")), done
         assert done.stderr == Facts("perhaps lost", "1 of 3 voters")
         assert (last(home), listed(home)) == (4, [(1, 0, "one")])
         assert not list(home.glob("dqshell-*"))

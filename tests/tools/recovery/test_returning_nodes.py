@@ -111,4 +111,4 @@ def test_the_advised_move_protects_from_a_returning_majority(stopped):
     assert within("-s", moved, "shop", "INSERT INTO t VALUES ('new')").code == 0
     assert stored(survivor) == ["base", "new", "ok"]
     compared = within("inspect", *(node.home for node in stopped.nodes))
-    assert compared.stdout == Facts("parted at a recovery", "1 transaction in shop", "21 transactions in shop")
+    assert compared.stdout == Facts("diverged at a recovery", "1 transaction in shop", "21 transactions in shop")

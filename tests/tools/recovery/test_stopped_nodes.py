@@ -197,7 +197,7 @@ def test_a_node_starts_after_what_the_advice_says(
     path = closed[0]
     if case == "covered segment":
         flip(path, 100)
-        expected = "Move it and all older segments away"
+        expected = "Move this file and all older segments away"
     elif case == "snapshot":
         path = home / before.directory.snapshots[-1].file
         flip(path, path.stat().st_size // 2)
@@ -205,7 +205,7 @@ def test_a_node_starts_after_what_the_advice_says(
     elif case == "copied segment":
         path = home / "open-0"
         shutil.copy(closed[-1], path)
-        expected = "Move it away before"
+        expected = "Move the file away before"
     else:
         segment = before.directory.segments[-1]
         path = home / segment.file
