@@ -108,7 +108,7 @@ def test_a_rejection_yields_to_force_and_only_warns_in_a_dry_run(recover_beside,
     rehearsed = recover_beside([peers["403"]], "--dry-run")
     assert (rehearsed.code, rehearsed.stderr) == (0, Facts("a real run would be refused", "rejects this machine"))
     refused = recover_beside([peers["403"]], "--yes")
-    assert refused.stderr == Facts("403 Forbidden", "removed", "no longer trusted", "--force")
+    assert refused.stderr == Facts("403 Forbidden", "removed", "no longer be trusted", "--force")
     assert not list(tmp_path.glob("*.before-*"))
     forced = recover_beside([peers["403"]], "--yes", "--force")
     assert (forced.code, forced.stderr) == (0, Facts("forced, although", "rejects this machine"))
@@ -155,7 +155,7 @@ def test_real_nodes_that_need_certificates_are_running(launcher: list[str], ours
         assert "Start it" not in health.stdout
         copy = shutil.copytree(node.home, Path(cluster.directory) / "copy")
         done = within("recover", str(copy), "--keep", node.address, "--yes")
-        assert (done.code, done.stderr) == (7, Facts("a majority of its voters answers", "-C")), done
+        assert (done.code, done.stderr) == (7, Facts("a majority of its voters accepts connections", "-C")), done
 
 
 def test_a_dry_run_on_an_archive_only_warns_of_the_live_cluster(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:

@@ -165,7 +165,7 @@ def _report(inspection: Inspection, reach: LogReach | None) -> Iterator[str]:
     directory = inspection.directory
     last_entry = f"{directory.last.index}, in term {directory.last.term}"
     if has_several_voters(directory):
-        last_entry += "; the newest entries may not be committed yet"
+        last_entry += "; the newest entries may be uncommitted"
     yield _labelled_line("last entry", last_entry)
     members = [
         (member.address, ROLE_NAMES[member.role], f"{member.id:x}", inspection.names.get(member.address, ""))

@@ -110,7 +110,7 @@ def test_an_archive_writes_nowhere_else(tmp_path: Path) -> None:
 @pytest.mark.parametrize("content", [b"", b"no archive", b"\x1f\x8b\x08\0broken"])
 def test_a_file_that_is_no_archive_is_an_error(tmp_path: Path, content: bytes) -> None:
     (tmp_path / "file").write_bytes(content)
-    with pytest.raises(Error, match="cannot read .* as a node.s data"):
+    with pytest.raises(Error, match=r"cannot unpack|as a node's data"):
         shown(tmp_path / "file")
 
 
