@@ -195,8 +195,7 @@ def _pointer_to_details(entry: CommandEntry) -> str:
     if not details:
         return ""
     command = man_command(man_page_of(entry))
-    separator = "\n  " if "/" in command else " "  # a command with a path is too long for the rest of the line
-    return f"\nFor details and special cases:{separator}{command}\n"
+    return f"\nFor details and special cases, run:\n  {command}\n"
 
 
 def dot_overview(commands: Mapping[str, DotCommandSpec], width: int) -> list[str]:

@@ -7,7 +7,7 @@ Later commands of the same user need two things that earlier ones have found out
 
 Each fact is one line, and the newest line wins. A cluster has no id, so a line names it by its members, and
 cluster_identity.py decides whether they are those of the cluster in question. This line says that a cluster of two has
-the database "k8s":
+the database "shop":
 
     1@10.0.0.1:9001,51ee8ebedc411332@10.0.0.2:9001 6b3873
 

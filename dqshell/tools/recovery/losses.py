@@ -69,7 +69,7 @@ def describe_losses(
             "assumes that nobody has deleted segments"
         )
     elif is_complete and not lost:  # the cluster has a single voter
-        lost.append(f"{NOTHING_LOST}; the recovery keeps all data that is in these files")
+        lost.append(f"{NOTHING_LOST} that these files hold, because the recovery keeps all of their data")
         lost.append(
             "unknown: dqshell can never tell whether somebody has deleted the newest segment file. If nobody has, no "
             "changes are missing at the end of the log"

@@ -22,7 +22,7 @@ pytestmark = pytest.mark.usefixtures("no_route_out")
 HERE, THERE = "n1.invalid:9", "n2.invalid:9"
 MEMBERS = RaftConfiguration((StoredMember(1, HERE, 0), StoredMember(2, THERE, 1)), 1)
 LAST = f"{9:016}-{12:016}"
-NOTHING = "lost: nothing; the recovery keeps all data that is in these files"
+NOTHING = "lost: nothing that these files hold"
 
 
 def filled(path: Path, members: RaftConfiguration = MEMBERS) -> Path:
