@@ -20,7 +20,7 @@ HARM = re.compile(r"\b(crash(es)?|aborts?|die|needs a restart|must be restarted)
 HIDDEN = {"notice", "detail", "confirm", "waiting", "progress", "greet", "stuck", "tell"}
 HARMLESS = (
     "may crash when a node that lags makes one",  # the reason why no copy is made
-    "Whether it must be restarted.",  # this and the next ones are help texts, found through a name with two meanings
+    "Whether the node must be restarted.",  # this and the next are help texts, found by a name with two meanings
     "known to crash servers",
     "as a crash would",
     "may crash, are still shown",

@@ -108,7 +108,10 @@ def data_directories(variables: Mapping[str, str], name: str | None) -> list[str
         raise ConfigurationError("no directory given", advice=f"{_NAME_IT} Or use -C with one of: {names}.")
     profile = next((profile for profile in PROFILES if profile.name == name), None)
     if profile is None:
-        raise ConfigurationError(f"cannot tell where the data of {name!r} is", advice=_NAME_IT)
+        raise ConfigurationError(
+            f"dqshell does not know the data directory of the cluster {name!r}, so you must name the directory",
+            advice=_NAME_IT,
+        )
     try:
         return profile.data_directories(variables)
     except NotInstalled as error:

@@ -147,7 +147,7 @@ class Application:
         Raises NotInstalled, AccessDenied.
         """
         directories = self._places(variables)
-        failure: Exception = NotInstalled(f"no {' or '.join(directories)}")
+        failure: Exception = NotInstalled(f"there is no directory {' or '.join(directories)}")
         for directory in directories:
             try:
                 if exists(directory):
@@ -177,7 +177,7 @@ class Application:
         places = [self.data_directory(place) for place in self._places(variables)]
         existing = [place for place in places if exists(place)]
         if not existing:
-            raise NotInstalled(f"no {' or '.join(places)}")
+            raise NotInstalled(f"there is no data directory {' or '.join(places)} on this machine")
         return existing
 
     def root_for(self, former: str, variables: Mapping[str, str]) -> str:
@@ -428,7 +428,7 @@ class Application:
         """What to do when the cluster runs again, so that the application forgets the lost members."""
         for member in recovery.lost:
             if command := self.remove_command(recovery.names.get(member.id, ""), member.address, is_lost=True):
-                yield NextStep("Run", command)
+                yield NextStep(f"To remove the lost member {recovery.named(member)} from {self.title}, run", command)
 
 
 PLAIN = Application("", "the program")

@@ -73,7 +73,10 @@ class Juju(Application):
     )
     member_tables = ("controller_node",)
     model_tables = ("model", "user")
-    in_memory = "remembers how far it has read change_log, which a restore sets back, so it would overlook changes"
+    in_memory = (
+        "remembers how far it has read its table 'change_log'. A restore sets that table back, so Juju would overlook "
+        "later changes"
+    )
 
     @property
     def description(self) -> str:
@@ -182,7 +185,7 @@ def _find_key_pair(directory: str) -> dict[str, Setting]:
         for name in names:
             if pair := _key_pair_in(f"{agents}/{name}/{file}"):
                 return pair
-    raise NotInstalled(f"{agents}: no controller among the agents")
+    raise NotInstalled(f"{agents}: there is no controller among the agents in this directory")
 
 
 def _key_pair_in(path: str) -> dict[str, Setting]:

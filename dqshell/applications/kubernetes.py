@@ -83,7 +83,8 @@ class _MicroK8s(Kubernetes):
             "args/kube-apiserver",
             "args/kubelet",
         ),
-        elsewhere="the contents of volumes and images, add-ons' own files, and var/lock/ except its switches no-*",
+        elsewhere="the contents of volumes and images, add-ons' own files, and the files in var/lock/ whose names "
+        "do not begin with no-",
     )
 
     def _whole_snap(self) -> Service:
@@ -105,7 +106,8 @@ class _Canonical(Kubernetes):
         secret=("*.key",),
         needed=("cluster.crt", "cluster.key"),
         lasting=lasting_app_files(),
-        elsewhere="the cluster k8sd, /etc/kubernetes, the services' arguments, and the contents of volumes and images",
+        elsewhere="the data of the service k8sd (a separate dqlite cluster), /etc/kubernetes, the services' "
+        "arguments, and the contents of volumes and images",
     )
 
     @property
@@ -125,7 +127,11 @@ class _Canonical(Kubernetes):
 
     def steps_before_start(self, recovery: RecoveryFacts, is_corrected: bool) -> Iterator[NextStep]:
         command = shell_command("dqshell", "-C", "k8sd", "inspect")
-        yield NextStep("Canonical Kubernetes has a second cluster. For its command, run", command)
+        yield NextStep(
+            "Canonical Kubernetes also runs a separate dqlite cluster for its service k8sd, which this recovery has "
+            "not changed. To see how to recover that cluster, run",
+            command,
+        )
 
 
 K8S_DQLITE = "/var/snap/k8s/common/var/lib/k8s-dqlite"

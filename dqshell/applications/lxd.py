@@ -177,8 +177,8 @@ class _Family(Application):
         path = local_db.path_of(files.path) if files.path else f"database/{_LOCAL}"
         command = shell_command("sqlite3", path, "DELETE FROM raft_nodes WHERE address = 1")
         fault = (
-            f"the table raft_nodes in {_LOCAL} has a row, as `recover` of dqshell up to 0.6.0 left it, so "
-            f"{self.title} takes itself for clustered, and may not start"
+            f"{self.title} may not start, because a row of the table 'raft_nodes' in {_LOCAL} makes it believe that "
+            "it is clustered. `recover` of dqshell up to 0.6.0 left such a row"
         )
         return fault, f"Stop {self.title}, and run this before you start it again:\n  {command}"
 
@@ -242,7 +242,7 @@ class _Family(Application):
 
     def about_roles(self) -> str:
         command = tool_command(self.tool, "config", "set", "cluster.max_voters=N")
-        return f"To change their number, {self.how_to_run(command)}"
+        return f"To change the number of voters, {self.how_to_run(command)}"
 
     def cure_for_missing(self, member: ListedMember, nodes: int) -> str:
         if member.is_pending:
@@ -274,9 +274,11 @@ class _Family(Application):
 
     def move_objection(self, tables: Collection[str]) -> tuple[str, str]:
         return (
-            "LXD and Incus keep addresses in databases of their own, too, which are not changed",
-            f"Run `{tool_command(*self.admin, 'cluster', 'edit')}` on the member with the newest data, and enter all "
-            "new addresses. Unless it says to copy a file to the others, repeat it on each, with the same list.",
+            "LXD and Incus also store the members' addresses in their own databases, where dqshell does not change "
+            "them",
+            f"To change the addresses, run `{tool_command(*self.admin, 'cluster', 'edit')}` on the member with the "
+            "newest data, and enter all new addresses. If that command tells you to copy a file to the other members, "
+            "do so. If not, run the command on each other member, too, with the same addresses.",
         )
 
     def correct_files(self, recovery: RecoveryFacts, suffix: str) -> list[str]:
@@ -306,24 +308,34 @@ class _Family(Application):
         homes = sorted(self.directories)
         if not any(f"{home}/" in os.path.realpath(recovery.directory) for home in homes):
             folder = "database" if os.path.exists(local_db.path_of(recovery.directory)) else self.data
+            places = [f"{home}/{folder}" for home in homes]
             yield NextStep(
-                f"If this is a copy, put it back on {recovery.named(first)} as {folder} in {' or '.join(homes)}"
+                f"If you have recovered a copy, put its folder '{folder}' back on {recovery.named(first)}, as "
+                f"{' or '.join(places)}"
             )
         if not is_corrected and not _is_unclustered(recovery):
             sql = f"DELETE FROM raft_nodes WHERE id <> {first.id}; UPDATE raft_nodes SET role = 0"
             command = shell_command("sqlite3", f"{homes[0]}/database/{_LOCAL}", sql)
-            yield NextStep("Run there, while it is stopped", command)
+            yield NextStep(
+                f"Correct {self.title}'s own list of members. Run this on the machine of {recovery.named(first)}, "
+                f"while {self.title} is stopped",
+                command,
+            )
 
     def steps_for_lost(self, recovery: RecoveryFacts) -> Iterator[NextStep]:
         for member in recovery.lost:
             remove = self.remove_command(recovery.name(member), member.address, is_lost=True)
             yield NextStep(
-                f"{self.removal_effect} Run this at once, before {self.title} adds the lost member again", remove
+                f"Remove the lost member {recovery.named(member)} at once, before {self.title} adds it again. "
+                f"{self.removal_effect} Run",
+                remove,
             )
         if recovery.lost and recovery.former_directory:
             read = exact_command("dqshell", "--directory", recovery.former_directory, self.database, _INSTANCES_SQL)
             yield NextStep(
-                "The deleted records stay in the files from before the recovery. This lists the instances", read
+                "The deleted records stay in the files from before the recovery. To list the instances in those "
+                "files, run",
+                read,
             )
 
 

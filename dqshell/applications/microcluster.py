@@ -67,9 +67,9 @@ class Microcluster(Application):
     manages = True
     has_heartbeats = True
     keeps_lost = True
-    missing_effect = "may refuse new members for as long as it lists that one"
+    missing_effect = "may refuse new members for as long as it lists that member"
     # A removal ends with calls to all members in the truststore. If one fails, only a heartbeat cleans that.
-    about_several_removals = "Each of these removals may end with an error about a lost member, but works all the same."
+    about_several_removals = "A removal may end with an error about another lost member, but works all the same."
 
     @property
     def transport(self) -> str:
@@ -144,13 +144,20 @@ class Microcluster(Application):
         return f"To take a member down for a while, run:\n  {self.dqshell('drain', 'NAME')}"
 
     def cure_for_missing(self, member: ListedMember, nodes: int) -> str:
-        return f"To let it join again, or if it is gone for good, {self.how_to_remove_missing(member, nodes)}"
+        return (
+            "Remove this member, whether it is to join again or is gone for good. To remove it, "
+            f"{self.how_to_remove_missing(member, nodes)}"
+        )
 
     def how_to_remove_missing(self, member: ListedMember, nodes: int) -> str:
         remove = self.remove_command(member.name, member.address, is_lost=True)
         if nodes == 1:  # it would answer "Cannot leave a cluster with 1 members"
             spare = self.dqshell("add", "--id", "2", "--force", "--yes", member.address)
-            remove = f"{spare} && {remove}"
+            why = (
+                f"The command first adds the missing member as a spare, because {self.title} refuses a removal from a "
+                "cluster of one node"
+            )
+            return f"go to the cluster's only node. {why}. Run:\n  {spare} && {remove}"
         return self.how_to_run(remove, "another member")
 
     def upgrade_sql(self, tables: Tables, member: ListedMember, newest: ListedMember) -> str:
@@ -162,12 +169,19 @@ class Microcluster(Application):
     def recovery_objection(self) -> str:
         if not self.name:
             return "Name the application: -C microcloud, k8sd, microovn or microceph."
-        return f"{self.title} has no command for this. --force recovers its list of members, but none of its services."
+        return (
+            f"{self.title} has no recovery command of its own, so use --force to let dqshell recover the list of "
+            f"members. You must then repair the services that {self.title} manages yourself."
+        )
 
     def move_objection(self, tables: Collection[str]) -> tuple[str, str]:
         if _OLD_MEMBERS not in tables:
             return "", ""
-        return "this old release keeps addresses in its database, which is not changed", "Keep the old addresses."
+        return (
+            "this old release of the application also stores the members' addresses in its database, where dqshell "
+            "does not change them",
+            "Keep the old addresses.",
+        )
 
     def correct_files(self, recovery: RecoveryFacts, suffix: str) -> list[str]:
         """Write new addresses wherever microcluster's own recovery does."""
@@ -208,18 +222,20 @@ class Microcluster(Application):
                 yield NextStep(f"Write '{_address_line(member.address)}' into {file} {where}")
             yield NextStep(f"Write this into {_PATCH} {where}", _moving_sql(recovery))
         if self.directories and f"{self.directories[0]}/" not in os.path.realpath(recovery.directory):
-            copied = "database"
+            copied = "the folder 'database'"
             if recovery.moved and is_corrected:
-                copied = f"database, {_DAEMON}, {_TRUSTSTORE} and {_PATCH}"
+                copied = f"the folders 'database' and '{_TRUSTSTORE}' and the files {_DAEMON} and {_PATCH}"
             yield NextStep(
-                f"If this is a copy, put {copied} back into {self.directories[0]} on {recovery.named(first)}"
+                f"If you have recovered a copy, put {copied} back into {self.directories[0]} on {recovery.named(first)}"
             )
 
     def steps_for_others(self, recovery: RecoveryFacts) -> Iterator[NextStep]:
         first, *others = recovery.kept
         if recovery.moved:
             truststore = _state_file(recovery.directory, _TRUSTSTORE)
-            yield NextStep(f"Copy the files of {truststore} into that of {recovery.named(*others)}")
+            yield NextStep(
+                f"Copy the files of {truststore} into the folder '{_TRUSTSTORE}' on {recovery.named(*others)}"
+            )
         for member in recovery.moved:
             if member != first:
                 yield NextStep(f"Write '{_address_line(member.address)}' into {_DAEMON} of {recovery.named(member)}")
@@ -227,8 +243,13 @@ class Microcluster(Application):
     def steps_for_lost(self, recovery: RecoveryFacts) -> Iterator[NextStep]:
         steps = list(super().steps_for_lost(recovery))
         if len(steps) > 1:
-            steps[0] = NextStep(f"{self.about_several_removals} Run", steps[0].command)
-            steps.append(NextStep("Wait 20 seconds, until the truststore has forgotten them, too"))
+            steps[0] = NextStep(f"{self.about_several_removals} {steps[0].text}", steps[0].command)
+            steps.append(
+                NextStep(
+                    "Wait 20 seconds, until the removed members are also gone from the application's folder "
+                    f"'{_TRUSTSTORE}'"
+                )
+            )
         yield from steps
 
 

@@ -101,12 +101,18 @@ def why_not_open(
     network, policy = context.target.network, context.policy()
     command = shell_command("dqshell", "health", "--", database)
     if not is_named and not _can_remember_names() and needs_copy(database, view, network, policy):
-        return f"{database!r} is not known to exist, and {settings.databases()} cannot be written. Run:\n  {command}"
+        return (
+            f"{database!r} is not known to exist. dqshell has not looked for it, because it cannot save the answer in "
+            f"{settings.databases()}. To check the database once, run:\n  {command}"
+        )
     if is_there(database, view, network, policy, is_needed):
         return ""
     if is_needed:
         return f"there is no database {database!r}"
-    return f"{database!r} does not exist, or could not be looked for safely. To find out, run:\n  {command}"
+    return (
+        f"dqshell could not confirm that {database!r} exists, and has not opened it, because that would create a "
+        f"missing database. To find out, run:\n  {command}"
+    )
 
 
 def _can_remember_names() -> bool:
@@ -137,6 +143,6 @@ def _about_the_lock_of_a_restore(database: str, is_readonly: bool) -> str:
     options = ["--no-readonly"] if is_readonly else []
     command = shell_command("dqshell", "health", *options, "--write", "--", database)
     return (
-        f"whether the restore blocks all writes to {database}. If its machine has failed, its transaction may still be "
-        f"open. To find out, run:\n  {command}"
+        f"whether the restore blocks all writes to {database}. If the machine that ran the restore has failed, its "
+        f"transaction may still be open. To find out, run:\n  {command}"
     )

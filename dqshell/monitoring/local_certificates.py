@@ -69,7 +69,9 @@ def _check_own(
     name = members.names.get(address, "")
     if name not in members.days:  # otherwise, the table has told when it expires
         health = health_elsewhere(application.name)
-        cure = f"The others refuse this member. Run `{health}` on one of them to see how to renew it."
+        cure = (
+            f"The other members refuse this member. Run `{health}` on one of them to see how to renew the certificate."
+        )
         findings.note_expiry(f"the certificate {path}", own.days_left, cure, address)
 
     what = f"whether {path} is the certificate that {application.title} lists for this member"
@@ -116,7 +118,7 @@ def _how_to_get_trusted(view: View, application: Application, name: str, address
         cure = advise_restart(view, node, cure, is_fault_seen=True)
     remove = application.how_to_remove(name, address, is_lost=True)
     return (
-        f"The others refuse a member with an unlisted certificate. {cure}\n"
-        f"Only if the old key is lost, the member must join anew, and {application.title} forgets what it runs. To "
-        f"remove it, {remove}"
+        f"The other members refuse a member with an unlisted certificate. {cure}\nRemove this member and let it join "
+        f"again only if the old key is lost, because {application.title} then forgets what runs on the member. To "
+        f"remove the member, {remove}"
     )

@@ -108,7 +108,9 @@ def _check(findings: HealthFindings, view: View, directory: str, scope: CheckSco
     _add_faults(findings, view, node, owner, directory, is_inspected)
     if is_offline and node is not None and not is_inspected:
         command = shell_command("dqshell", "inspect", directory)
-        findings.unchecked.append(f"the files of this machine's node, which {node.absence}: `{command}` reads them")
+        findings.unchecked.append(
+            f"the files of this machine's node, which {node.absence}. To check them, run `{command}`"
+        )
 
 
 def _is_offline(node: Node | None, view: View) -> bool:
@@ -145,7 +147,7 @@ def _add_clone(findings: HealthFindings, view: View, node: Node, directory: str)
     if directory == directory_of_application(view):
         step = (
             "Stop the application on this machine, move its data aside, and install it anew before it joins. Do not "
-            "let it leave the cluster: that would remove the original."
+            "run the application's command to leave the cluster here, because that would remove the original member."
         )
         findings.problems.append(Finding(f"this machine seems to be a clone: {fact}", step))
     else:  # it may be a backup, or the volume of a node in a container
@@ -163,7 +165,10 @@ def _join_faults(view: View, node: Node, owner: Owner, directory: str) -> Iterat
         return
     if owner.id != node.id:
         cure = _how_to_make_way(view, node)
-        yield f"cannot join: it has the new id {owner.id:x}, but its address still belongs to {node.id:x}", cure
+        yield (
+            f"cannot join: it has the new id {owner.id:x}, but its address still belongs to the old member {node.id:x}",
+            cure,
+        )
     elif age > _MAX_JOIN_SECONDS:
         cure = f"On this machine, move {path} away, and restart the node. {_restart_command(view, directory)}".rstrip()
         yield "is a member, but still tries to join", advise_restart(view, node, cure, is_fault_seen=True)
@@ -172,8 +177,14 @@ def _join_faults(view: View, node: Node, owner: Owner, directory: str) -> Iterat
 def _how_to_make_way(view: View, node: Node) -> str:
     application, name = view.application, view.names().get(node.address, "")
     if application is not None and (remove := application.remove_command(name, node.address, is_lost=True)):
-        step = f"Let it join again after this, once, on another member:\n  {remove}"
+        step = (
+            "Remove the old member, and then let this machine join again. For the removal, run this once on another "
+            f"member:\n  {remove}"
+        )
         return f"{application.removal_effect} {step}".lstrip()
     # By its id, so that a second run cannot remove the new member.
     remove = shell_command("dqshell", "remove", f"{node.id:x}")
-    return f"It joins when that member is removed. On this machine, run:\n  {remove}"
+    return (
+        "The node joins as soon as the old member is removed. To remove the old member, stay on this machine, and "
+        f"run:\n  {remove}"
+    )

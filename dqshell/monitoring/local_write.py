@@ -64,7 +64,10 @@ class LocalWrite:
             if self._directory:
                 self._tail = LogTail(self._directory, self._database)
             elif node.is_online:  # otherwise, its absence is a problem already
-                self._why_unchecked = "dqshell has not found the data directory that it is using, or may not read it"
+                self._why_unchecked = (
+                    "dqshell has found no readable data directory that this node is using. Try sudo, or name the "
+                    "directory with --directory"
+                )
         except OSError as error:
             self._why_unchecked = f"{self._directory}: {reason_of(error)}"
 
@@ -87,7 +90,9 @@ class LocalWrite:
             self.milliseconds = round(write_ms + (clock.monotonic() - committed) * 1000, 1)
         elif self.is_stored is False:
             text = f"{subject} lags: it has not stored the test write within {seconds:g} s"
-            step = "Take no other node down until it has caught up. Run this command again to see that."
+            step = (
+                "Take no other node down until this node has caught up. To see whether it has, run this command again."
+            )
             findings.warnings.append(Finding(text, step))
         elif self._why_unchecked:
             findings.unchecked.append(f"whether {subject} has stored the test write: {self._why_unchecked}")

@@ -94,13 +94,15 @@ def _cluster_gauges(health: Health) -> Iterator[Gauge]:
     quorum_state = health.quorum_state
     yield _plain_gauge("healthy", "Whether dqshell health is green.", health.state == GREEN)
     yield _plain_gauge(
-        "has_leader", "Whether a majority of the voters names the leader.", health.named_leader is not None
+        "has_leader", "Whether a majority of the voters follows one leader.", health.named_leader is not None
     )
     is_known = health.state != UNKNOWN
     if is_known:
         yield _plain_gauge("voters", "Members that vote.", quorum_state.voters)
     yield _plain_gauge(
-        "voters_online", "Voters that name the leader; without a quorum, those that answer.", quorum_state.online
+        "voters_online",
+        "Voters that answer and follow the leader. While the quorum is lost, all voters that answer are counted.",
+        quorum_state.online,
     )
     if is_known:
         yield _plain_gauge(
@@ -121,7 +123,7 @@ def _node_gauges(view: View) -> Iterator[Gauge]:
         if node.certificate_days is not None:
             expiries.append((labels, _timestamp(node.certificate_days)))
     yield Gauge("node_up", "Whether the node answers.", up)
-    yield Gauge("node_leads", "Whether it leads.", leads)
+    yield Gauge("node_leads", "Whether the node is the leader.", leads)
     yield Gauge("node_latency_seconds", "Time of one round trip.", latencies)
     yield Gauge("node_certificate_expiry_timestamp_seconds", "When the node's certificate expires.", expiries)
 
@@ -137,8 +139,8 @@ def _maintenance_gauges(view: View) -> Iterator[Gauge]:
         if node.release is not None:
             releases.append(({**labels, "release": str(node.release)}, 1))
     yield Gauge("node_drained", "Whether the node is marked as drained.", drained)
-    yield Gauge("node_needs_restart", "Whether it must be restarted.", restarts)
-    yield Gauge("node_release_info", "The releases of dqlite that it may run.", releases)
+    yield Gauge("node_needs_restart", "Whether the node must be restarted.", restarts)
+    yield Gauge("node_release_info", "The range of dqlite releases that the node's release is in.", releases)
 
 
 def _application_gauges(findings: MemberFindings) -> Iterator[Gauge]:
@@ -147,7 +149,11 @@ def _application_gauges(findings: MemberFindings) -> Iterator[Gauge]:
     members = findings.members
     pending = [member for member in members if member.is_pending]
     yield _plain_gauge("product_members", "Members in the application's own table.", len(members))
-    yield _plain_gauge("product_members_mismatched", "Members that one of the lists lacks.", len(findings.mismatched))
+    yield _plain_gauge(
+        "product_members_mismatched",
+        "Members on which dqlite's list of members and the application's own lists disagree.",
+        len(findings.mismatched),
+    )
     yield _plain_gauge("product_members_pending", "Members that have not finished joining.", len(pending))
     if all(member.version for member in members):
         yield _plain_gauge("product_members_behind", "Members that hold up an upgrade.", len(findings.behind))
@@ -176,7 +182,7 @@ def _database_sizes(context: CommandContext, view: View) -> Samples:
         except Error as error:
             # A name that was found earlier may be that of a database in which nothing was ever created.
             if name == context.database or not isinstance(error, Refused):
-                context.console.notice(f"cannot get the size of {name!r}: {error.message}")
+                context.console.notice(f"the metrics leave out the size of {name!r}: {error.message}")
         else:
             samples.append(({"database": name}, pages * page_size))
     return samples
@@ -191,7 +197,7 @@ def _last_election(context: CommandContext, directory: str | None) -> Samples:
         with find_data(directories) as places:
             terms_and_times = [election for place in places for election in elections(place.files).items()]
     except Error as error:
-        context.console.notice(f"cannot get the time of the last election: {error.message}")
+        context.console.notice(f"the metrics leave out the time of the last election: {error.message}")
         return []
     if not terms_and_times:
         return []

@@ -55,7 +55,10 @@ def show_nodes(console: Console, target: Target) -> None:
         console.notice(sentence)
     if view.leader is None:
         if view.authority is not None:
-            console.notice(f"the members come from {view.authority.address}, whose list may be old")
+            console.notice(
+                f"no leader was found, so the members shown are those that {view.authority.address} lists. That list "
+                "may be old"
+            )
         raise _no_leader(view, console)
     if not view.leader_is_confirmed:
         console.notice(unconfirmed(view.leader))

@@ -99,13 +99,16 @@ class OnEvent:
             os.makedirs(os.path.dirname(path), 0o700, exist_ok=True)
             self._descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         except OSError as error:
-            self._notice(f"after a restart, events may be repeated: cannot write {path}: {reason_of(error)}")
+            self._notice(
+                f"events may be repeated when this watch is restarted, because dqshell cannot write {path}: "
+                f"{reason_of(error)}"
+            )
             if advice := directories.how_to_mend(error):
                 self._notice(advice)
             return
         if not try_to_lock(self._descriptor):
             os.close(self._descriptor)
-            raise Refused("another dqshell runs this command for the events of this cluster")
+            raise Refused("another dqshell already runs the same --exec command for the events of this cluster")
         try:
             if os.path.getsize(earlier):
                 state_file.load(earlier, self._watch.restore)
@@ -126,7 +129,10 @@ class OnEvent:
             os.pwrite(self._descriptor, data.ljust(length), 0)  # one call, so that it is never half written
             os.ftruncate(self._descriptor, len(data))
         except OSError as error:
-            self._notice(f"after a restart, events may be repeated: {reason_of(error)}")
+            self._notice(
+                "events may be repeated when this watch is restarted, because dqshell cannot save which ones it has "
+                f"seen: {reason_of(error)}"
+            )
 
 
 def _variables_of(event: ClusterEvent) -> dict[str, str]:

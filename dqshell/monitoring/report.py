@@ -163,7 +163,9 @@ class Report:
         for label, text in remarks:
             if text in self._examination.tests_not_made:  # their options are those of `health`, not of `report`
                 text = text.replace(" (--", " (health --")
-            text = _OPTIONS_OF_A_RESTART.sub(" ... (`health` shows the options)", text)
+            text = _OPTIONS_OF_A_RESTART.sub(
+                " ... (the options are left out of this report; `dqshell health` shows the whole command)", text
+            )
             yield f"- {label}: {_escaped(' '.join(text.split()))}"
 
     def _nodes(self) -> Lines:
@@ -225,7 +227,10 @@ class Report:
             yield "No database is known. Servers do not list them; name one with DQSHELL_DATABASE."
         for name in names:
             if self._deadline.has_passed:
-                yield f"- {_escaped(name)}: not asked, for lack of time"
+                yield (
+                    f"- {_escaped(name)}: its size was not measured, because the report had used up its fixed time "
+                    f"limit of {_TIME_LIMIT_SECONDS:g} s"
+                )
                 continue
             try:
                 yield from self._database_sizes(name)
@@ -258,7 +263,10 @@ class Report:
             for place in places:
                 if _too_large(place) or self._deadline.has_passed:
                     command = shell_command("dqshell", "inspect", "DIR")
-                    yield f"- {_escaped(place.shown)}: not read, for lack of time; `{command}` does it"
+                    yield (
+                        f"- {_escaped(place.shown)}: this directory was not read, because that would take too long "
+                        f"for a report. To read it, run `{command}`"
+                    )
                     continue
                 inspection = inspect(place)
                 state = {False: "stopped", None: "runs, or is a copy", True: "runs"}[inspection.running]
@@ -274,7 +282,7 @@ class Report:
         with find_data(self._directories()) as places:
             if _too_large(places[0]):
                 command = shell_command("dqshell", "history", "--directory", places[0].shown)
-                raise ConfigurationError(f"the log is too large; `{command}` reads it")
+                raise ConfigurationError(f"the log is too large for a report. To read it, run `{command}`")
             with open_log(places[0]) as log:
                 steps = list(cluster_history(log))[-_MAX_SHOWN_EVENTS:]
         for step in steps:
@@ -282,7 +290,7 @@ class Report:
             for line in lines_of(step.changes):
                 yield f"- about {time} UTC, entry {step.event.index}: {_escaped(line)}"
         if not steps:
-            yield "None since the log begins."
+            yield "The log has no election and no change of members."
 
     def _settings(self) -> Lines:
         chosen = self._context.chosen
@@ -292,7 +300,7 @@ class Report:
                 is_plain = setting.kind not in (TEXT, COMMANDS) and not setting.kind.is_path and key != "servers"
                 value = str(chosen[key]) if is_plain else "given"
                 yield f"- {key}: {_escaped(value)} ({_escaped(chosen.origin(key))})"
-        yield "- all others have their defaults"
+        yield "- all other settings have their defaults"
 
 
 def _too_large(place: DataPlace) -> bool:

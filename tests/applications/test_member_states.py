@@ -151,7 +151,7 @@ def test_members_without_heartbeats_are_one_problem_that_names_the_leader(lxd):
     assert lxd.health()["state"] == "green"
     lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(600)}")
     [problem] = lxd.health()["problems"]
-    assert problem == Facts("LXD counts m1", "m2", "m3", "offline", "10 minutes", "sends no heartbeats", "restart LXD")
+    assert problem == Facts("LXD counts m1", "m2", "m3", "offline", "10 minutes", "no recent heartbeats", "restart LXD")
     assert "clock" not in problem
     assert lxd.metrics()["dqlite_product_members_offline"] == 3
 
@@ -159,7 +159,7 @@ def test_members_without_heartbeats_are_one_problem_that_names_the_leader(lxd):
 def test_a_restart_is_advised_only_if_the_heartbeats_stay_away(lxd):
     lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(600)}")
     [problem] = lxd.health()["problems"]
-    assert problem.partition("restart")[0] == Facts("a restore", "In 20 s", "--write")
+    assert problem.partition("restart")[0] == Facts("a restore", "Wait 20 s", "--write")
 
 
 @pytest.mark.timing
@@ -216,6 +216,6 @@ def test_an_evacuated_member_is_a_warning(lxd):
 
 def test_failure_domains_are_those_of_the_table(lxd):
     lxd.run("UPDATE nodes SET failure_domain_id = 2")
-    assert lxd.health()["warnings"] == ["all voters are in the same failure domain, rack2"]
+    assert lxd.health()["warnings"] == [Facts("all voters are in the same failure domain, rack2", "can stop")]
     lxd.run("UPDATE nodes SET failure_domain_id = id")
     assert lxd.health()["warnings"] == []

@@ -154,7 +154,7 @@ def test_an_agent_that_is_no_controller_is_not_found(conf: str, tmp_path: Path) 
 @pytest.mark.parametrize("profile", applications.ALL, ids=lambda profile: profile.name)
 def test_on_a_bare_machine_nothing_is_found_and_the_places_are_named(profile: object, tmp_path: Path) -> None:
     name = profile.name  # type: ignore[attr-defined]
-    with pytest.raises(NotInstalled, match=f"^no {tmp_path}/var/"):
+    with pytest.raises(NotInstalled, match=f"^there is no directory {tmp_path}/var/"):
         find(name, tmp_path)
 
 

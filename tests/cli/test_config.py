@@ -135,7 +135,10 @@ def test_profiles_shows_what_is_there_and_why_others_are_not(tmp_path: Path) -> 
         "reason": None,
     }
     assert rows["microk8s"]["state"] == "not found"
-    assert rows["microk8s"]["reason"] == f"no {tmp_path}/var/snap/microk8s/current/var/kubernetes/backend"
+    assert (
+        rows["microk8s"]["reason"]
+        == f"there is no directory {tmp_path}/var/snap/microk8s/current/var/kubernetes/backend"
+    )
     assert list(rows) == "microk8s k8s k8sd lxd incus juju microcloud microovn microceph sandbox".split()
 
 

@@ -105,7 +105,7 @@ def test_what_cannot_be_inspected(tmp_path: Path) -> None:
     for words, code, expected in (
         ([], 2, "no directory given"),
         (["-C", "prod"], 2, "'prod'"),
-        (["-C", "incus"], 1, "Incus: no /nowhere/var/lib/incus"),
+        (["-C", "incus"], 1, "Incus: there is no data directory /nowhere/var/lib/incus"),
         ([str(tmp_path)], 1, "contains no dqlite data"),
         ([str(tmp_path / "absent")], 1, "no such file"),
     ):

@@ -142,7 +142,7 @@ def test_a_lost_node_that_is_back_with_its_old_data_is_named(fresh_cluster: Clus
     cluster.start(3)
     done = within("-s", ",".join(cluster.addresses), "health")
     assert done.stdout.startswith("green: 1 voter, 1 online"), done
-    assert done.stdout == Facts(f"{back} thinks", "does not list it", "Perhaps it was removed", "move its data aside")
+    assert done.stdout == Facts(f"{back} thinks", "does not list it", "was removed. But", "move its data aside")
 
 
 def test_it_refuses_while_a_node_runs(fresh_cluster: ClusterFactory) -> None:

@@ -78,7 +78,7 @@ def test_strangers_among_the_addresses() -> None:
     other.named_leader = "n6.invalid:1"
     assert disagreements(cluster.view) == [
         "n4.invalid:1 belongs to no cluster",
-        "n5.invalid:1 belongs to another cluster: n5.invalid:1, n6.invalid:1",
+        "n5.invalid:1 belongs to another cluster, which consists of n5.invalid:1, n6.invalid:1",
     ]
 
 
@@ -86,7 +86,7 @@ def test_a_stranger_with_the_id_of_a_member_is_a_stranger() -> None:
     cluster = voters(3)
     other = cluster.stranger("n4.invalid:1")
     other.members = [ServerInfo(1, "n4.invalid:1", VOTER)]
-    assert disagreements(cluster.view) == ["n4.invalid:1 belongs to another cluster: n4.invalid:1"]
+    assert disagreements(cluster.view) == ["n4.invalid:1 belongs to another cluster, which consists of n4.invalid:1"]
 
 
 def test_a_spare_is_told_nothing_and_so_it_may_be_behind() -> None:

@@ -51,12 +51,16 @@ def test_the_one_line_never_hides_a_lone_first_node(write_problem: str) -> None:
     cluster.stranger("n9.invalid:1")
     cluster.kill(2)
     line = str(Health(cluster.view, {}, None, write_problem=write_problem))
-    assert line == Facts(write_problem or "green", "warning", "n9.invalid:1", "stop it before you start the others")
+    assert line == Facts(
+        write_problem or "green", "warning", "n9.invalid:1", "stop it before you start the other nodes"
+    )
 
 
 def test_the_one_line_has_a_warning_unless_a_problem_is_more_urgent() -> None:
     cluster = voters(4)
-    assert str(judge(cluster)).endswith("1 more failure; warning: 4 voters tolerate no more failures than 3")
+    assert str(judge(cluster)).endswith(
+        "1 more failure; warning: 4 voters tolerate no more failures than 3 would, so an odd number of voters is better"
+    )
     cluster.kill(2)
     assert str(judge(cluster)).endswith("n2.invalid:1 does not answer: cannot connect: connection refused")
 
@@ -79,7 +83,7 @@ def test_a_dead_voter_is_a_problem_and_so_is_a_dead_spare() -> None:
     ]
     assert str(health) == (
         "degraded: 3 voters, 2 online, quorum 2: works, tolerates 0 more failures; "
-        "n2.invalid:1 does not answer: cannot connect: connection refused (and 1 more)"
+        "n2.invalid:1 does not answer: cannot connect: connection refused (and 1 more finding)"
     )
 
 
@@ -205,7 +209,7 @@ def test_voters_that_would_go_down_together_are_a_warning() -> None:
 
 def test_an_address_that_a_file_has_otherwise_is_a_warning() -> None:
     warnings = judge(voters(3), listed={1: "n1.invalid:1", 2: "old.invalid:1", 9: "gone.invalid:1"}).warnings
-    assert Facts("node 2 is at old.invalid:1", "the cluster n2.invalid:1") in warnings
+    assert Facts("node 2 is at old.invalid:1", "the cluster lists that node at n2.invalid:1") in warnings
     assert Facts("node 9 at gone.invalid:1, which is not a member") in warnings
 
 
@@ -312,7 +316,7 @@ def test_the_removal_of_a_voter_that_may_be_gone_is_named(error: NodeUnreachable
 def test_a_first_node_that_leads_alone_may_be_the_one_without_the_data() -> None:
     cluster = voters(1)
     cluster.stranger("n2.invalid:1").members = voters(3).members
-    assert judge(cluster).warnings == [Facts("n1.invalid:1 has lost its data", "dqshell inspect")]
+    assert judge(cluster).warnings == [Facts("n1.invalid:1 may instead have lost its data", "dqshell inspect")]
 
 
 def test_without_a_majority_no_drained_node_may_go_down() -> None:

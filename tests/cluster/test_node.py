@@ -38,7 +38,7 @@ def test_a_blank_node_at_a_member_s_address_is_no_voter(
         assert (node.is_online, str(node.error)) == (False, BLANK)
         health = Health(view, {}, None)
         assert str(health.quorum_state) == "3 voters, 2 online, quorum 2: works, tolerates 0 more failures"
-        assert health.problems == [Facts(f"{address} is lost to this cluster: {BLANK}", "Remove it", "add")]
+        assert health.problems == [Facts(f"{address} is lost to this cluster: {BLANK}", "Remove this member", "add")]
         servers = ",".join(cluster.addresses)
         for command in "drain", "remove":
             done = within("-s", servers, command, "--yes", other)
@@ -107,9 +107,12 @@ def test_a_voter_with_a_new_address_is_removed_and_added(
             f"dqshell remove {old} -s {servers}",
             f"dqshell add {new} --id {node.id} --role voter -s {servers}",
         )
-        assert told == Facts(f"warning: {new}", "is not listed", f"`{remove}`, then `{add}`")
+        assert told == Facts(f"warning: {new}", "is not in the cluster's list", f"`{remove}`, then `{add}`")
         assert within("-s", servers, "remove", "--yes", old).code == 0
-        assert f"If it is {old} with a new address, run `{add}`\n" in within("-s", servers, "health").stdout
+        assert (
+            f"{old}, started with a new address. Only if that is so, run `{add}`\n"
+            in within("-s", servers, "health").stdout
+        )
         done = within("-s", servers, "add", "--yes", "--role", "voter", "--id", str(node.id), new)
         assert (done.code, "3 voters, 3 online" in done.stdout) == (0, True), done
 

@@ -77,7 +77,7 @@ def test_a_leader_of_two_is_drained_unless_the_handover_may_crash_it(release, is
 def test_a_cluster_that_never_tolerates_a_failure_is_left_a_way_out():
     for cluster in voters(2), Cluster(VOTER, STANDBY):
         first, _, rest = advice(cluster, 1).partition(ADVICE)
-        assert (first, rest) == (Facts("dqshell health", "If it finds nothing"), "")
+        assert (first, rest) == (Facts("dqshell health", "only if it finds nothing"), "")
     assert advice(voters(1), 1) == Facts(ADVICE)
     assert "other machines" not in advice(voters(1), 1)
 

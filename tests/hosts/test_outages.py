@@ -175,7 +175,9 @@ def test_incus_with_a_damaged_member_and_then_without_a_majority(incus: Incus) -
 def test_all_addresses_of_incus_change(incus: Incus) -> None:
     operator = Operator(incus)
     renumber(*incus.hosts)
-    [edit] = {command_in(text, "cluster edit") for text in operator.health_everywhere("repeat it on each").values()}
+    [edit] = {
+        command_in(text, "cluster edit") for text in operator.health_everywhere("run the command on each").values()
+    }
     operator.stop(*incus.hosts)
     members = incus.hosts[0].run("sudo incus admin cluster show").out.replace(":8443", "0:8443")
     for host in incus.hosts:

@@ -114,7 +114,7 @@ def test_one_lost_member_comes_back_after_a_recovery(incus: Incus) -> None:
     said = operator.health_everywhere("rejects this machine", on=returning)
     assert_nobody_says(said, "dqshell recover")
     assert incus.address(returning) not in said[own]
-    operator.stop(returning, told=line_in(said[returning], "no longer list this member"))
+    operator.stop(returning, told=line_in(said[returning], "still list this machine"))
     operator.agree(returning, f"sudo dqshell -C incus recover --keep {incus.address(returning)}", code=7)
     operator.replace(lost, returning)
     operator.check()

@@ -79,7 +79,7 @@ def forgotten_drain(machine):
 SCENES = {
     "voter": (stopped_voter, "problems", "does not answer"),
     "configured database": (lambda machine: machine.sql(RESTORE), "problems", "unfinished restore"),
-    "missing database": (lambda machine: None, "unchecked", "does not exist"),
+    "missing database": (lambda machine: None, "unchecked", "could not confirm"),
     "kubernetes": (overdue_compaction, "problems", "compaction"),
     "local node": (failed_join, "problems", "cannot join"),
     "files of the local node": (emptied_file, "warnings", "cluster.yaml is empty"),
@@ -173,7 +173,7 @@ def test_no_copy_is_made_unasked_if_the_answer_cannot_be_remembered(machine, cop
     machine.sql(RESTORE)
     monkeypatch.setattr("dqshell.config.settings.databases", lambda: "/proc/databases")
     needs_copy = server_version() < (1, 18, 3)
-    assert (Facts("shop", "cannot be written") in machine.health()["unchecked"]) == needs_copy
+    assert (Facts("shop", "cannot save the answer") in machine.health()["unchecked"]) == needs_copy
     assert ("database_size_bytes{" in machine.dqshell("health", "-f", "prometheus").stdout) != needs_copy
     assert (machine.dqshell("report").code, copies) == (0, [])
     assert machine.dqshell("health", "shop").stdout == Facts("unfinished restore")

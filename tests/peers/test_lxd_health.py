@@ -172,7 +172,9 @@ def test_a_leader_that_does_not_know_of_its_vote_is_cured_by_a_restart(members):
     wait_until(lambda: len(members.with_status("Offline")) == 3, "LXD does not count them as offline")
 
     problem = members.problem("as offline")
-    assert problem == Facts("m2 sends no heartbeats", "that it is a voter", "LXD on m2", "systemctl restart lxd")
+    assert problem == Facts(
+        "m2 has recorded no recent heartbeats", "its node is a voter", "LXD on m2", "systemctl restart lxd"
+    )
     assert "clock" not in problem
     assert samples(members.dqshell("health", "-f", "prometheus").stdout)[OFFLINE] == 3
 

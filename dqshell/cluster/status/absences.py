@@ -64,8 +64,8 @@ def about_lone_voter(node: Node, view: View) -> Finding:
     stop = "Stop it now"
     if not view.majority_answers:
         stop = (
-            "Writes need its vote, so first start the other voters. If they are lost, see "
-            f"`{shell_command('dqshell', 'recover', '--help')}`. Otherwise stop it next"
+            "Writes need this node's vote, so first start the other voters. If they are lost, see "
+            f"`{shell_command('dqshell', 'recover', '--help')}`. Once they run, stop {node.address}"
         )
     step = (
         f"{stop}, and move its data aside. It can only come back as a new member.{_effect_of_removal(view)} To remove "
@@ -86,8 +86,8 @@ def about_lone_first_node(view: View) -> Iterator[Finding]:
     if others := [node.address for node in view.nodes if node.role is None and not node.is_online]:
         yield Finding(
             f"{leader.address} lists only itself as a member, and {listed(others)} cannot be asked",
-            f"If the cluster had more members, and was neither shrunk nor recovered, {leader.address} has probably "
-            "lost its data. In that case, stop it before you start the others.",
+            "That is normal if the cluster has only ever had one node, or was shrunk or recovered to one. If not, "
+            f"{leader.address} has probably lost its data, so stop it before you start the other nodes.",
         )
 
 
@@ -100,7 +100,10 @@ def how_a_vote_returns(view: View) -> str:
             continue
         name = view.names().get(node.address, node.address)
         if application is None:
-            return f"Start {name}, which does not answer. Then make it a voter, unless its program does that"
+            return (
+                f"Start {name}, which does not answer. Then make it a voter, unless your application assigns the "
+                "roles itself"
+            )
         if not node.is_evacuated:
             # An application with only two members keeps a single voter, so it would not promote this one.
             aim = f", so that {application.title} can make it a voter" if len(view.nodes) > 2 else ""
@@ -159,8 +162,9 @@ def how_to_stop(view: View, problems: Sequence[Finding]) -> Iterator[Finding]:
     if view.absent(view.nodes).rejecting:
         with_command = f", with `{service.stop}`" if service.stop else ""
         step = (
-            f"Only if the others no longer list this member, stop it on this machine{with_command}. Then do not start "
-            f"it with this data again, but let it join as a new member. {service.stop_effect}"
+            "Check whether the other nodes still list this machine as a member. Only if they do not, stop the node on "
+            f"this machine{with_command}. Then do not start it with its old data again, but let it join as a new "
+            f"member. {service.stop_effect}"
         )
         yield Finding("", step.rstrip())
     elif service.stop and may_need_recovery and not view.absent(view.voters).about_those_not_down():

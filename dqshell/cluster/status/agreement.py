@@ -5,7 +5,7 @@ module compares them with those of the View's `authority`, which is the leader i
 difference as a Finding, with a next step where one is known:
 
     10.0.0.3:9001 knows no leader
-    10.0.0.3:9001 has another list of members: 10.0.0.4:9001 as a spare instead of a voter
+    10.0.0.3:9001 has another list of members than 10.0.0.1:9001: it lists 10.0.0.4:9001 as a spare instead of a voter
     10.0.0.5:9001 thinks it is a member, but was removed: stop it, and move its data aside
 
 `health` reports these findings, and `nodes` prints them below its table.
@@ -23,6 +23,8 @@ from ...driver.routing.advice.next_steps import choose
 from ...driver.routing.cluster_identity import distinctive, keys
 from ...shell_command import remote_command, shell_command
 from .node import Node, View, has_own_majority
+
+_OUTDATED_FILE = "The file may be outdated, so dqshell goes by the cluster's own list"
 
 
 def about(node: Node, predicate: str, step: str = "", fact: Fact = Fact.FAULT) -> Finding:
@@ -55,7 +57,7 @@ def about_several_clusters(view: View) -> list[Finding]:
     first, second, *_ = leaders(view)
     if {member.address for member in first.members}.isdisjoint(member.address for member in second.members):
         return [Finding(several)]
-    return [conflict(several, "Neither gets the writes of the other, so stop the programs that write.")]
+    return [conflict(several, "Neither cluster gets the writes of the other, so stop the programs that write.")]
 
 
 def caveat_about_leader(view: View) -> str:
@@ -63,8 +65,8 @@ def caveat_about_leader(view: View) -> str:
     if view.leader is None or distinctive(keys(view.leader.members)):
         return ""
     return (
-        f"It looks the same if {view.leader.address} has lost its data, and has begun anew. If that is possible, "
-        f"compare both directories with `{remote_command('dqshell', 'inspect')}`."
+        f"But {view.leader.address} may instead have lost its data, and founded a new cluster. To rule that out, "
+        f"first compare the data directories of both nodes with `{remote_command('dqshell', 'inspect')}`."
     )
 
 
@@ -105,11 +107,19 @@ def outdated(members: Sequence[ServerInfo], listed: Mapping[int, str]) -> list[s
     for id, address in listed.items():
         if id in addresses:
             if addresses[id] != address:
-                found.append(f"cluster.yaml says that node {id:x} is at {address}, the cluster {addresses[id]}")
+                found.append(
+                    f"cluster.yaml says that node {id:x} is at {address}, but the cluster lists that node at "
+                    f"{addresses[id]}. {_OUTDATED_FILE}"
+                )
         elif address in ids:
-            found.append(f"cluster.yaml says that {address} has the id {id:x}, the cluster {ids[address]:x}")
+            found.append(
+                f"cluster.yaml says that {address} has the id {id:x}, but the cluster lists that node with the id "
+                f"{ids[address]:x}. {_OUTDATED_FILE}"
+            )
         else:
-            found.append(f"cluster.yaml lists node {id:x} at {address}, which is not a member of the cluster")
+            found.append(
+                f"cluster.yaml lists node {id:x} at {address}, which is not a member of the cluster. {_OUTDATED_FILE}"
+            )
     return found
 
 
@@ -139,7 +149,7 @@ def _why_it_is_no_member(node: Node, authority: Node, view: View) -> Finding | N
     has_no_common_member = keys(node.members).isdisjoint(keys(authority.members))
     if has_no_common_member or (node.is_stranger and node.named_leader):
         others = ", ".join(member.address for member in node.members)
-        return about(node, f"belongs to another cluster: {others}")
+        return about(node, f"belongs to another cluster, which consists of {others}")
     if not any(member.address == node.address for member in node.members):
         return _is_not_listed(node, view)
     if not view.leader_is_confirmed or several_clusters(view):
@@ -147,7 +157,10 @@ def _why_it_is_no_member(node: Node, authority: Node, view: View) -> Finding | N
     text, step = "thinks it is a member, but was removed", "stop it, and move its data aside"
     if caveat := caveat_about_leader(view):
         text = f"thinks it is a member, but {authority.address} does not list it"
-        step = f"Perhaps it was removed. {caveat} Otherwise, stop {node.address}, and move its data aside"
+        step = (
+            f"Perhaps {node.address} was removed. {caveat} If {node.address} was really removed, stop it, and move "
+            "its data aside"
+        )
     if view.application is not None and view.application.re_adds_members:
         remove = view.application.how_to_remove(view.names().get(node.address, ""), node.address, is_lost=False)
         text = f"was removed, but {view.application.title} will add it again"
@@ -168,14 +181,19 @@ def _is_not_listed(node: Node, view: View) -> Finding | None:
     missing = possible_former_selves(node, view)
     if not missing:
         return None
-    text = "has data of this cluster, but is not listed"
+    text = "has data of this cluster, but its address is not in the cluster's list of members"
     if len(missing) > 1:
         return about(node, text)
     [old] = missing
     steps = f"`{_add_command(node, str(old.id), old.role, view)}`"
     if any(member.id == old.id for member in view.members()):
         steps = f"`{shell_command('dqshell', 'remove', old.address)}`, then {steps}"
-    return about(node, text, f"If it is {old.address} with a new address, run {steps}", Fact.WRONGLY_LISTED)
+    return about(
+        node,
+        text,
+        f"It may be the member {old.address}, started with a new address. Only if that is so, run {steps}",
+        Fact.WRONGLY_LISTED,
+    )
 
 
 def _has_other_members(node: Node, authority: Node) -> Finding | None:
@@ -188,4 +206,8 @@ def _has_other_members(node: Node, authority: Node) -> Finding | None:
     ]
     if not differing:
         return None
-    return about(node, f"has another list of members: {', '.join(differing)}")
+    return about(
+        node,
+        f"has another list of members than {authority.address}: it lists {', '.join(differing)}. That is normal for a "
+        "moment after a change. If it lasts, one of the two nodes is not receiving changes",
+    )

@@ -117,7 +117,7 @@ def _compare_with_dqlite(found: MemberFindings, application: Application, view: 
         if member.is_pending:
             if node is not None:
                 remove = application.how_to_forget(member, is_lost=not node.is_online)
-                cure = f"If that lasts longer than a minute, {remove}"
+                cure = f"If it stays pending for more than a minute, remove it. To do so, {remove}"
             text = f"{_named(member)} is pending: it has not finished joining"
             found.problems.append(Finding(text, cure, member.address, Fact.WRONGLY_LISTED))
         elif node is None and member.state.phase not in may_have_left:
@@ -166,9 +166,12 @@ def _outdated_here(text: str, application: Application, view: View) -> Finding:
         service = replace(service, restart=f"{drain} && {service.restart} && {undrain}")
     here = next(iter(view.on_this_machine()), None)
     # The list comes from the leader's heartbeats, so the fault may be on any machine.
-    cure = f"Restart one member at a time. {service.restart_advice('Here, run')}"
+    cure = f"Restart one member at a time. {service.restart_advice('On this machine, run')}"
     restart = advise_restart(view, here, cure, is_fault_seen=False)
-    step = f"Heartbeats correct that within a minute. The rest applies only if they do not. {restart}"
+    step = (
+        f"{application.title} normally corrects this list within a minute, so wait and check again. Do the following "
+        f"only if the problem remains. {restart}"
+    )
     return Finding(text, step, here.address if here else "", Fact.NEEDS_RESTART)
 
 
@@ -178,7 +181,7 @@ def _compare_versions(found: MemberFindings, application: Application, membershi
     if not members:
         return
     if not all(member.version for member in members):
-        found.unchecked.append(f"the members' versions: it is not known where {application.title} keeps them")
+        found.unchecked.append(f"the members' versions: dqshell does not know where {application.title} keeps them")
         return
     newest = max(members, key=lambda member: list(member.version.values()))
     for member in members:
@@ -204,8 +207,8 @@ def _check_certificates(found: MemberFindings, application: Application) -> None
     missing = [member for member in found.members if not (member.certificate or member.is_pending)]
     if missing and application.lists_certificates:
         found.unchecked.append(
-            f"the member certificate of {_all_named(missing)}: none was found under that name in the tables that "
-            "dqshell knows"
+            f"the member certificate of {_all_named(missing)}: dqshell has found no certificate under that name in "
+            "the tables that it knows"
         )
     for member in found.members:
         if not member.certificate:
@@ -219,8 +222,11 @@ def _check_certificates(found: MemberFindings, application: Application) -> None
             found.unchecked.append(f"{what}: it cannot be read")
             continue
         remove = application.how_to_remove(member.name, member.address, is_lost=True)
-        rejoin = f"To renew it, the member must join again. {application.removal_effect}".rstrip()
-        cure = f"The others refuse its new connections. {rejoin} First {remove}"
+        rejoin = f"To get a new certificate, the member must join again. {application.removal_effect}".rstrip()
+        cure = (
+            f"The other members refuse new connections from {member.name}. {rejoin} First remove the member. To do "
+            f"so, {remove}"
+        )
         found.note_expiry(what, found.days[member.name], cure, member.address)
 
 
@@ -229,7 +235,8 @@ def _check_heartbeats(found: MemberFindings, application: Application, view: Vie
     unknown = [member for member in found.members if member.state.heartbeat is None and not member.is_pending]
     if unknown and application.has_member_states:
         found.unchecked.append(
-            f"whether {application.title} counts {_all_named(unknown)} as online: no time of a heartbeat was found"
+            f"whether {application.title} counts {_all_named(unknown)} as online: dqshell has not found the time of "
+            "the last heartbeat"
         )
     down = [member for member in found.offline if not _answers(member, view)]
     if down:
@@ -274,8 +281,8 @@ def _why_offline(members: Sequence[ListedMember], found: MemberFindings, view: V
     offset = _latest_heartbeat(members).clock_offset
     if abs(offset) < _MIN_CLOCK_OFFSET_SECONDS:
         return (
-            f"{they_answer}. A member that has just started is online again with the next heartbeat. If that does not "
-            f"happen, look for failed heartbeats in the log of the leader {view.leader.address}"
+            f"{they_answer}. A member that has just started is online again with the next heartbeat. If a member "
+            f"stays offline, look for failed heartbeats in the log of the leader {view.leader.address}"
         )
     direction = "behind" if offset > 0 else "ahead of"
     return (
@@ -294,18 +301,18 @@ def _about_silent_leader(leader: ListedMember, application: Application, view: V
     assert leader.state.heartbeat is not None
     condition = "In that case"
     if len(view.voters) == 1:
-        condition = "If a drain has lent it the vote, undrain the other member. Otherwise"
+        condition = "If the leader became a voter when another member was drained, undrain that member. Otherwise"
     cure = (
-        f"If writes succeed, the leader's {application.title} may not know that it is a voter, because it got that "
-        f"role in dqlite alone. {condition}, restart {application.title} on {leader.name}"
+        f"If writes succeed, the leader's {application.title} may not know that its node is a voter, because the role "
+        f"was changed only in dqlite. {condition}, restart {application.title} on {leader.name}"
     )
     if application.home:  # which tells how it is installed
-        cure += f". {application.service(application.home).with_quorum().restart_advice('There, run')}"
+        cure += f". {application.service(application.home).with_quorum().restart_advice('On that machine, run')}"
     check = application.dqshell("health", "--write")
     return (
-        f"the leader {leader.name} sends no heartbeats or cannot store them, or has sent none yet since an election or "
-        f"a restore. In {_rounded(leader.state.heartbeat.threshold)}, run `{check}`. The cause was not "
-        f"checked. {advise_restart(view, view.leader, cure, is_fault_seen=False)}"
+        f"the leader {leader.name} has recorded no recent heartbeats. That is normal just after an election or a "
+        f"restore, but dqshell has not checked the cause. Wait {_rounded(leader.state.heartbeat.threshold)}, and then "
+        f"run `{check}`. {advise_restart(view, view.leader, cure, is_fault_seen=False)}"
     )
 
 

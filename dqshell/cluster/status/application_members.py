@@ -74,13 +74,13 @@ def read(connection: Connection, database: str, assumed: Application | None) -> 
     application = applications.by_tables(tables, assumed)
     if application is None:
         whose = f"{assumed.title}, as dqshell knows them" if assumed else "any application that dqshell knows"
-        return Membership(None, tables, unchecked=f"{database} does not have the tables of {whose}")
+        return Membership(None, tables, unchecked=f"the database {database!r} does not have the tables of {whose}")
     found = Membership(application, tables)
     if not application.member_tables:
         return found
     members = _members(connection, application, tables)
     if members is None:
-        unknown = f"the list of members in {database} has a form that dqshell does not know"
+        unknown = f"the list of members in the database {database!r} has a form that dqshell does not know"
         found.unchecked = application.data_elsewhere(tables) or unknown
     else:
         found.members = members

@@ -231,7 +231,7 @@ class Health:
 def first_of(texts: Sequence[str], may_wrap: bool) -> str:
     """The first text on one line, and how many others there are."""
     first = " ".join(on_one_line(texts[0], may_wrap).split())
-    return f"{first} (and {len(texts) - 1} more)" if len(texts) > 1 else first
+    return f"{first} (and {counted(len(texts) - 1, 'more finding')})" if len(texts) > 1 else first
 
 
 def _without_repeated_step(finding: Finding, findings: Sequence[Finding]) -> Finding:
@@ -321,7 +321,7 @@ def _numbers(view: View, quorum_state: QuorumState) -> str:
     if _lacks_tunnels(view):
         return f"{quorum_state.counts}: there is no tunnel to the other nodes"
     if view.leader is None and view.majority_answers:
-        return f"{quorum_state.counts}: a majority answers, but there is no leader"
+        return f"{quorum_state.counts}: a majority answers, but there is no leader, so no voter counts as online"
     if view.authority is None:
         return view.no_members
     return str(quorum_state)
@@ -360,7 +360,10 @@ def _leadership_problem(view: View, leaderless: float) -> Finding | None:
     if view.leader is None:
         return Finding(_why_nobody_leads(view, leaderless), fact=Fact.NO_LEADER)
     if not view.leader_is_confirmed:
-        text = f"{view.leader.address} says that it leads, but no majority of the voters agrees"
+        text = (
+            f"{view.leader.address} says that it leads, but no majority of the voters agrees, so the cluster may be "
+            "unable to commit"
+        )
         return Finding(text, fact=Fact.NO_LEADER)
     if view.leader.role != VOTER:
         role = f"a {view.leader.role_name}" if view.leader.role_name else "not a member"
@@ -394,18 +397,25 @@ def _node_problem(node: Node, view: View, max_latency: float | None) -> Finding 
     if node.would_lead_alone:
         return about_lone_voter(node, view)
     if node.is_replaced:
-        step = "Remove it, then add the node that runs there"
+        step = "Remove this member from the cluster. Then add the node that now runs at its address as a new member"
         return about(node, f"{node.absence}: {node.error}", step, Fact.WRONGLY_LISTED)
     if node.error is not None:
         is_only_a_given_address = node.role is None and view.authority is not None
         return None if is_only_a_given_address else about_absence(node, view)
     if node.awaits_data:
-        step = f"A new one needs some time for that. If it stays so, {run_health_on([node.address])}, and read its log"
+        step = (
+            f"A new stand-by needs some time to receive it. If the problem remains, {run_health_on([node.address])}, "
+            "and read the application's log there"
+        )
         return about(node, "is a stand-by, but has not received the cluster's data yet", step)
     if node in view.cut_off and (view.leader or view.unreached_leader):
-        return about(node, f"answers, but {node.said}, so its vote does not count")
+        return about(
+            node,
+            f"answers, but {node.said}, so its vote does not count. It may have just started, or be cut off from the "
+            "leader. If this lasts, check the network between the voters",
+        )
     if node.role == VOTER and max_latency is not None and node.latency is not None and node.latency > max_latency:
-        return about(node, f"took {node.latency:.1f} ms to answer, more than {max_latency:g}")
+        return about(node, f"took {node.latency:.1f} ms to answer, more than {max_latency:g} ms (--max-latency)")
     return None
 
 
@@ -420,7 +430,9 @@ def _before_a_restart(node: Node, view: View) -> Iterator[str]:
             yield f"The quorum needs both voters, so first run `{shell_command('dqshell', 'drain', node.address)}`."
         return
     if node.role == VOTER and quorum_state.tolerates == 0 and quorum_state.online < quorum_state.voters:
-        yield "There is no quorum while it is down, so first bring the other voters back, and only then do the rest."
+        yield (
+            "The quorum needs this node, so first bring the other voters back, and only then take the following steps."
+        )
     if node.is_leader and len(view.voters) > 1 and not crashes_in_handover:
         yield f"Run `{shell_command('dqshell', 'transfer', '--away-from', node.address)}`."
 
@@ -429,7 +441,10 @@ def _how_to_restart(node: Node, view: View) -> str:
     steps = []
     may_be_damaged = node.restart_mark is not RestartMark.CUT_RESULT
     if node.is_leader and may_be_damaged:
-        steps.append("It leads, so it may have damaged the others: check with `PRAGMA integrity_check`.")
+        steps.append(
+            "This node is the leader, so it may have damaged the data on the other nodes. Check that with `PRAGMA "
+            "integrity_check`."
+        )
     steps += _before_a_restart(node, view)
     if sum(bool(other.restart_reason) for other in view.nodes) > 1:
         steps.append("Take only one node down at a time.")
@@ -437,7 +452,9 @@ def _how_to_restart(node: Node, view: View) -> str:
     advice, application = " ".join(steps), view.application
     if application is None or not application.home:  # which tells how it is installed
         return advice
-    command = application.service(application.home).restart_advice("It needs no reboot. On its machine, run")
+    command = application.service(application.home).restart_advice(
+        "The machine needs no reboot. To restart the node, run this on its machine"
+    )
     return f"{advice.removesuffix('.')}. {command}".rstrip()
 
 
@@ -460,13 +477,20 @@ def _warnings(view: View, listed: Mapping[int, str]) -> Iterator[Finding]:
         yield from map(Finding, outdated(view.authority.members, listed))
     for node in view.nodes:
         if node.has_unknown_role:
-            yield about(node, f"has a role that is {node.role_name}, and is not counted as a voter")
+            yield about(
+                node,
+                f"has a role that is {node.role_name}, perhaps from a newer release of dqlite. dqshell does not count "
+                "that node as a voter",
+            )
 
 
 def _about_the_number_of_voters(members: Sequence[Member], view: View) -> Iterator[Finding]:
     voters = [member for member in members if member.role == VOTER]
     if len(voters) > 2 and len(voters) % 2 == 0:
-        yield Finding(f"{len(voters)} voters tolerate no more failures than {len(voters) - 1}")
+        yield Finding(
+            f"{len(voters)} voters tolerate no more failures than {len(voters) - 1} would, so an odd number of voters "
+            "is better"
+        )
     if len(voters) == 1 and len(members) > 1:  # as after a recovery
         others = [member.address for member in members if member.role != VOTER and member.online]
         # Two voters are no better than one.
@@ -482,6 +506,10 @@ def _about_failure_domains(view: View) -> Iterator[Finding]:
     domains = {voter.domain for voter in voters}  # None for a voter that does not answer, unless the application tells
     if len(voters) > 1 and len(domains) == 1 and None not in domains:
         text = f"all voters are in the same failure domain, {voters[0].domain_name}"
+        if default in domains:
+            text += " (the default). Set failure domains only if your nodes are in different racks or sites"
+        else:
+            text += ", so the failure of one rack or site can stop the cluster"
         yield Finding(text, is_minor=default in domains)
 
 
@@ -491,11 +519,17 @@ def _about_drained_members(view: View) -> Iterator[Finding]:
         if not node.is_drained or node.role is None:
             continue
         is_needed = node.role == VOTER and node not in view.cut_off and not without_them.works
-        text = "is drained, so it may go down" if view.majority_answers else "is drained"
+        text = (
+            "is drained for maintenance, so it may go down until it is undrained"
+            if view.majority_answers
+            else "is drained"
+        )
         if node.drain_marker is not None and node.drain_marker.is_rolling:  # it may have restarted already
             text = "is drained, and not back in service yet"
         elif is_needed:
-            text = "is marked as drained, but must not go down: drain or undrain it"
+            text = (
+                "is marked as drained, but must not go down, because the quorum needs it. Drain it again, or undrain it"
+            )
         if node.drain_marker is not None and node.drain_marker.has_details:
             text += f" ({node.drain_marker})"
         yield about(node, text)
@@ -504,4 +538,7 @@ def _about_drained_members(view: View) -> Iterator[Finding]:
 def _about_releases(view: View) -> Iterator[Finding]:
     groups = [f"{', '.join(addresses)} ({release})" for release, addresses in view.releases.items()]
     if len(groups) > 1:
-        yield Finding(f"the nodes run different releases of dqlite: {'; '.join(groups)}", "Upgrade the older ones")
+        yield Finding(
+            f"the nodes run different releases of dqlite: {'; '.join(groups)}",
+            "Upgrade the nodes with the older release",
+        )

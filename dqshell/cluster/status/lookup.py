@@ -113,11 +113,15 @@ def why_no_leader(view: View) -> str:
         state = "not online" if some_answer else "unreachable"
         return f"no leader: {voters - answering} of {voters} voters {state}, no majority"
     health = shell_command("dqshell", "health")
-    return f"no leader now, though {answering} of {voters} voters answer: `{health}` waits for an election"
+    return f"no leader now, though {answering} of {voters} voters answer. To wait for an election, run `{health}`"
 
 
 def unconfirmed(leader: Node) -> str:
-    return f"{leader.address} says that it leads, but no majority of the voters agrees"
+    health = shell_command("dqshell", "health")
+    return (
+        f"{leader.address} says that it leads, but no majority of the voters agrees, so the cluster may be unable to "
+        f"commit. For a diagnosis, run `{health}`"
+    )
 
 
 def find_node(listener: Listener, target: Target, wanted: str, *, lenient: bool = False) -> Node:

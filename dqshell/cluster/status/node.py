@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from .drain_marker import DrainMarker
 
 
-BLANK = "another node runs at its address, without data"
+BLANK = "a node without data runs at its address"
 ALONE = "it lists itself as the only voter, so it has probably lost its data"
 
 
@@ -284,7 +284,7 @@ class View:
         if strangers := [node.address for node in self.nodes if node.is_stranger]:
             return f"no member answers; another cluster has taken over {listed(strangers)}"
         if any(node.is_online for node in self.nodes):
-            return "no node that answers belongs to a cluster"
+            return "no node knows of a cluster: those that answer have no list of members"
         return "no node can be asked" if self.absent(self.nodes).unusable else "no node answers"
 
     def members(self) -> list[Member]:
@@ -377,11 +377,13 @@ class View:
         if found:
             problem = "matches more than one node, because all of these are on this machine"
         elif address := configured_address(self.application):
-            problem = f"is {address} by the application's files, which is not a node of this cluster"
+            problem = f"means {address} according to the application's files, but that is not a node of this cluster"
             if self._listed_at(address):
                 raise InterfaceError(
-                    f"{SELF!r} is {address} by the application's files, but that node runs on another machine",
-                    advice="This machine seems to be a clone of that one, and is no member. Nothing was changed.",
+                    f"{SELF!r} means {address} according to the application's files, but that node runs on another "
+                    "machine",
+                    advice="This machine seems to be a clone of that node's machine, and is not a member. Nothing was "
+                    "changed.",
                 )
         else:
             problem = "is not a node of this cluster, because none of these is on this machine"
@@ -438,7 +440,7 @@ def why_replaced(node: Node, member: ServerInfo, leader: Node | None, nodes: Seq
         return "" if member.role in (SPARE, STANDBY) else BLANK
     other = next((own.id for own in node.members if own.address == node.address and own.id != member.id), None)
     if other is not None and member.role != SPARE:
-        return f"another node runs at its address, with the id {other:x}"
+        return f"a different node runs at its address, with the id {other:x}"
     if (leader is not None or node.is_stranger) and has_own_majority(node, nodes):
         return "it leads a cluster of its own"
     if node.stands_alone and member.role != SPARE and leader is not None and has_own_majority(leader, nodes):

@@ -130,7 +130,7 @@ class ClusterPoller:
                 return view
             if not self.countdown.keep_waiting("waiting for a leader"):
                 raise view.out_of_reach() or no_leader_error(
-                    f"no leader within {self.countdown.seconds:g} s that a majority of the voters confirms",
+                    f"no leader was confirmed by a majority of the voters within {self.countdown.seconds:g} s",
                     view.answers(),
                     view.outage(),
                 )

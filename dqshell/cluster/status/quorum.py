@@ -83,7 +83,7 @@ class Member:
     def absence(self) -> str:
         """A sentence that says why it is not online."""
         if self.replaced:
-            return f"another node runs at the address {self.address}"
+            return f"an empty or different node runs in place of the member {self.address}"
         if self.cut_off:
             return f"{self.address} answers, but does not follow the leader"
         if self.unusable:
@@ -94,7 +94,7 @@ class Member:
     def how_to_get_back(self) -> str:
         """The advice for a member that does not answer as itself."""
         if self.replaced:
-            return "Remove it, and add the new node."
+            return "Remove that member, and then add the node at its address as a new member."
         if self.unusable:
             return "Check the certificates and the transport with which this machine reaches it."
         if self.silent:

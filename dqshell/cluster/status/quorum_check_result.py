@@ -21,24 +21,25 @@ from ...driver.routing.advice.finding import Finding
 from ...errors import AdministrationFailed, Error, LeaderElsewhere, TimedOut
 
 CHECK_THE_NETWORK = "Check the network: the voters must reach each other, in both directions."
-UNLESS_RESTARTED = "But a node that has just been restarted may still be catching up: then try again in a minute."
+UNLESS_RESTARTED = "If a node has just been restarted, it may still be catching up, so try again in a minute."
 IF_CUT_OFF = f"{CHECK_THE_NETWORK} {UNLESS_RESTARTED}"
-IF_NOT_ELECTED = f"The first votes for a node that has restarted can get lost, so try again. {CHECK_THE_NETWORK}"
+IF_NOT_ELECTED = (
+    "Try again, because a handover can fail at first after a node has restarted. If it keeps failing, check the "
+    "network: the voters must reach each other, in both directions."
+)
 
 
 def likely_causes(voter: str) -> str:
     """Where to look if a voter that names the leader fails to take over. Its answers do not tell the cause."""
     return (
-        f"If {voter} has just been restarted, it may still be catching up, so try again in a minute. Otherwise, "
-        f"{run_health_on([voter])}. If that shows no fault, check whether {voter} cannot connect to the other voters "
-        "(firewalls, in both directions), or lags behind (its link and its disk)."
+        f"Try again in a minute if {voter} has just been restarted, because it may still be catching up. Otherwise, "
+        f"{run_health_on([voter])}. Also check the firewalls between the voters (in both directions), and whether a "
+        f"slow link or disk means that {voter} lags behind."
     )
 
 
 class NotAnswering(Error):
     """A voter has stopped answering during the check."""
-
-    advice = "Wait until that node answers again, or restart it."
 
 
 class StoppedAnswering(NotAnswering):
@@ -88,6 +89,8 @@ class QuorumCheckResult:
         error = self.failed[address]
         if isinstance(error, (LeaderElsewhere, TimedOut)):
             return IF_NOT_ELECTED
+        if isinstance(error, NotAnswering):
+            return f"Wait until {address} answers again, or restart it."
         if isinstance(error, AdministrationFailed) or not error.advice:
             return likely_causes(address)
         return error.advice

@@ -33,7 +33,7 @@ def advise_restart(view: View, node: Node | None, advice: str, *, is_fault_seen:
     if is_fault_seen and away:
         return (
             f"The quorum needs this node, so keep it running. First bring {listed(away)} back into service, or remove "
-            "what is lost for good. Then check again."
+            "any member that is lost for good. Then check again."
         )
     if is_fault_seen or len(members) == 1:
         return f"The cluster tolerates no failure, so it is down during the restart. {advice}"
@@ -42,10 +42,13 @@ def advise_restart(view: View, node: Node | None, advice: str, *, is_fault_seen:
     if away:
         return (
             f"The cluster tolerates no further failure, so take no running voter down. {first}. If it finds nothing, "
-            f"bring {listed(away)} back into service, or remove what is lost for good. Then check again"
+            f"bring {listed(away)} back into service, or remove any member that is lost for good. Then check again"
         )
     # With one or two voters, no better moment will come.
-    return f"The cluster tolerates no failure, so it is down during a restart. {first}. If it finds nothing: {advice}"
+    return (
+        f"The cluster tolerates no failure, so it is down during a restart. {first}. Do the following only if it "
+        f"finds nothing. {advice}"
+    )
 
 
 def _stops_the_cluster(view: View, node: Node | None) -> bool:

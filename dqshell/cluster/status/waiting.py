@@ -99,13 +99,15 @@ def wait_until_followed(address: str, target: Target, listener: Listener, had_da
                 return
         elif refill.has_passed or poller.countdown.has_passed:
             raise _must_be_replaced(node, view)
-        problem = problem or "has no data"
+        problem = problem or "it has no data"
         waited = poller.countdown.elapsed
         limit = target.patience if node.is_online else target.wait
         if not poller.countdown.keep_waiting(f"waiting until {address} is back: {problem}") or waited >= limit:
             raise TimedOut(
                 f"after {limit:g} s {address} is not back: {problem}",
-                advice="--wait allows more time, and --timeout more for each answer.",
+                advice=(
+                    "To wait longer for the node, use --wait. To wait longer for each of its answers, use --timeout."
+                ),
             )
 
 
@@ -116,8 +118,8 @@ def _must_be_replaced(node: Node, view: View) -> Refused:
         remove = view.application.remove_command(name, node.address, is_lost=True) or remove
     return Refused(
         f"{node.address} has come back without its data, so it is no longer the same member",
-        advice=f"If its disk is only not mounted, fix that and restart it. Otherwise replace it: run `{remove}` on "
-        "another member, and add it again as a new member.",
+        advice="Check whether the node's disk is mounted. If it is not, mount it, and restart the node. If the data is "
+        f"really lost, run `{remove}` on another member, and then add the node as a new member.",
     )
 
 
@@ -128,9 +130,9 @@ def _why_not_back(node: Node, view: View) -> str:
     if node.error is not None:
         return str(node.error)
     if node.role == VOTER and node.named_leader != leader.address:
-        return "does not follow the leader yet"
+        return "it does not follow the leader yet"
     if node.role != SPARE and roles_of(node.members) != roles_of(leader.members):
-        return "does not list the leader's members yet"
+        return "it does not list the leader's members yet"
     return ""
 
 

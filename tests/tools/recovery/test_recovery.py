@@ -45,7 +45,8 @@ def app_files(directory: Path) -> None:
         (
             MICROK8S,
             "microk8s start",
-            "\n4. Run: microk8s remove-node n3.invalid --force\n5. Add new nodes: microk8s add-node",
+            "\n4. To remove the lost member n3.invalid:9 from MicroK8s, run: microk8s remove-node n3.invalid "
+            "--force\n5. Add new nodes: microk8s add-node",
         ),
         ("/var/snap/k8s/common/var/lib/k8s-dqlite", "snap start k8s", "run: dqshell -C k8sd inspect\n3. Start"),
         ("/srv/program", "", "in the application's usual way"),
@@ -100,7 +101,8 @@ def test_lxd_has_its_own_names_and_no_new_addresses(tmp_path: Path) -> None:
     assert "lxd cluster edit" in moved.stderr
     done = within(*words, "--yes")
     assert "2. Start n1.invalid:9 (one): systemctl restart lxd --no-block. " in done.stdout
-    assert "adds the lost member again: lxc cluster remove --force --yes two\n" in done.stdout
+    assert "(two) at once, before LXD adds it again." in done.stdout
+    assert "Run: lxc cluster remove --force --yes two\n" in done.stdout
 
 
 @pytest.mark.parametrize(
@@ -138,7 +140,7 @@ def test_what_the_user_names_counts_for_a_copy(tmp_path: Path) -> None:
         done = within("-C", name, "recover", str(directory), "--keep", "1", "--yes")
         assert f"systemctl restart {name}. " in done.stdout
         assert f" {tool} cluster remove --force --yes two\n" in done.stdout
-        assert f"put it back on n1.invalid:9 (one) as database in /var/lib/{name}" in done.stdout
+        assert f"back on n1.invalid:9 (one), as /var/lib/{name}" in done.stdout
 
 
 def test_lxds_data_without_its_own_list(tmp_path: Path) -> None:
@@ -174,8 +176,8 @@ def test_lost_members_stay_as_spares_until_microceph_removes_them(tmp_path: Path
     directory = microceph(tmp_path) / "database"
     assert "n2.invalid:9  voter  2  m2\n" in within("inspect", str(directory)).stdout
     done = within("recover", str(directory), "--keep", "m1", "--force", "--yes")
-    assert "Run: microceph cluster remove --force m2\n" in done.stdout
-    assert "Run: microceph cluster remove --force m3\n" in done.stdout
+    assert "run: microceph cluster remove --force m2\n" in done.stdout
+    assert "run: microceph cluster remove --force m3\n" in done.stdout
     [found] = json.loads(within("inspect", "-f", "json", str(directory)).stdout)
     assert [member["role"] for member in found["members"]] == ["voter", "spare", "spare"]
     assert [node["Role"] for node in yaml.safe_load((directory / "cluster.yaml").read_text())] == [0, 2, 2]
