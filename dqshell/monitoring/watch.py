@@ -106,7 +106,12 @@ def watch(context: CommandContext, interval: float, command: str | None, cluster
 
 
 class _Watcher:
-    """Probes a cluster for as long as it exists, and then the one that takes its place. `notice` says so."""
+    """Probes a cluster for as long as it exists, and then the one that takes its place. `notice` says so.
+
+    A "successor" is a cluster that has taken the place of the known one. `view.authority` is the node whose list of
+    members counts; None if no node lists the known cluster. The "first node" has one of FIRST_IDS, which are the same
+    in every cluster.
+    """
 
     def __init__(self, target: Target, console: Listener, notice: Callable[[str], object]) -> None:
         self._target = copy(target)

@@ -7,6 +7,10 @@ offered. If an application such as LXD runs the cluster, the advice has that app
 The file also covers a node that answers, but lists itself as the only voter, as the first node of a cluster does after
 it has lost its data. `about_...` functions return a Finding (what was seen, and the next step) for health.py, and most
 `how_...` functions return only the text of a step. A View is the answers of all nodes at one moment.
+
+driver/routing/advice/absent.py sorts absent nodes into `unusable`, `rejecting`, `accepting` and `silent` ones. A list
+of members is `distinctive` unless it has only a first node, as that of any new cluster has. An application `manages`
+its members if it reverts a change of them by another program, or breaks.
 """
 
 from __future__ import annotations

@@ -12,6 +12,10 @@ The summary adds the numbers: "degraded: 3 voters, 2 online, quorum 2: works, to
 
 Each problem or warning is a Finding: what was seen, and a step that would help. Steps can contradict each other, so
 `choose` keeps only those that are to be taken next. monitoring/examination.py adds what the answers do not show.
+
+`view.authority` is the node whose list of members is used; None if no node has one. A "lone voter" (`would_lead_alone`)
+lists itself as the only voter while another node leads, as after it has lost its data. A Finding with an empty `text`
+only carries a step, and becomes a hint.
 """
 
 from __future__ import annotations

@@ -13,6 +13,9 @@ So a command chooses the probe by what it needs:
 
 A probe that stops early has no answer from some healthy nodes yet, and its View lists them as offline. So no such View
 leaves this module.
+
+A View's `authority` is the node whose list of members is used: the leader, or else the node that most lists have as a
+voter.
 """
 
 from __future__ import annotations

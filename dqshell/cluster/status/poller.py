@@ -105,6 +105,9 @@ class ClusterPoller:
         """Probe again while a voter does not name the leader, but only for a moment. Returns the latest view.
 
         `with_stand_bys`: also wait for a new stand-by to get its data. A role change is complete without that.
+
+        `view.cut_off` lists the voters that do not name the leader, and `target.cut_off` keeps a deadline for each. A
+        node `awaits_data` if it is a stand-by that has its role, but no data yet.
         """
         deadlines = self._target.cut_off
         while view.leader is not None:

@@ -43,7 +43,7 @@ def wait_for_confirmed_leader(
     if _lacks_majority(view):
         # Now give slow nodes their full time.
         view = probe_nodes(target.addresses, target.network, listener=listener, cluster=target.cluster)
-    while error := view.out_of_reach():  # only time tells that from a leader that has just failed
+    while error := view.out_of_reach():  # a leader that has just failed looks the same, until an election
         if not poller.countdown.keep_waiting(f"waiting for a leader with a majority: {error.message}"):
             raise error
         view = poller.settled(poller.probe())
@@ -67,6 +67,8 @@ def _check_that_one_is_meant(view: View, target: Target) -> None:
     """Raise Refused if the user has named nodes of two clusters.
 
     A cluster may still list a node that was recovered alone, and leads itself. That counts only if the user named it.
+
+    Such a node `is_stranger` (it lists another cluster) and `is_replaced` (it is not the member at its address).
     """
     named = [node for node in view.nodes if node.address in target.cluster.servers]
     meant = {node.named_leader for node in named if not (node.is_stranger and node.is_replaced)}
