@@ -105,6 +105,9 @@ class ClusterPoller:
         """Probe again while a voter does not name the leader, but only for a moment. Returns the latest view.
 
         `with_stand_bys`: also wait for a new stand-by to get its data. A role change is complete without that.
+
+        `view.cut_off` lists the voters that do not name the leader, and `target.cut_off` keeps a deadline for each. A
+        node `awaits_data` if it is a stand-by that has its role, but no data yet.
         """
         deadlines = self._target.cut_off
         while view.leader is not None:
@@ -130,7 +133,7 @@ class ClusterPoller:
                 return view
             if not self.countdown.keep_waiting("waiting for a leader"):
                 raise view.out_of_reach() or no_leader_error(
-                    f"no leader within {self.countdown.seconds:g} s that a majority of the voters confirms",
+                    f"no leader was confirmed by a majority of the voters within {self.countdown.seconds:g} s",
                     view.answers(),
                     view.outage(),
                 )

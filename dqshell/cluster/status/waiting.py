@@ -43,7 +43,7 @@ def wait_for_confirmed_leader(
     if _lacks_majority(view):
         # Now give slow nodes their full time.
         view = probe_nodes(target.addresses, target.network, listener=listener, cluster=target.cluster)
-    while error := view.out_of_reach():  # only time tells that from a leader that has just failed
+    while error := view.out_of_reach():  # a leader that has just failed looks the same, until an election
         if not poller.countdown.keep_waiting(f"waiting for a leader with a majority: {error.message}"):
             raise error
         view = poller.settled(poller.probe())
@@ -67,6 +67,8 @@ def _check_that_one_is_meant(view: View, target: Target) -> None:
     """Raise Refused if the user has named nodes of two clusters.
 
     A cluster may still list a node that was recovered alone, and leads itself. That counts only if the user named it.
+
+    Such a node `is_stranger` (it lists another cluster) and `is_replaced` (it is not the member at its address).
     """
     named = [node for node in view.nodes if node.address in target.cluster.servers]
     meant = {node.named_leader for node in named if not (node.is_stranger and node.is_replaced)}
@@ -99,13 +101,15 @@ def wait_until_followed(address: str, target: Target, listener: Listener, had_da
                 return
         elif refill.has_passed or poller.countdown.has_passed:
             raise _must_be_replaced(node, view)
-        problem = problem or "has no data"
+        problem = problem or "it has no data"
         waited = poller.countdown.elapsed
         limit = target.patience if node.is_online else target.wait
         if not poller.countdown.keep_waiting(f"waiting until {address} is back: {problem}") or waited >= limit:
             raise TimedOut(
                 f"after {limit:g} s {address} is not back: {problem}",
-                advice="--wait allows more time, and --timeout more for each answer.",
+                advice=(
+                    "To wait longer for the node, use --wait. To wait longer for each of its answers, use --timeout."
+                ),
             )
 
 
@@ -116,8 +120,8 @@ def _must_be_replaced(node: Node, view: View) -> Refused:
         remove = view.application.remove_command(name, node.address, is_lost=True) or remove
     return Refused(
         f"{node.address} has come back without its data, so it is no longer the same member",
-        advice=f"If its disk is only not mounted, fix that and restart it. Otherwise replace it: run `{remove}` on "
-        "another member, and add it again as a new member.",
+        advice="Check whether the node's disk is mounted. If it is not, mount it, and restart the node. If the data is "
+        f"really lost, run `{remove}` on another member, and then add the node as a new member.",
     )
 
 
@@ -128,9 +132,9 @@ def _why_not_back(node: Node, view: View) -> str:
     if node.error is not None:
         return str(node.error)
     if node.role == VOTER and node.named_leader != leader.address:
-        return "does not follow the leader yet"
+        return "it does not follow the leader yet"
     if node.role != SPARE and roles_of(node.members) != roles_of(leader.members):
-        return "does not list the leader's members yet"
+        return "it does not list the leader's members yet"
     return ""
 
 
