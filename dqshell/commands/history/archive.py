@@ -123,7 +123,9 @@ def archive(
     if given := [option for option, is_given in modes.items() if is_given]:
         asks_to_copy = len(words) != 1 or every or keep or with_keys
         if asks_to_copy or len(given) > 1 or (verify and form == "prometheus"):
-            raise InterfaceError(f"{given[0]} takes one folder, and does not copy")
+            raise InterfaceError(
+                f"{given[0]} takes only the folder of the archive, and no options for copying or for another task"
+            )
         _require_archive(to)
         if verify:
             return _verify(call, to)
@@ -187,7 +189,10 @@ def _archive(call: Call, directory: str, to: str, keep: float | None, every: int
         if not place.path or is_packed(place.path):
             raise ConfigurationError(f"{directory} is not the data directory of a node")
         if os.path.realpath(to).startswith(os.path.join(os.path.realpath(place.path), "")):
-            raise ConfigurationError(f"{to} is inside {directory}, and would be lost with it")
+            raise ConfigurationError(
+                f"the archive {to} is inside the data directory {directory}, and would be lost with it. Name a folder "
+                "outside the data directory"
+            )
         store = stack.enter_context(ArchiveStore(to))
         copied = ArchiveRun()
         previous_last = store.last.entry if store.last else None
@@ -235,9 +240,9 @@ def _keep_member(console: Console, member: LiveMember, to: str, with_keys: bool)
     try:
         notes = member.keep_in(to, with_keys)
     except Error as error:
-        problem = f"the entries were copied, but not the member's files: {error.message}"
+        problem = f"the entries were copied, but the member's own files were not saved: {error.message}"
         if isinstance(error, FlawedMember):
-            problem = f"the entries were copied, but not all of the member's files are usable: {error.message}"
+            problem = f"the entries were copied, but some of the member's own files are unusable: {error.message}"
         if with_keys or isinstance(error, FlawedMember):
             raise Error(problem, advice=error.advice) from None
         console.reminder(problem, error.advice)
@@ -258,8 +263,8 @@ def _accept_gaps(console: Console, to: str) -> None:
     if overview.parts[-1].base is None:
         again = shell_command("dqshell", "archive", "DIR", to)
         raise Error(
-            f"the gap was not accepted: {to} has no snapshot after it, so the current state cannot be restored",
-            advice=f"Run `{again}` again: it copies the node's next snapshot. Then accept the gap.",
+            f"the gap was not accepted: {to} has no snapshot after the gap, so the current state cannot be restored",
+            advice=f"When the node has written its next snapshot, run `{again}` again to copy it. Then accept the gap.",
         )
     accept(to, overview.gaps)
     for gap in overview.gaps:
@@ -305,10 +310,10 @@ def _summary_line(overview: ArchiveSummary) -> str:
     if part.base:
         span = f"from {shown_time(part.since)} to {shown_time(part.until)}"
     else:
-        span = "no point in time can be restored"
+        span = "the current state cannot be restored until a run has copied the node's next snapshot"
     if part.since - part.begun >= 1:
         span += f" (history since {shown_time(part.begun)})"
-    line = f"{span}, entry {part.last}"
+    line = f"{span}, entry {part.last}" if part.base else f"{span}. The archive ends with entry {part.last}"
     if overview.gaps:
         line += f", after {counted(len(overview.gaps), 'gap')}"
     return f"{line}, {readable_size(overview.size)}"
@@ -319,15 +324,23 @@ def _figures(overview: ArchiveSummary) -> list[tuple[str, str, float]]:
     part = overview.parts[-1]
     missing = sum(last - first + 1 for first, last in overview.gaps)
     return [
-        ("age_seconds", "Age of the last entry.", round(max(time() - part.until, 0.0), 3)),
-        ("span_seconds", "Time up to the last entry in which every moment can be rebuilt.", round(overview.span, 3)),
-        ("gaps", "Gaps between the entries.", len(overview.gaps)),
-        ("missing_entries", "Entries in these gaps.", missing),
-        ("last_entry", "Index of the last entry.", part.last),
-        ("last_entry_timestamp_seconds", "When the last entry was written.", round(part.until, 3)),
+        ("age_seconds", "Age of the archive's last entry.", round(max(time() - part.until, 0.0), 3)),
+        (
+            "span_seconds",
+            "Length of the newest period that the archive can restore without a gap.",
+            round(overview.span, 3),
+        ),
+        ("gaps", "Number of gaps (ranges of missing entries) in the archive.", len(overview.gaps)),
+        ("missing_entries", "Number of entries that are missing in the archive's gaps.", missing),
+        ("last_entry", "Index of the archive's last entry.", part.last),
+        ("last_entry_timestamp_seconds", "When the archive's last entry was written.", round(part.until, 3)),
         ("last_run_timestamp_seconds", "When the node was last compared with the archive.", round(overview.checked, 3)),
-        ("size_bytes", "Size of all files.", overview.size),
-        ("accepted_gaps", "Gaps that were accepted.", len(overview.accepted)),
+        ("size_bytes", "Total size of the archive's files.", overview.size),
+        (
+            "accepted_gaps",
+            "Number of the archive's gaps that a user has accepted with --accept-gaps.",
+            len(overview.accepted),
+        ),
     ]
 
 
@@ -393,19 +406,24 @@ def _verify_member(call: Call, path: str, problems: ArchiveProblems) -> Row | No
         if saved := read_member(path):
             _verify_contents(call.console, saved, problems)
     except UnusableMember as error:
-        problems.texts.append(f"{error}; the next run writes it again")
+        problems.texts.append(
+            f"{error}. That file holds the member's own files, such as certificates. To write it again, archive the "
+            "node once more"
+        )
     saved_name = saved.application_name if saved else None
     application = by_name(saved_name) or by_name(call.application) or problems.application
     if saved is None and application is PLAIN:
         return None
     lacks = lacking_files(application, saved)
     address = saved.address if saved else ""
+    why = f"the archive lacks {listed(lacks)}" if lacks else ""
     if not lacks and application is not PLAIN and address and problems.addresses and address not in problems.addresses:
         lacks = [f"the files of a present member, which {address} is not"]
+        why = f"the saved certificates and settings belong to {address}, which is not a member of the cluster"
     if lacks:
         call.console.reminder(
-            f"{application.title} cannot be brought back from {path} alone: it lacks {listed(lacks)}",
-            "Archive a member with -C and --with-keys, or save these files elsewhere.",
+            f"{application.title} cannot be brought back from {path} alone: {why}",
+            "Archive a current member with -C and --with-keys, or save that member's files elsewhere.",
         )
     elif not problems.texts:
         member = f"the member {address}" if address else "its server"
@@ -413,10 +431,14 @@ def _verify_member(call: Call, path: str, problems: ArchiveProblems) -> Row | No
             call.tell(f"{path}: {application.title} can be brought back, with the files of {member}", wraps=True)
         else:
             call.tell(
-                f"{path}: it has the files of {member}; whether {application.title} comes back was never tested",
+                f"{path}: the archive has the files of {member}. The authors of dqshell have never tested whether "
+                f"{application.title} can be brought back from such files",
                 wraps=True,
             )
-        call.tell(f"{path}: not included: {application.files.elsewhere}", wraps=True)
+        call.tell(
+            f"{path}: the archive does not include these parts of {application.title}: {application.files.elsewhere}",
+            wraps=True,
+        )
     return {"name": application.name or None, "member": address or None, "lacks": lacks}
 
 
@@ -425,7 +447,7 @@ def _verify_contents(console: Console, saved: SavedMember, problems: ArchiveProb
     for name, flaw in saved.flaws().items():
         problem = f"the saved {name} {flaw.text}"
         if not saved.is_vital(name):
-            console.reminder(f"{problem}. That matters only if the member uses it")
+            console.reminder(f"{problem}. That matters only if the member uses this file")
         elif flaw.grade < Grade.UNKNOWN:
             problems.texts.append(problem)
         else:

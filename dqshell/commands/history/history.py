@@ -168,9 +168,9 @@ def _list_changes(
 def _check_log(log: Log, database: str | None, directory: str) -> None:
     """Raise Error if the log is empty, or does not know the database."""
     if log.last < log.first:
-        raise Error(f"{directory} has no entries")
+        raise Error(f"there is no history to show: the log in {directory} has no entries")
     if database is not None and database not in log.databases():
-        advice = f"Its databases: {', '.join(log.databases()) or 'none'}."
+        advice = f"The log has changes of these databases: {', '.join(log.databases()) or 'none'}."
         raise ProgrammingError(f"{directory} has no changes of a database {database!r}", advice=advice)
 
 
@@ -190,7 +190,7 @@ def _check_table(console: Console, log: Log, database: str | None, table: str) -
         with open_rest(log) as end:
             names.update(*tables_at_end(end, database))
     if fold(table).startswith("sqlite_"):
-        console.warning(f"the rows of {table} are not listed")
+        console.warning(f"the history does not list the rows of SQLite's internal table {table!r}")
         console.tell("hint", "`--only schema` lists changed definitions.", shown=True)
     elif names and fold(table) not in map(fold, names):
         spelled = {fold(name): name for name in names}
@@ -207,10 +207,17 @@ def _tell_left_out(console: Console, left_out: HiddenEntries) -> None:
         entries = _name_entries(left_out.noise)
         console.notice(f"{left_out.application}'s heartbeat updates in {entries} are hidden; --heartbeats shows them")
     if left_out.unknown:
-        console.notice(f"{_name_entries(left_out.unknown)} may match, too, but the node no longer has the old values")
+        entries = _name_entries(left_out.unknown)
+        console.notice(
+            f"matching changes may be missing from this list. dqshell could not search {entries} completely, because "
+            "the node no longer has the old values"
+        )
     if near := left_out.near:
         options = f"--since {near[0]} --until {near[-1]}"
-        console.notice(f"times are estimates, so {_name_entries(near)} may be in this period, too; see `{options}`")
+        console.notice(
+            f"times are estimates, so {_name_entries(near)} may be in this period, too. To see those changes, use "
+            f"`{options}`"
+        )
 
 
 def _name_entries(indexes: Sequence[int]) -> str:
@@ -305,7 +312,9 @@ class _Caveats:
             self._tell_reach(console)
         self._tell_unreadable(console)
         if lost:
-            console.warning(f"lost because of damage: {', and '.join(lost)}")
+            console.warning(
+                f"the history is incomplete. These entries are lost because of damage: {', and '.join(lost)}"
+            )
             inspect = shell_command("dqshell", "inspect", directory)
             console.tell("hint", f"To see the damage, run:\n  {inspect}", shown=True)
         if lost or self._unreadable:
@@ -334,8 +343,8 @@ def _why_it_begins(log: Log) -> str:
     """Why an undamaged log has no earlier entries."""
     if isinstance(log.files, PackedFolder) and (gap := log.files.missing()):
         first, last = gap
-        return f"there is a gap before entry {last + 1}; `--until {first - 1}` shows what was before it"
-    return f"the log begins with entry {log.first}: earlier changes were removed"
+        return f"there is a gap before entry {last + 1}; `--until {first - 1}` shows the changes before the gap"
+    return f"the log begins with entry {log.first}: earlier changes were removed from it, and cannot be shown"
 
 
 def _show_lines(console: Console, entries: Iterable[HistoryEntry], *, with_database: bool) -> None:
@@ -351,7 +360,12 @@ def _show_lines(console: Console, entries: Iterable[HistoryEntry], *, with_datab
             console.flush()
             has_shown_rows = True
     if has_summed_up:
-        console.tell("hint", "To see all rows, and any secrets in them, add `| less` to this command.", shown=True)
+        console.tell(
+            "hint",
+            "Large changes were shortened for the terminal. To see all rows, add `| less` to this command. Secrets "
+            "are not masked in a pipe.",
+            shown=True,
+        )
 
 
 def _show_table(console: Console, entries: Iterable[HistoryEntry]) -> None:

@@ -60,13 +60,19 @@ def print_undo(
             lines = undo_with_advice(log, undone, lambda *options: _command(undone.database, spans, options))
         has_gap = isinstance(log.files, PackedFolder) and log.files.runs()[-1][0].first > log.last
         if log.loss or has_gap:
-            warning = "later entries are damaged or missing, so the SQL can only check the current values of the rows"
-            console.warning(warning)
+            console.warning(
+                "later entries of the log are damaged or missing. The SQL still checks the current values of the "
+                "rows, but cannot notice a row that was replaced by another with the same values. If you can, "
+                "generate the SQL from the directory of another node"
+            )
     console.progress("")
     script = "".join(f"{line}\n" for line in lines) if call.has_format else ""  # it can be large
     call.show(CommandResult([{"database": undone.database, "sql": script}], [], lines))
     if undone.left_out:
-        console.notice(f"the heartbeat updates in {undone.left_out} of these entries are not undone")
+        console.notice(
+            f"the SQL skips {undone.left_out} of these entries. The skipped entries have only heartbeat updates, by "
+            "which the application's members record that they are alive, and need no undo"
+        )
     _warn_of_restart(console, undone, directory)
 
 

@@ -54,13 +54,15 @@ def check_archive(
     for run in files.runs():
         first, last = run[0].first, run[-1].last
         if previous_last and not accepted_among(files.path, [(previous_last + 1, first - 1)]):
-            problems.texts.append(f"{entries(previous_last + 1, first - 1)} are missing")
+            problems.texts.append(f"the archive has a gap: it lacks {entries(previous_last + 1, first - 1)}")
         previous_last = last
         bases = [snapshot.index for snapshot in files.bases(run)]
         if first == 1:  # then the empty state before it serves as a snapshot
             bases = [0, *(index for index in bases if index)]
         if not bases:
-            problems.texts.append(f"{entries(first, last)} have no snapshot")
+            problems.texts.append(
+                f"{entries(first, last)} cannot be restored, because the archive has no snapshot to start from"
+            )
             continue
         problems_before = len(problems.texts)
         _check_run(files, run, bases, problems, progress)
@@ -115,7 +117,10 @@ def _check_files(files: PackedFolder, run: Sequence[ClosedSegment], base: int) -
                 yield f"{segment.file}{SUFFIX}: {str(error).rpartition(f'{SUFFIX}: ')[2]}"
             continue
         if not _marks_fit(ends, segment):
-            yield f"{segment.file}{SUFFIX}: it is damaged: its header names other entries"
+            yield (
+                f"{segment.file}{SUFFIX}: the file is damaged: its header and its name disagree about which entries "
+                "it has"
+            )
 
 
 def _marks_fit(ends: list[int], segment: ClosedSegment) -> bool:

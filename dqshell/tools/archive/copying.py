@@ -139,7 +139,9 @@ class _Copier:
         last = max(self.reader.next - 1, self.chain.covered)
         _log.debug("the node ends with entry %d; the archive ended with %d", last, self.mark.entry if self.mark else 0)
         if not last:
-            raise Error(f"{self.shown} has no entries: the node is new, is a spare, or was wiped")
+            raise Error(
+                f"there is nothing to archive: {self.shown} has no entries. The node is new, is a spare, or was wiped"
+            )
         if self.mark and last < self.mark.entry:
             self.check_behind(last)
         elif self.store.last is None or last > self.store.last.entry:
@@ -153,7 +155,7 @@ class _Copier:
         if self.store.last:
             self.copy_snapshot()
         if self.damage:
-            raise self.damaged(self.damage[0].file, f"{self.damage[0].what}; everything before was copied")
+            raise self.damaged(self.damage[0].file, f"{self.damage[0].what}. The entries before the damage were copied")
 
     def chain_from(self, first: int) -> Chain:
         """The node's log without the segments that end before this entry."""
@@ -197,7 +199,9 @@ class _Copier:
         self.write_entries(name, self.waiting, time)
         has_run_backwards = self.mark and time < self.mark.time - SLACK_SECONDS
         if time > now() + SLACK_SECONDS or has_run_backwards:
-            self.copied.notes[:] = [f"a clock is or was wrong: the times around entry {first} are estimates"]
+            self.copied.notes[:] = [
+                f"the archive's times around entry {first} are only estimates, because a clock is or was wrong"
+            ]
         self.copied.new += len(self.waiting)
         self.waiting = []
 
@@ -216,8 +220,8 @@ class _Copier:
                         self.write_entries(name, new[:position], time)
                     raise Error(
                         f"cannot parse entry {entry.index} in {os.path.join(self.shown, name)}: {error.what}",
-                        advice="The entries before it were copied. Its checksum is right, so this release of dqlite "
-                        "may need a newer dqshell.",
+                        advice="The earlier entries were copied. This entry has a correct checksum, so you may need "
+                        "a newer dqshell for this release of dqlite.",
                     ) from None
         raise Error(f"{os.path.join(self.shown, name)} has changed while it was read", advice="Try again.")
 
@@ -278,11 +282,14 @@ class _Copier:
             self.check_cluster()
             first, last = self.mark.entry + 1, index - 1
             if any(snapshot.index == last for snapshot in self.snapshots):
-                reason = "never reached this node, which received a snapshot instead: archive another node, too"
+                reason = (
+                    "never reached this node, which received a snapshot instead. To fill the gap, archive another "
+                    "node, too"
+                )
             elif first == last:
-                reason = "was removed before it was copied: archive more often"
+                reason = "was removed by the node before it was copied. To avoid such gaps, archive more often"
             else:
-                reason = "were removed before they were copied: archive more often"
+                reason = "were removed by the node before they were copied. To avoid such gaps, archive more often"
             _log.info("the archive gets a gap from entry %d to %d", first, last)
             self.copied.gap = first
             self.copied.lacks.append(f"{entries(first, last)} {reason}")
@@ -303,7 +310,10 @@ class _Copier:
         """Check a node with fewer entries than the archive."""
         if _last_agreed(*_fingerprints(self.files, self.store)) < last:
             raise _Diverged
-        self.copied.notes.append(f"{self.shown} lags behind the archive: it ends with entry {last}")
+        self.copied.notes.append(
+            f"{self.shown} lags behind the archive, and has no new entries to copy. The node's log ends with entry "
+            f"{last}"
+        )
 
     def check_cluster(self) -> None:
         """Check that a node belongs to the same cluster, if no entry tells."""
@@ -385,16 +395,24 @@ def _remove_uncommitted(shown: str, files: Folder, store: ArchiveStore, copied: 
     if agreed < committed or their_term == our_term:
         raise _other_cluster(shown, store)
     if their_term < our_term:
-        copied.notes.append(f"{shown} lags behind: it has entries that no majority has confirmed")
+        copied.notes.append(
+            f"nothing was copied, because {shown} lags behind the archive. The node's last entries come from an "
+            "earlier leader, and are not committed"
+        )
         return False
     try:
         with explained("write", store.path):
             store.remove_after(agreed)
     except Damaged as error:
         verify = shell_command("dqshell", "archive", "--verify", "--", store.path)
-        raise Error(f"{store.path} is damaged: {error.what}", advice=f"Run:\n  {verify}") from None
+        raise Error(
+            f"{store.path} is damaged: {error.what}", advice=f"To find all damaged files, run:\n  {verify}"
+        ) from None
     _log.info("removed the uncommitted entries %d to %d from the archive", agreed + 1, last)
-    copied.notes.append(f"removed {entries(agreed + 1, last)} from the archive: never committed by the cluster")
+    copied.notes.append(
+        f"removed {entries(agreed + 1, last)} from the archive. The cluster never committed those changes, so no data "
+        "is lost"
+    )
     return True
 
 
@@ -440,6 +458,8 @@ def _members_of(files: Folder) -> set[tuple[int, str]]:
 
 def _other_cluster(shown: str, store: ArchiveStore) -> Error:
     return Error(
-        f"{shown} lacks entries that {store.path} has: the cluster was restored or recovered, or is another one",
-        advice="Keep this archive, and name a new folder. If other nodes have more, use the directory of one of them.",
+        f"cannot continue the archive {store.path}, because {shown} lacks entries that the archive has. The cluster "
+        "was restored or recovered, or this node belongs to another cluster",
+        advice="Keep this archive, and start a new archive in another folder. But if another node still has the "
+        "missing entries, continue this archive from that node's directory.",
     )

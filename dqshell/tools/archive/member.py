@@ -18,7 +18,7 @@ files of two members are never mixed.
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from glob import glob
@@ -103,7 +103,7 @@ class LiveMember:
                 _write(new, path)
             if flaws:
                 raise FlawedMember(
-                    f"the archive keeps its earlier copy, because in {self._root}, {_in_words(flaws)}",
+                    f"in {self._root}, {_in_words(flaws)}. The archive keeps the earlier version of each such file",
                     advice=_how_to_repair(path),
                 )
             return self._notes(old, new, with_keys, path)
@@ -171,26 +171,42 @@ class LiveMember:
                 notes.warnings.append(f"no keys were kept: {self._directory} has no files of a known application")
             return notes
         if unusable := new.unusable():
-            problem = f"in {self._root}, {_in_words(unusable)}, and the archive has no better copy"
+            problem = (
+                f"in {self._root}, {_in_words(unusable)}. The archive has no better version, so restoring this member "
+                "from the archive may fail"
+            )
             if with_keys and any(flaw.grade < Grade.UNKNOWN for flaw in unusable.values()):
-                raise FlawedMember(problem, advice="Repair the member's files, and run this again.")
-            (notes.warnings if with_keys else notes.reminders).append(problem)
+                raise FlawedMember(problem, advice="Repair the member's files, and run this command again.")
+            (notes.warnings if with_keys else notes.reminders).append(f"{problem}. Check the member's files")
         if others := {name: flaw for name, flaw in new.flaws().items() if name not in unusable}:
-            notes.reminders.append(f"in {self._root}, {_in_words(others)}. That matters only if the member uses it")
+            notes.reminders.append(
+                f"in {self._root}, {_in_words(others)}. That matters only if the member uses such a file"
+            )
         if new.withheld and with_keys:
-            limit = readable_size(_MAX_FILE_BYTES)
-            notes.reminders.append(f"left out, because unreadable or larger than {limit}: {listed(new.withheld)}")
+            notes.reminders.extend(self._why_left_out(new.withheld))
         elif new.withheld and (old is None or old.withheld != new.withheld):
             notes.reminders.append(
-                f"the archive lacks {listed(new.withheld)}, without which {new.application.title} cannot be brought "
-                "back: use --with-keys, or save these secrets elsewhere"
+                f"{new.application.title} cannot be brought back from the archive alone, because the archive lacks "
+                f"{listed(new.withheld)}. Use --with-keys, or save these secrets elsewhere"
             )
         if not with_keys and _was_given_keys(new):
             notes.reminders.append(
-                "the archive still has secrets from an earlier run with --with-keys: to take them out, "
+                "the archive still has secrets from an earlier run with --with-keys. To take them out, "
                 f"move {path} to a safe place"
             )
         return notes
+
+    def _why_left_out(self, names: Sequence[str]) -> Iterator[str]:
+        """Say why --with-keys has not saved these files."""
+        unreadable = [name for name in names if self._is_forbidden(name)]
+        large = [name for name in names if name not in unreadable]
+        too_large = f"are larger than {readable_size(_MAX_FILE_BYTES)}"
+        for group, why in (unreadable, "are unreadable for this user"), (large, too_large):
+            if group:
+                yield (
+                    f"files that {why} were left out of the archive: {listed(group)}. If the member needs them, save "
+                    "them elsewhere"
+                )
 
 
 def _matching(root: str, pattern: str, data: str) -> Iterator[str]:
@@ -240,7 +256,9 @@ def _compare(old: SavedMember, present: SavedMember, path: str) -> dict[str, Fla
     if not flaws or present.address == old.address or (is_same_place and not present.address):
         return flaws
     if is_same_place:  # the file with the address may be the damaged one
-        message = f"the archive keeps all its earlier files, because in {present.root}, {_in_words(flaws)}"
+        message = (
+            f"in {present.root}, {_in_words(flaws)}. The archive keeps the earlier versions of all the member's files"
+        )
         raise FlawedMember(message, advice=_how_to_repair(path))
     raise _would_lack(f"a usable {listed(list(flaws))}", path)
 
@@ -296,7 +314,10 @@ def _loss(old: SavedMember, new: SavedMember) -> str:
 
 
 def _would_lack(loss: str, path: str) -> Error:
-    return Error(f"the new copy would lack {loss}", advice=f"To replace the old one anyway, move {path} aside.")
+    return Error(
+        f"they would replace the files that an earlier run saved, and the archive would then lack {loss}",
+        advice=f"To save this member's files anyway, move {path} out of the archive, and run this command again.",
+    )
 
 
 def _write(member: SavedMember, path: str) -> None:
@@ -311,6 +332,7 @@ def _in_words(flaws: Mapping[str, Flaw]) -> str:
 
 def _how_to_repair(path: str) -> str:
     return (
-        f"Repair the member's files; tar can take the earlier ones out of {path}. "
-        "If the change was intended, move that file out of the archive, and run this again."
+        f"Repair the member's files. You can extract their earlier versions from {path} with tar.\n"
+        f"If the member's files are meant to be as they are now, move {MEMBER} out of the archive, and run this "
+        "command again."
     )

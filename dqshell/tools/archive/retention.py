@@ -38,9 +38,15 @@ def why_too_seldom(node: Folder, every: int | None, last: int, before: int | Non
             seconds *= _MAX_TRAILING_ENTRIES / count
             count = _MAX_TRAILING_ENTRIES
     if every is not None and 2 * every > seconds:
-        return f"--every {every} is too long an interval: the node keeps entries for about {duration(seconds)}"
+        return (
+            f"--every {every} is too long an interval, so the archive may get gaps. The node keeps its entries for "
+            f"only about {duration(seconds)}"
+        )
     if before is not None and 2 * (last - before) > count:
-        return f"archive more often: {last - before} entries were new, and the node keeps about {count}"
+        return (
+            f"archive more often, or the archive may get gaps. {last - before} entries were new in this run, and the "
+            f"node keeps only about {count}"
+        )
     return ""
 
 
@@ -57,7 +63,14 @@ def remove_old(store: ArchiveStore, oldest: float, keep: float) -> list[str]:
     _log.info("removed the entries before %d from the archive", first)
     since = parts[0].since
     gone = entries(min(before.base or before.first, first - 1), first - 1)
+    removed = (
+        f"removed the history that is older than {duration(keep)} from the archive ({gone}, which began at "
+        f"{shown_time(before.since)})"
+    )
+    if first == 1:
+        removed = f"removed snapshots that are older than {duration(keep)} from the archive, but no entries"
     return [
-        f"removed what is older than {duration(keep)}: {gone}, from {shown_time(before.since)} on",
-        f"kept: {entries(first, parts[-1].last)}, {duration(parts[-1].until - since)} from {shown_time(since)} on",
+        removed,
+        f"the archive has kept {entries(first, parts[-1].last)}. Its history now begins at {shown_time(since)}, and "
+        f"covers {duration(parts[-1].until - since)}",
     ]

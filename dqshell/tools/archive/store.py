@@ -40,7 +40,10 @@ _LOST_AND_FOUND = "lost+found"  # a new file system has it, and still counts as 
 _TERM = RaftMetadata(1, 0, 0)  # the archive's only metadata file, in which only the term changes
 _KEEP_MERGED_SECONDS = 3600.0  # seconds until a merged segment is removed, because somebody may be reading it
 
-MOVE_IT = "Move that file out of the archive. The next run copies it again, if the node still has its entries."
+MOVE_IT = (
+    "Move the damaged file out of the archive, and archive the node again. That replaces the file if the node still "
+    "has its entries."
+)
 
 
 class ArchiveStore:
@@ -81,7 +84,7 @@ class ArchiveStore:
         leftovers |= names & {f"{_TERM.file}.partial", f"{MEMBER}.partial"}  # the second may have private keys
         if not is_packed(self.path) and (others := names - leftovers - {_TERM.file, MEMBER, _LOST_AND_FOUND}):
             raise Error(
-                f"{self.path} contains other files, such as {min(others)!r}",
+                f"{self.path} is not an archive, and contains other files, such as {min(others)!r}",
                 advice="Name a new folder for the archive.",
             )
         # A snapshot consists of two files, and one of them alone is of no use.

@@ -196,7 +196,11 @@ class _HistoryReader:
                 changes = rows.take(moment.new_pages(event), self._sift)
             tables = rows.schema.tables
         except (IndexError, ValueError, struct_error, UnreadableRows) as error:
-            why = error.message if isinstance(error, UnreadableRows) else f"the database {database!r} is damaged"
+            why = (
+                error.message
+                if isinstance(error, UnreadableRows)
+                else (f"the database {database!r} is damaged in this log")
+            )
             changes, tables = [Change("", UNREADABLE, None, None, None, why=why)], frozenset()
             # Later entries may be readable again, so the pages must move on all the same.
             for number, page in moment.new_pages(event).items():

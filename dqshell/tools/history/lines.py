@@ -22,7 +22,7 @@ from ...render.cell_lines import end_of_piece
 from ...render.values import blob_literal, cell_width, real_text, sanitize
 from ...sqltext.quoting import text_literal
 from ...system.interrupts import raise_if_interrupted
-from ...wording import listed
+from ...wording import listed, plural
 from .changes import DELETE, INSERT, SCHEMA, UNKNOWN, UNREADABLE, UPDATE, Change, Fields, Key, changed_columns
 from .history import MEMBERS, HistoryEntry
 from .reach import shown_time
@@ -209,9 +209,11 @@ def shorten_pair(old: str, new: str, longest: int | None) -> list[str]:
 def _describe_unknown(changes: list[Change], longest: int | None) -> str:
     """Say what may have changed on pages whose earlier content is not in the log."""
     keys = [shown_value(change.key, longest) for change in changes if change.key is not None]
+    why = "the exact change cannot be shown, because the old values are missing"
     if not keys:
-        return "rows may have been deleted"
-    return f"perhaps {listed(keys, _MAX_NAMED_KEYS)} changed; other rows may have been deleted"
+        return f"{why}. Some rows may have been deleted"
+    rows = plural(len(keys), "row with the key", "rows with the keys")
+    return f"{why}. The {rows} {listed(keys, _MAX_NAMED_KEYS)} may have changed, and other rows may have been deleted"
 
 
 def _column_text(value: Key, longest: int | None) -> str:

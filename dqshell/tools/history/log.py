@@ -197,13 +197,15 @@ class Log:
         if self.last < self.first and not isinstance(self.files, PackedFolder):
             raise InterfaceError("the log has no entries, only a snapshot")
         if not self.first <= index <= self.last:
-            raise InterfaceError(f"the log does not have entry {index}", advice=f"It has {self.extent()}.")
+            raise InterfaceError(
+                f"the log does not have entry {index}", advice=f"The log has the entries {self.extent()}."
+            )
         return index
 
     def extent(self) -> str:
         """Say in words which entries there are. For an archive, this includes those that were not read."""
         if self.loss or self.follows_damage:
-            return f"{self.first} to {self.last}; others are lost because of damage"
+            return f"{self.first} to {self.last}. The other entries are lost because of damage"
         if isinstance(self.files, PackedFolder):
             return ", and ".join(f"{min(run[0].first, run[0].last)} to {run[-1].last}" for run in self.files.runs())
         return f"{self.first} to {self.last}"
@@ -219,8 +221,14 @@ class Log:
             for name in (*self.files.names(), *self.files.names_below()):
                 segment = segment_in(name)
                 if segment and segment.last > self.last and not is_read_by_nodes(name):
-                    reasons[name] = "no node reads it under this name"
-        reasons |= dict.fromkeys(self.rivals, f"it and {self.place.shown} may have parted at a recovery")
+                    inspect = shell_command("dqshell", "inspect", self.place.shown)
+                    reasons[name] = (
+                        "dqlite ignores a segment with such a name, although this file seems to have newer entries "
+                        f"than the log. To examine the file, run `{inspect}`"
+                    )
+        reasons |= dict.fromkeys(
+            self.rivals, f"its log may have diverged from the log in {self.place.shown} at a recovery"
+        )
         notices = [f"{name} is left out: {why}" for name, why in reasons.items()]
         return notices + caveats_if_left_behind(self.place, self.last_members)
 
@@ -248,7 +256,10 @@ class Log:
             if finding.file.startswith("snapshot"):
                 advice = f"To see what can be done, run:\n  {shell_command('dqshell', 'inspect', self.place.shown)}"
                 if isinstance(self.files, PackedFolder):
-                    advice = "Move that file out of the archive. Then an older snapshot is used, if there is one."
+                    advice = (
+                        "Move the damaged file out of the archive, and try again. dqshell then uses an older "
+                        "snapshot, if there is one."
+                    )
                 raise InterfaceError(f"{context}: {finding.file} is damaged: {finding.what}", advice=advice)
 
     def segment_of(self, index: int) -> int:
@@ -335,8 +346,9 @@ def _rivals_of(newest: DataPlace, places: Sequence[DataPlace]) -> Iterator[str]:
         if not parting.is_guess:
             inspect = shell_command("dqshell", "inspect", *(one.shown for one in places))
             raise ConfigurationError(
-                f"the logs in {place.shown} and {newest.shown} {parting}, so neither replaces the other",
-                advice=f"Name only one directory. To see what each side has on its own, run:\n  {inspect}",
+                f"cannot choose between {place.shown} and {newest.shown}: their logs {parting}, so each may have "
+                "changes that the other lacks",
+                advice=f"Name only one directory. To see which changes only one of them has, run:\n  {inspect}",
             )
         yield place.shown
 

@@ -66,8 +66,8 @@ class OfflineTransaction:
                         pages[(offset + start) // size + 1] = page
                 if len(pages) * size > _MAX_ENTRY_BYTES:
                     raise Refused(
-                        f"the change writes more than {_MAX_ENTRY_BYTES >> 20} MB",
-                        advice="Do it in several smaller steps.",
+                        f"the change was not made, because it writes more than {_MAX_ENTRY_BYTES >> 20} MB",
+                        advice="Make the change in several smaller steps.",
                     )
         if SCHEMA_ROOT_PAGE in pages:  # the copy was changed with a journal, but on a node the header must say WAL
             first = pages[SCHEMA_ROOT_PAGE]
@@ -89,7 +89,7 @@ class OfflineTransaction:
         directory = read_directory(place.files)
         members = directory.members
         if not members:
-            raise Refused(f"{place.shown} does not say who the members are")
+            raise Refused(f"{place.shown} was not changed, because it has no list of the cluster's members")
         if why := why_running(place.path, [member.address for member in members]):
             raise Refused(f"a node is still running: {why}", advice="Stop all nodes first.")
         if directory.damage or directory.last.index != self._log.last:

@@ -70,8 +70,10 @@ def write_moment(log: Log, database: str, index: int, file: BinaryIO) -> None:
             log.check_snapshots(context)
             if isinstance(log.files, PackedFolder):
                 log.files.check_base()
-            advice = f"Entries from {moment.known_from} on can be opened."
-            raise InterfaceError(f"{context}: the node no longer has the older data that this needs", advice=advice)
+            advice = f"Choose entry {moment.known_from} or a later entry."
+            raise InterfaceError(
+                f"{context}: the node no longer has the older data that is needed to rebuild it", advice=advice
+            )
         pages = moment.databases.get(database)
         if pages is None or not _has_content(pages):
             if log.loss and index == log.last:
@@ -138,7 +140,10 @@ def _is_cut_off(file: BinaryIO) -> bool:
 
 def _cannot_open(name: str, error: sqlite3.Error) -> Error:
     if soundness.is_damage(error):
-        return Error(f"{name} is damaged, and SQLite cannot open it: {error}")
+        return Error(
+            f"{name} is damaged, and SQLite cannot open it: {error}",
+            advice="Use another backup, or the data of another node.",
+        )
     return Error(f"SQLite cannot open {name}: {error}")
 
 
@@ -252,7 +257,10 @@ class FileNode:
         except sqlite3.Error as error:
             yield messages.encode(_failure(error, self.name))
         except (UnicodeError, sqlite3.Warning):  # the latter is what Python 3.10 raises for such SQL
-            reason = f"a name in {self.name} is damaged, or the SQL is not UTF-8"
+            reason = (
+                "the statement failed on text that is not valid UTF-8. Unless you gave such text in the SQL, the "
+                f"name of a table or column in {self.name} is damaged, and you need another copy of the database"
+            )
             yield messages.encode(messages.Failure(_SQLITE_ERROR, reason))
 
     def _query(self, sql: str, params: Sequence[Value]) -> Iterator[bytes]:

@@ -67,7 +67,7 @@ class TableDecoder:
             schema = SchemaReader(self._run)
             table = schema.table(name)
             if table is None:
-                raise UnreadableRows(f"{name}: its definition is that of another table")
+                raise UnreadableRows(f"the stored definition of the table {name!r} describes another table")
             self._root = min(entry.root for entry in schema.objects() if entry.root)  # that of the table
             self._own_pages = int(self._run("PRAGMA page_count")[0][0])  # type: ignore[arg-type]
         except BaseException:
@@ -116,8 +116,11 @@ class TableDecoder:
             return UnreadableRows(f"the table {self.name!r} is damaged: {error}")
         needed = ", ".join(self._missing_functions)
         why = str(error).replace("user-defined function raised exception", f"it needs {needed}")
-        advice = f"The node's SQLite may be newer than that of this Python, {sqlite3.sqlite_version}."
-        return UnreadableRows(f"{self.name}: {why}", advice=advice)
+        advice = (
+            "The node's SQLite may be newer than the SQLite that dqshell uses on this machine, "
+            f"{sqlite3.sqlite_version}."
+        )
+        return UnreadableRows(f"SQLite on this machine cannot read the table {self.name!r}: {why}", advice=advice)
 
     def decode(self, cells: Sequence[Cell], read: Read) -> Iterator[Row]:
         """Yield the row in each cell. `read` returns the overflow pages. Raises UnreadableRows."""
@@ -133,7 +136,9 @@ class TableDecoder:
             self._pages.put(self._counter.to_bytes(4, "big"), CHANGE_COUNTER_OFFSET)
             rows = self._run(self._select)
             if len(rows) != count:
-                raise UnreadableRows(f"{self.name}: {len(rows)} rows instead of {count}")
+                raise UnreadableRows(
+                    f"SQLite has read {len(rows)} rows instead of {count} from a page of the table {self.name!r}"
+                )
             yield from rows
             done += count
 
@@ -154,7 +159,7 @@ class TableDecoder:
         while number:
             page = read(number)
             if page is None:
-                raise UnreadableRows(f"{self.name}: a part of a long value is unknown")
+                raise UnreadableRows(f"a part of a long value in the table {self.name!r} is unknown")
             self._last_page += 1
             number = next_page(page)
             link = self._last_page + 1 if number else 0  # in our file, the pages of a chain are consecutive

@@ -404,8 +404,17 @@ def entry_of(log: Log, database: str, text: str) -> tuple[int, str]:
     index = max([step.event.index for step in steps if step.time <= time], default=index)
     # If this is the last readable event, the entry for that time may be among the damaged ones after it.
     may_be_lost = log.loss and all(event.index <= index for event in log.events)
-    if index < log.first or may_be_lost:
-        raise InterfaceError(f"the log has nothing from {text}", advice=f"It has the entries {log.extent()}.")
+    if index < log.first:
+        listing = shell_command("dqshell", "history")
+        raise InterfaceError(
+            f"the log does not cover the time {text!r}",
+            advice=f"The log has the entries {log.extent()}. To see their times, run:\n  {listing}",
+        )
+    if may_be_lost:
+        raise InterfaceError(
+            f"the log is damaged, and may lack changes that were made up to the time {text!r}",
+            advice=f"The log has the entries {log.extent()}. To use the last readable entry, give `--at {log.last}`.",
+        )
     return index, warning_if_later(log, database, index, time)
 
 
@@ -424,13 +433,17 @@ def warning_if_later(log: Log, database: str, index: int, time: float, certain: 
     if certain and not any(certain < entry <= index for entry in writes):
         return ""
     if not certain:
-        advice = "No entry is certainly earlier."
+        advice = "No entry in the log is known to be from before that time."
     elif certain < max(log.first, log.certain_from - 1) or (log.first == 1 and certain < writes[0]):
-        advice = f"Entry {certain} is the last that is certainly earlier, but the history of {database} begins later."
+        advice = (
+            f"Only the entries up to {certain} are known to be from before that time, and the log cannot show the "
+            f"database {database!r} at entry {certain}."
+        )
     else:
-        advice = f"For the last entry that is certainly earlier, use `--at {certain}`"
+        advice = f"For the last entry that is certainly from before that time, use `--at {certain}`"
     return (
-        f"entry {index} may be later than the time that you gave, because its time is only an estimate.\n{advice}\n"
+        f"entry {index} may be later than the time that you gave, because the entry's time is only an "
+        f"estimate.\n{advice}\n"
         f"To choose an entry by its changes, run:\n  {shell_command('dqshell', 'history', '--', database)}"
     )
 

@@ -25,6 +25,7 @@ from ....driver import Value
 from ....render.literals import expression, identifier
 from ....render.values import sanitize
 from ....sqltext.quoting import fold
+from ....wording import plural
 from .current_schema import CurrentDatabase, CurrentTable, Reference
 from .identity import RowIdentity, may_be_another, possible_id_reuse
 from .merges import MergeFinder, is_merged
@@ -81,7 +82,7 @@ class Checks:
             columns = ", ".join(map(identifier, reference.columns))
             count = f"SELECT count(*) FROM {identifier(reference.child)} WHERE ({columns}) IN (VALUES {listed})"
             end = self._plan.log_end
-            why = f"references to updated rows were added or removed after entry {end}, where the log ends"
+            why = f"rows that refer to the updated rows were added or removed after entry {end}, where the log ends"
             yield _children(reference), Check(why, f"({count}) != {self._current.rows(count)[0][0]}")
 
     def needs(self) -> list[tuple[str, str]]:
@@ -130,16 +131,19 @@ class Checks:
             changed = self._unless_merged(table, row, f"NOT {exists(table.name, is_as_left(table, row))}")
             if self._tables[table.name].is_log:  # triggers have added these rows, so one may be gone already
                 changed += f" AND {taken}"
-            yield Check("it was changed or deleted since", self._unless_back(table, row, changed))
+            yield Check("a later transaction changed or deleted this row", self._unless_back(table, row, changed))
             if row in self._merges.rows:
                 yield from self._merges.checks(table, row)
         elif table.rowid not in key_of(table, row):  # it is known by a key, not by its rowid
-            yield Check("a row with its key exists", self._unless_back(table, row, taken))
+            yield Check("another row now has the key of this deleted row", self._unless_back(table, row, taken))
         elif not self._partial:
-            yield Check("a row with its rowid exists", taken)
+            yield Check("another row now has the rowid of this deleted row", taken)
         else:  # it gets another rowid, but only once
             same = f"{table.rowid} >= {row.rowid} AND {has_values(table, row.before or {})}"
-            yield Check("a row with its values exists", f"{taken} AND {exists(table.name, same)}")
+            yield Check(
+                "the table already has a row with the values of this deleted row",
+                f"{taken} AND {exists(table.name, same)}",
+            )
 
     def _unless_merged(self, table: CurrentTable, row: UndoneRow, condition: str) -> str:
         """Narrow a condition so that it is false for a merged row, whose later changes are allowed."""
@@ -169,7 +173,8 @@ class Checks:
                 for (name, collation), value in zip(unique.items(), values, strict=True)
             ]
             other = exists(table.name, f"{' AND '.join(same)} AND NOT ({has_key(table, row)})")
-            yield Check(f"another row has its {', '.join(unique)}", other)
+            columns = f"{plural(len(unique), 'column')} {', '.join(map(identifier, unique))}"
+            yield Check(f"another row now has this row's old value in the unique {columns}", other)
 
     def _check_parent(self, reference: Reference, row: UndoneRow) -> Iterator[Check]:
         """Check that a row's old foreign key still refers to the same row as it did."""
@@ -188,11 +193,14 @@ class Checks:
             self._depend(row, undone_parents)
             parent = undone_parents[0]
             if lost := self._identity.parent_break(reference, parent, row.entry, parent.entry):
-                yield Check(f"it refers to {name}, and {lost.why}", is_uncertain=lost.is_uncertain)
+                yield Check(
+                    f"this row refers to {name}, which may be a different row now: {lost.why}",
+                    is_uncertain=lost.is_uncertain,
+                )
             return
         goes = self._rows_with(table.name, reference.to, key, after=True)  # the undo takes this key from its row
         if goes or not self._parents.depend_on(self._label(row), reference, key, row.entry):
-            yield Check(f"it refers to {name}, which is gone")
+            yield Check(f"this row refers to {name}, which would not exist after the undo")
 
     def _check_children(self, table: CurrentTable, reference: Reference, row: UndoneRow) -> Iterator[Check]:
         """Check that no newer row refers to a row that the undo deletes, or replaces by its predecessor."""
@@ -216,7 +224,7 @@ class Checks:
         if children:
             known = ", ".join(map(self._label, children))
             newer += f" WHERE {label_in_trigger(self._tables[reference.child].table, 'c')} NOT IN ({known})"
-        yield Check(f"a newer row of {reference.child} refers to it", f"EXISTS ({newer})")
+        yield Check(f"a newer row of the table {identifier(reference.child)} refers to this row", f"EXISTS ({newer})")
 
     def _check_successor(self, table: CurrentTable, reference: Reference, row: UndoneRow) -> Iterator[Check]:
         """Check that a restored row does not get the children of another row that had its key meanwhile.
@@ -231,13 +239,19 @@ class Checks:
         for entry, change in row.changes:
             if values_of(change.after, reference.to) != key:
                 if self._identity.children(reference, key).left > entry:  # a present child was written later
-                    yield Check(f"a newer row of {reference.child} refers to another row with its key")
+                    yield Check(
+                        f"a newer row of the table {identifier(reference.child)} refers to another row that took this "
+                        "row's key"
+                    )
                 break
             if self._identity.may_replace(table, change):  # the update may hide a DELETE, and an INSERT of the same id
                 may_be_replaced = True
                 matters = self._identity.children(reference, key).changed > entry  # any child was written later
                 if matters and not self._identity.has_untouched_child(table, entry, change):
-                    why = f"its rows in {reference.child} have changed since, and {possible_id_reuse(entry).why}"
+                    why = (
+                        f"rows of the table {identifier(reference.child)} that refer to this row were changed later, "
+                        f"and {possible_id_reuse(entry).why}"
+                    )
                     yield Check(why, is_uncertain=True)
         if may_be_replaced and values_of(row.after, reference.to) and reference.child not in self._plan.created:
             self._may_be_replaced.setdefault(reference, []).append(row)

@@ -102,8 +102,11 @@ def open_copy(log: Log, database: str, entry: int) -> Iterator[FileNode]:
         except sqlite3.Error as error:
             if is_damaged_page(error):
                 raise Error(f"{node.name} is damaged: {error}") from None
-            advice = f"The node's SQLite may be newer than that of this Python, {sqlite3.sqlite_version}."
-            raise Error(f"cannot read the tables of {database}: {error}", advice=advice) from None
+            advice = (
+                "The node's SQLite may be newer than the SQLite that dqshell uses on this machine, "
+                f"{sqlite3.sqlite_version}."
+            )
+            raise Error(f"cannot read the tables of the database {database!r}: {error}", advice=advice) from None
 
 
 class CurrentDatabase:

@@ -67,20 +67,23 @@ class RowIdentity:
         returns = _seeming_returns(later, steps)
         for entry, change in () if returns else steps:
             if change.after is None:
-                return IdentityBreak(f"entry {entry} deleted it or changed its key")
+                return IdentityBreak(f"entry {entry} deleted the row or changed its key")
             if change.before is None:
-                return IdentityBreak(f"it is another row with the same key, inserted by entry {entry}")
+                return IdentityBreak(f"entry {entry} inserted another row with the same key")
         if entry := _first_between(sorted(set(later.new) - set(returns)), since, until):
-            return IdentityBreak(f"entry {entry} replaced its table")
+            return IdentityBreak(f"entry {entry} replaced the row's table")
         if table.rowid in key_of(table, row):
             renumbering = [entry for entry, rowid in later.renumbered.items() if rowid <= (row.rowid or 0)]
             if entry := _first_between(renumbering, since, until):
-                return IdentityBreak(f"entry {entry} gave other rowids to the rows of its table")
+                return IdentityBreak(f"entry {entry} gave other rowids to the rows of the table")
         if returns:
-            why = f"the log cannot tell whether entry {returns[-1]} put it back, or added another with the same values"
+            why = (
+                f"the log cannot tell whether entry {returns[-1]} put the deleted row back, or inserted a new row "
+                "with the same values"
+            )
             return IdentityBreak(why, is_uncertain=True)
         if not table.has_autoincrement and (entry := _first_between(later.unknown, since, until)):
-            return IdentityBreak(f"the log cannot tell what entry {entry} did to it", is_uncertain=True)
+            return IdentityBreak(f"the log cannot tell what entry {entry} did to the row", is_uncertain=True)
         return None
 
     def is_gone(self, row: UndoneRow) -> bool:
@@ -105,11 +108,14 @@ class RowIdentity:
         later, columns = self._later.table(table.name), ", ".join(reference.to)
         steps = later.of(parent, since, until)
         if lasting := later.lasting(steps, moves):  # the changes that no later one has reversed
-            return IdentityBreak(f"entry {lasting[-1][0]} changed its {columns}")
+            return IdentityBreak(f"entry {lasting[-1][0]} changed the row's key ({columns})")
         if found:
             return found
         if entry := self.last_change(parent, reference.to, since, until):
-            why = f"the log cannot tell whether entry {entry} gave the same row its {columns} back"
+            why = (
+                f"the log cannot tell whether entry {entry} gave the key ({columns}) back to the original row, or to "
+                "another row"
+            )
             return IdentityBreak(why, is_uncertain=True)
         for entry, change in steps:
             if self.may_replace(table, change) and not self.has_untouched_child(table, entry, change):
@@ -171,7 +177,7 @@ def _first_between(entries: Iterable[int], since: int, until: int) -> int:
 
 
 def possible_id_reuse(entry: int) -> IdentityBreak:
-    why = f"the log cannot tell whether entry {entry} updated it, or gave its id to another row"
+    why = f"the log cannot tell whether entry {entry} updated the row, or replaced it by another row with the same id"
     return IdentityBreak(why, is_uncertain=True)
 
 

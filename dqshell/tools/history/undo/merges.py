@@ -122,14 +122,20 @@ class MergeFinder:
         if any(columns.intersection(unique) and values_of(row.after, unique) for unique in table.uniques):
             return  # `condition` demands this unique value
         merged = is_merged(table, row)
-        too_late = f"it was changed after entry {self._later.last}, where the log ends, and may be another row"
+        too_late = (
+            f"this row was changed after entry {self._later.last}, where the log ends, so a new row may have taken "
+            "its id"
+        )
         if column == table.rowid:  # VACUUM changes such rowids, and the version
             yield Check(too_late, f"{merged} AND (SELECT * FROM pragma_schema_version) != {self._current.version}")
         signs = " OR ".join(self._signs_of_identity(table, row, column)) or "0"
         may_be_another = f"{merged} AND NOT {exists(table.name, f'{has_key(table, row)} AND ({signs})')}"
         if self._later_changes(row):
             values = self._old_values_in_words(table, row)
-            why = f"the log cannot tell whether it is still the row that had {values}, or another with its id"
+            why = (
+                "the log cannot tell whether this is the original row or a new row with the same id. The original "
+                f"row had {values}"
+            )
             yield Check(why, may_be_another, is_uncertain=True)
         else:
             yield Check(too_late, may_be_another)

@@ -99,7 +99,7 @@ class ParentChecks:
             if name not in compared:
                 compared.add(name)
                 is_same = exists(table.name, is_row(table, parent, self._steady_values(table.name, parent.after or {})))
-                yield name, Check(f"it was changed after entry {end - 1}, where the log ends", f"NOT {is_same}")
+                yield name, Check(f"this row was changed after entry {end - 1}, where the log ends", f"NOT {is_same}")
             self.depend_on_parents(name, table, parent, since)
 
     def _steady_values(self, table: str, fields: Fields) -> Fields:

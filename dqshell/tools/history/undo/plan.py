@@ -97,9 +97,9 @@ def make_plan(
         ordered, aside = order_rows(tables[name], rows[name], current.references)
         plan.changed.append(TablePlan(tables[name], ordered, aside, is_log=name in logs))
     for name in sorted(virtual - reached):
-        plan.conflicts.append((name, "it is a virtual table, and no trigger undoes its changes"))
+        plan.conflicts.append((name, "this is a virtual table, and no trigger undoes its changes"))
     for name in sorted((reached & current.virtual) - virtual):
-        plan.conflicts.append((name, "it is a virtual table that a trigger would change"))
+        plan.conflicts.append((name, "the undo would fire a trigger that changes this virtual table"))
     watched = [current.table(name) for name in sorted(reached) if not _virtual_owner(name, current)]
     plan.watched = [table for table in watched if table]
     # Where rows come back, one that a trigger adds may double one of them.
@@ -170,7 +170,7 @@ def _check_unchanged(plan: UndoPlan, current: CurrentDatabase, identity: RowIden
     for row in plan.undone.unchanged:
         table = current.table(row.table)
         if table and (found := identity.row_break(table, row, row.entry, row.changes[-1][0])):
-            plan.conflicts.append((row.table, f"one of its rows seems to be as it was, but {found.why}"))
+            plan.conflicts.append((row.table, f"a row of this table seems to be as it was, but {found.why}"))
 
 
 def _side_effects(table: CurrentTable, rows: list[UndoneRow], current: CurrentDatabase) -> tuple[set[str], set[str]]:
@@ -221,7 +221,7 @@ def _why_irreversible(definition: UndoneRow, current: CurrentDatabase, partial: 
     """Why an undo does not drop what the transactions have created or altered; "" if it may."""
     if not definition.after:
         return ""
-    reason = "it is new" if definition.before is None else "its definition was changed"
+    reason = "these entries created it" if definition.before is None else "its definition was changed"
     if partial:
         return reason
     is_altered_table = _kind(definition) == "table" and definition.before
@@ -236,10 +236,10 @@ def _why_outdated(definition: UndoneRow, current: CurrentDatabase, new_names: Co
     if not after:
         if current.definition(kind, name) is None:
             return ""
-        return f"the {kind} exists again"
+        return f"the dropped {kind} exists again"
     is_used = kind == "table" and _is_used(name, current, new_names)  # a trigger may have the name of a table
     if current.definition(kind, after["name"]) != after["sql"] or is_used:
-        return f"the {kind} was changed since"
+        return f"a later transaction changed the {kind}"
     return ""
 
 
@@ -291,7 +291,7 @@ def _classify_tables(
             if table and name.endswith(_COMPARED_SUFFIXES):
                 plan.shadows.append(TablePlan(table, table_rows))
         elif table is None:
-            plan.conflicts.append((name, "the table was dropped or renamed since"))
+            plan.conflicts.append((name, "a later transaction dropped or renamed the table"))
         elif gone := _missing_column(table, table_rows, current):
             plan.conflicts.append((name, f"the table has no column {gone} any more"))
         else:

@@ -24,8 +24,9 @@ from .script import IN_DOUBT
 _OUTDATED = "If the database has changed since the SQL was generated, generate it again from the leader's directory."
 # It names no command that removes all these lines, because each row needs its own decision.
 CHECK_EACH_ROW = (
-    "Check each row of which the log cannot tell. Only if it is still the same row, remove the line of the SQL that "
-    f'names it and ends with "{IN_DOUBT}", and run the SQL again.'
+    'Each row that is listed with "the log cannot tell" may have been replaced by a new row with the same key. '
+    "Look at the current values of each such row. If you are sure that it is the original row, remove the line of the "
+    f'SQL that names the row and ends with "{IN_DOUBT}". Then run the SQL again.'
 )
 
 
@@ -37,13 +38,19 @@ def find_advice(
         return _OUTDATED
     sure = without_uncertain(whole)
     if len(sure) < len(whole) and succeeds(copy, sure):
-        return f"If you know that these are the same rows, run the SQL from `{command()} | grep -v '{IN_DOUBT}$'`."
+        return (
+            "The listed rows may have been replaced by new rows with the same keys. If you know that they are the "
+            f"original rows, run the SQL from `{command()} | grep -v '{IN_DOUBT}$'`."
+        )
     lines = partial()
     if succeeds(copy, lines):
         return f"To undo as much as possible, run the SQL from `{command('--partial')}`."
     sure = without_uncertain(lines)
     if len(sure) < len(lines) and succeeds(copy, sure):
-        return f"To see which rows can be undone once you have checked them, run the SQL from `{command('--partial')}`."
+        return (
+            "Some rows can be undone after you have checked them by hand. To list those rows, run the SQL from "
+            f"`{command('--partial')}`."
+        )
     return ""
 
 

@@ -34,9 +34,14 @@ from .plan import UndoPlan
 from .rows import UndoneRow
 from .terms import equals, exists, has_key, has_values, is_back, is_row, label, label_in_trigger, only, without
 
-_FAILED = "nothing was undone: see the list above"
-_NOTHING_TO_UNDO = "nothing was undone: each row is listed above, or has its old values already"
-_SCHEMA_DIFFERS = "nothing was undone: the tables or triggers differ from those in the data directory"
+_FAILED = "nothing was undone: see the obstacles listed above"
+_NOTHING_TO_UNDO = (
+    "nothing was undone: each row either has an obstacle that is listed above, or already has its old values"
+)
+_SCHEMA_DIFFERS = (
+    "nothing was undone: the tables or triggers differ from those in the data directory from which this SQL was "
+    "generated"
+)
 _IS_NOTHING_RESTORED = "old.what IS NULL"  # see `verdict`
 # For each event, the versions of a row that a trigger notes: -1 for one that went, +1 for one that came.
 _EVENTS = {"INSERT": [("new", 1)], "DELETE": [("old", -1)], "UPDATE": [("old", -1), ("new", 1)]}
@@ -58,6 +63,7 @@ class ResultCheck:
         """Create the triggers that note in undo_written each row that comes or goes in a watched table."""
         if not (self._noted or self._partial):
             return
+        yield "-- The table undo_written notes each row that the undo writes, so that step 3 can find side effects."
         yield "CREATE TEMP TABLE undo_written(name, what, stamp, version, count);"
         for number, table in enumerate(self._noted):
             name = expression(table.name)
@@ -85,7 +91,7 @@ class ResultCheck:
         plan = self._plan
         for table_plan in plan.changed:
             table = table_plan.table
-            why = "a trigger, a constraint or a column's type keeps it from getting its old values"
+            why = "a trigger, a constraint or a column's type keeps this row from getting its old values"
             moving = plan.timestamps[table.name].moving
             for row in table_plan.rows:
                 back = self._is_restored(table, row)
@@ -96,14 +102,18 @@ class ResultCheck:
                 yield with_reason(label(table, row), why, f"NOT ({back})")
         for table_plan in plan.shadows:
             for row in table_plan.rows:
-                why = "the triggers of the virtual table do not undo it"
+                why = "the triggers of the virtual table do not undo the change of this row"
                 yield with_reason(label(table_plan.table, row), why, f"NOT ({is_back(table_plan.table, row)})")
         for sql in plan.last:
             missing = f"NOT EXISTS (SELECT 1 FROM sqlite_master WHERE sql = {expression(sql)})"
-            yield with_reason(expression(" ".join(sql.split())), "it failed", missing)
+            yield with_reason(expression(" ".join(sql.split())), "this statement failed", missing)
         for table in plan.watched:
             if self._is_counted(table):
-                yield with_reason(expression(table.name), "a trigger replaces one of its rows", _replaced_rows(table))
+                yield with_reason(
+                    expression(table.name),
+                    "the undo fires a trigger that replaces a row of this table",
+                    _replaced_rows(table),
+                )
 
     def _is_restored(self, table: CurrentTable, row: UndoneRow) -> str:
         """The condition that a row has the old values that it was to get."""
@@ -117,7 +127,7 @@ class ResultCheck:
         """Yield findings that name the column, for those that triggers set to something else than a timestamp."""
         for column in self._plan.timestamps[table.name].others:
             if row.before and column in row.before:
-                why = f"a trigger keeps its {identifier(column)} from getting the old value"
+                why = f"a trigger keeps the column {identifier(column)} from getting its old value"
                 differs = _is_not_reset(table, row, column)
                 if row in self._merges and column not in row.changed:
                     differs += f" AND NOT {is_merged(table, row)}"
@@ -130,7 +140,7 @@ class ResultCheck:
         # A moving timestamp may change, but not from or to NULL: a NULL in deleted_at says that a row is not deleted.
         kind = "(stamp IS NULL OR version = 'NULL')"
         yield (
-            "INSERT OR IGNORE INTO undo_differs SELECT what, ': a trigger or a foreign key changes it, too' "
+            "INSERT OR IGNORE INTO undo_differs SELECT what, ': a trigger or a foreign key would change this row, too' "
             f"FROM ({self._other_rows(kind)}) WHERE net < 0 OR name NOT IN ({self._growing()});"
         )
 
@@ -206,8 +216,12 @@ class ResultCheck:
         only_then = "" if self._partial else " WHERE NOT EXISTS (SELECT 1 FROM undo_stays)"
         yield f"INSERT OR IGNORE INTO undo_stays SELECT * FROM undo_differs{only_then};"
         yield "SELECT what || why AS obstacle FROM undo_stays ORDER BY rowid;"
+        yield (
+            "-- The next trigger prints one of its messages only if the undo must fail, and then rolls everything back."
+        )
         if self._partial:
             yield _verdict_trigger(_NOTHING_TO_UNDO, _IS_NOTHING_RESTORED)
+            yield "-- The next statement makes the undo fail if no row has got its old values back."
             yield f"INSERT INTO undo_stays SELECT NULL, '' WHERE NOT {self._has_restored()};"
         else:
             yield _verdict_trigger(_FAILED)

@@ -92,7 +92,9 @@ def read_undone(
                 _add_entry(undone, by_identity, step)
     if not undone.entries:
         raise InterfaceError(
-            "these entries have only heartbeat updates", advice="To undo one, name that entry instead of a range."
+            "there is nothing to undo: these entries have only heartbeat updates, by which the application's members "
+            "record that they are alive",
+            advice="To undo such an update anyway, name its entry instead of a range.",
         )
     _keep_net_effect(undone)
     for definition in undone.definitions:
@@ -131,7 +133,7 @@ def _only_database(log: Log, spans: Sequence[Span], wanted: str | None) -> str:
         changed = {event.frames.database for event in log.events if event.frames and first <= event.index <= last}
         subject = f"entry {first}" if first == last else f"entries {first} to {last}"
         if not changed:
-            raise InterfaceError(f"{subject} changed no database")
+            raise InterfaceError(f"there is nothing to undo: {subject} changed no database")
         if wanted is not None and wanted not in changed:
             raise InterfaceError(f"{subject} changed the database {min(changed)!r}, not {wanted!r}")
         databases |= changed
@@ -140,7 +142,7 @@ def _only_database(log: Log, spans: Sequence[Span], wanted: str | None) -> str:
     if len(databases) > 1:
         raise InterfaceError(
             f"these entries changed several databases: {', '.join(sorted(databases))}",
-            advice="An undo works on one database. Put its name after `history`.",
+            advice="An undo works on one database. Put the database's name after `history`.",
         )
     return databases.pop()
 
@@ -162,15 +164,17 @@ def _check_known(log: Log, step: HistoryEntry) -> None:
     context = f"entry {index} cannot be undone"
     for change in step.changes:
         if change.change == UNREADABLE:
-            raise InterfaceError(f"{context}: {change.why}")
+            raise InterfaceError(
+                f"{context}: {change.why}", advice="If the cause is damage, try the directory of another node."
+            )
         if change.change == UNKNOWN:
             log.check_snapshots(context)
             advice = f"Entries from {log.certain_from} on can be undone."
-            raise InterfaceError(f"{context}: the node no longer has the old values of its rows", advice=advice)
+            raise InterfaceError(f"{context}: the node no longer has the old values of the changed rows", advice=advice)
         if lost := _what_is_lost(change):
             opening = shell_command("dqshell", "sql", "--at", str(index - 1), "--", step.database or "DATABASE")
             advice = f"To see the old values, open the database with `{opening}`."
-            raise InterfaceError(f"{context}: it has dropped or renamed {lost}", advice=advice)
+            raise InterfaceError(f"{context}, because that entry dropped or renamed {lost}", advice=advice)
 
 
 def _what_is_lost(change: Change) -> str:
@@ -181,11 +185,11 @@ def _what_is_lost(change: Change) -> str:
     if change.change == SCHEMA:
         is_virtual = before["type"] == "table" and not before["rootpage"]
         if is_virtual and after is None:
-            return f"the virtual table {before['name']!s}"
+            return f"the virtual table {before['name']!r}"
         return ""
     for name in before:
         if after and name not in after:
-            return f"the column {name} of {change.table}"
+            return f"the column {name!r} of the table {change.table!r}"
     return ""
 
 
@@ -211,7 +215,7 @@ def _add_change(by_identity: dict[Hashable, UndoneRow], change: Change, index: i
     row.changes.append((index, change))
     # The row is not as our last change left it, so an entry between the chosen ones has changed it.
     if change.change != SCHEMA and _differ(row.after, change.before, only_common=True):
-        row.conflict = f"an entry before {index} changed it, too, and is not undone"
+        row.conflict = f"an entry before {index} also changed this row, and that entry is not part of the undo"
     if row.before is not None and change.before is None:
         row.is_replaced = True
     row.after = change.after

@@ -82,28 +82,31 @@ class UndoScript:
         yield "PRAGMA defer_foreign_keys=ON;"
         yield "CREATE TEMP TABLE undo_stays(what PRIMARY KEY, why);"
         yield "CREATE TEMP TABLE undo_differs(what PRIMARY KEY, why);"
-        yield "-- 1. Check that the rows have not changed since."
+        yield "-- 1. Check that no later transaction has changed the rows or their tables."
+        yield "-- Each check below has a subject, a message and a condition. The message is not a finding yet:"
+        yield "-- only if the condition is true does it go into the table undo_stays, which step 4 lists as obstacles."
         yield from self._check_schema()
         yield from self._sign()
         yield from self._find_merged()
         yield from record("undo_stays", self._check_rows())
         if self._uncertain:
-            yield "-- If you know that a row is still the same one, remove its line here."
+            yield "-- Each next line is about a row that may have been replaced by a new row with the same key."
+            yield "-- Look at the row's current values. If you know that it is the original row, remove its line."
         for finding in self._uncertain:
             query = f"SELECT column1, column2 FROM (VALUES {finding}) WHERE column3"
             yield f"INSERT OR IGNORE INTO undo_stays {query}; -- {IN_DOUBT}"
         yield from self._hold_dependents()
         yield from map(_with_semicolon, plan.first)
         yield from self._result.watch_tables()
-        yield "-- 2. Change them."
+        yield "-- 2. Undo the changes, unless an obstacle prevents it."
         for table_plan in plan.changed:
             yield from self._change_rows(table_plan)
         for table_plan in plan.changed:
             yield from self._reset_timestamps(table_plan)
         yield from map(_with_semicolon, plan.last)
-        yield "-- 3. Check that they have their old values, and that no other rows have changed."
+        yield "-- 3. Check that the rows have their old values, and that no other rows have changed."
         yield from self._result.check()
-        yield "-- 4. List the conflicts, and commit or roll back."
+        yield "-- 4. List the obstacles, and commit or roll back."
         yield from self._result.verdict()
         yield "COMMIT;"
 
@@ -121,7 +124,9 @@ class UndoScript:
         if self._plan.is_signed:
             [[known]] = self._current.rows("PRAGMA application_id")
             differs = f"(SELECT * FROM pragma_application_id) != {known}"
-            yield from record("undo_stays", [with_reason(THE_SCHEMA, "its application id has changed", differs)])
+            yield from record(
+                "undo_stays", [with_reason(THE_SCHEMA, "the value of PRAGMA application_id has changed", differs)]
+            )
             yield signature(known)
 
     def _check_schema(self) -> Iterator[str]:
@@ -149,7 +154,10 @@ class UndoScript:
         # No two objects have the same SQL, so these two counts show that the sets are equal.
         are_same = f"count(*) = {len(known)} AND total(sql IN ({', '.join(known)})) = {len(known)}"
         differs = f"NOT (SELECT {are_same} FROM {objects})"
-        yield f"INSERT INTO undo_stays SELECT {THE_SCHEMA}, ' differs from that in the data directory' WHERE {differs};"
+        yield (
+            f"INSERT INTO undo_stays SELECT {THE_SCHEMA}, ' differs from the schema in the data directory' WHERE "
+            f"{differs};"
+        )
 
     def _find_merged(self) -> Iterator[str]:
         findings = []
@@ -157,6 +165,7 @@ class UndoScript:
             table = self._tables[row.table]
             findings.append(make_finding(label(table, row), "", self._merges.condition(table, row)))
         if findings:
+            yield "-- The table undo_merged notes the rows in which later transactions changed only other columns."
             yield FINDS_MERGED
             yield from record("undo_merged", findings)
 
@@ -174,7 +183,11 @@ class UndoScript:
             yield from self._unless_uncertain(check, with_reason(name, check.why, check.condition))
         for table_plan in plan.dropped:
             has_more = f"(SELECT count(*) FROM {identifier(table_plan.table.name)}) > {len(table_plan.rows)}"
-            yield self._stays(expression(table_plan.table.name), "rows were added to the new table since", has_more)
+            yield self._stays(
+                expression(table_plan.table.name),
+                "the undo would drop this table, but a later transaction added rows to it",
+                has_more,
+            )
 
     def _unless_uncertain(self, check: Check, finding: str) -> Iterator[str]:
         """Yield a finding, or keep it for a statement of its own, which a user who knows better can remove."""
@@ -187,6 +200,7 @@ class UndoScript:
         """In a partial undo, also skip each row that depends on a skipped one, such as the books of an author."""
         if self._partial and (needs := self._checks.needs()):
             pairs = ", ".join(f"({row}, {other})" for row, other in needs)
+            yield "-- The next statement also skips each row that depends on a skipped row, such as its parent row."
             yield (
                 f"INSERT OR IGNORE INTO undo_stays WITH RECURSIVE needs(what, other) AS (VALUES {pairs}), "
                 "held(what, other) AS (SELECT what, NULL FROM undo_stays "
