@@ -186,7 +186,7 @@ def test_a_node_says_how_far_it_reaches_and_counts_what_it_cannot_tell(tmp_path:
     node.fill(40)
     node.save(11)
     done = history(node.path, "--table", "books", "--key", "999", "--last", "1")
-    assert (done.stdout, done.stderr) == ("", Facts("may match", "complete from entry 31"))
+    assert (done.stdout, done.stderr) == ("", Facts("may be missing", "complete from entry 31"))
 
 
 @pytest.mark.slow

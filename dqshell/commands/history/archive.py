@@ -124,7 +124,7 @@ def archive(
         asks_to_copy = len(words) != 1 or every or keep or with_keys
         if asks_to_copy or len(given) > 1 or (verify and form == "prometheus"):
             raise InterfaceError(
-                f"{given[0]} takes only the folder of the archive, and no options for copying or for another task"
+                f"{given[0]} takes one folder, the archive, and no options for copying or for another task"
             )
         _require_archive(to)
         if verify:

@@ -54,7 +54,7 @@ def check_archive(
     for run in files.runs():
         first, last = run[0].first, run[-1].last
         if previous_last and not accepted_among(files.path, [(previous_last + 1, first - 1)]):
-            problems.texts.append(f"the archive has a gap: it lacks {entries(previous_last + 1, first - 1)}")
+            problems.texts.append(f"the archive has a gap: {entries(previous_last + 1, first - 1)} are missing")
         previous_last = last
         bases = [snapshot.index for snapshot in files.bases(run)]
         if first == 1:  # then the empty state before it serves as a snapshot

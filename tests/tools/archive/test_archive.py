@@ -167,7 +167,7 @@ def test_another_cluster_is_refused(tmp_path: Path, node: RecordedNode, to: Path
     other.fill(80)
     other.save(first)
     done = copy(other, to)
-    assert (done.code, "another one" in done.stderr) == (1, True)
+    assert (done.code, "another cluster" in done.stderr) == (1, True)
     assert {path.name: path.read_bytes() for path in to.iterdir()} == before
 
 
@@ -418,7 +418,7 @@ def test_the_id_that_every_first_node_has_does_not_make_it_the_same_cluster(
 
     assert copy(cluster(10), to).code == 0
     done = copy(cluster(40), to)
-    assert (done.code, done.stderr) == (1, Facts("another one"))
+    assert (done.code, done.stderr) == (1, Facts("another cluster"))
 
 
 def test_an_archive_tells_all_that_it_has_and_lacks(node: RecordedNode, to: Path) -> None:
@@ -460,7 +460,7 @@ def test_what_is_before_a_nodes_damage_can_be_rebuilt(node: RecordedNode, to: Pa
     path = node.path / f"{35:016}-{41:016}"
     path.write_bytes(path.read_bytes().replace(b"t38", b"X38"))
     done = copy(node, to)
-    assert (done.code, done.stderr) == (1, Facts("damaged", "everything before was copied"))
+    assert (done.code, done.stderr) == (1, Facts("damaged", "entries before the damage were copied"))
     assert rows_at(to, 33) == node.states[33]
 
 

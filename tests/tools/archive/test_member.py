@@ -176,7 +176,7 @@ def test_a_complete_copy_is_not_replaced_by_an_incomplete_one(lxd: Machine, acci
         (lxd.home / accident).unlink()
         assert lxd.archive("--with-keys").code == 1
     done = lxd.archive()
-    code, said = (0, "not the member's files") if accident == "another member" else (1, accident)
+    code, said = (0, "own files were not saved") if accident == "another member" else (1, accident)
     assert (done.code, done.stderr, lxd.kept) == (code, Facts(said, MEMBER), before)
 
 

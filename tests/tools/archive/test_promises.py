@@ -151,7 +151,7 @@ def test_the_last_change_of_a_row_is_found_far_back(node: RecordedNode, to: Path
         grow(node, to, keeps=25)
     for table in ("--table", "quiet", "--key", "1"), ("--grep", "42", "--without", "books"):
         done = within("history", "library", "--directory", str(to), *table, "--last", "1")
-        assert (done.stdout.count("\n"), done.stdout, "may match" in done.stderr) == (1, Facts("n 0 -> 42"), False)
+        assert (done.stdout.count("\n"), done.stdout, "may be missing" in done.stderr) == (1, Facts("n 0 -> 42"), False)
 
 
 def test_history_names_a_damaged_file_and_goes_on_after_the_next_snapshot(

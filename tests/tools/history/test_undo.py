@@ -144,7 +144,7 @@ def values(dump: Sequence[str]) -> list[str]:
 
 
 def test_a_dropped_column_is_refused_with_the_entry_that_has_it(tmp_path: Path) -> None:
-    with pytest.raises(InterfaceError, match="column b") as refused:
+    with pytest.raises(InterfaceError, match="column 'b'") as refused:
         taken_back(tmp_path, "CREATE TABLE t(a, b)", "INSERT INTO t VALUES (1, 2)", "ALTER TABLE t DROP COLUMN b")
     assert "--at 2" in refused.value.advice
 
@@ -198,7 +198,9 @@ def test_rows_are_taken_back_in_a_table_that_has_a_new_column(
 def test_a_later_row_with_the_same_unique_value_is_not_replaced(tmp_path: Path, change: str, policy: str) -> None:
     table = f"CREATE TABLE t(id INTEGER PRIMARY KEY, u UNIQUE ON CONFLICT {policy})"
     statements = table, "INSERT INTO t VALUES (1, 'a')", change, "INSERT INTO t VALUES (2, 'a')"
-    assert taken_back(tmp_path, *statements, later=1)[0] == ["t 1: another row has its u"]
+    assert taken_back(tmp_path, *statements, later=1)[0] == [
+        "t 1: another row now has this row's old value in the unique column u"
+    ]
 
 
 @pytest.mark.parametrize("index", [1, 3])
@@ -222,7 +224,7 @@ def test_the_tables_behind_a_virtual_table_are_left_to_it(tmp_path: Path, index:
 
 
 def test_a_dropped_virtual_table_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(InterfaceError, match="virtual table f"):
+    with pytest.raises(InterfaceError, match="virtual table 'f'"):
         taken_back(tmp_path, "CREATE VIRTUAL TABLE f USING fts5(x)", "DROP TABLE f")
 
 

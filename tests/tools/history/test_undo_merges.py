@@ -160,7 +160,7 @@ def test_the_advice_leads_to_the_undo_of_only_the_row_that_was_checked(tmp_path)
     with pytest.raises(sqlite3.IntegrityError, match="--partial") as failed:
         connection.executescript(within("history", "--directory", str(history.home), "--undo", "2").stdout)
     sql = typed(str(failed.value))
-    with pytest.raises(sqlite3.IntegrityError, match='names it and ends with "in doubt"') as failed:
+    with pytest.raises(sqlite3.IntegrityError, match='names the row and ends with "in doubt"') as failed:
         connection.executescript(sql)
     assert "grep" not in str(failed.value)
     lines = [line for line in sql.splitlines() if not ("'m 1'" in line and line.endswith("in doubt"))]

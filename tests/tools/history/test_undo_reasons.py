@@ -41,7 +41,12 @@ NAMES = "abcdefg"
 def test_the_script_begins_with_what_it_undoes(tmp_path, back, partial, facts):
     lines = History(tmp_path, ROWS, INSERT, UPDATE, DELETE, INDEX).script(*back, partial=partial)
     assert lines[:2] == [Facts("--", "library", *facts), Facts("--", "entry 5")]
-    assert [line[:5] for line in lines[2:] if line.startswith("--")] == ["-- 1.", "-- 2.", "-- 3.", "-- 4."]
+    assert [line[:5] for line in lines[2:] if line.startswith("--") and line[3].isdigit()] == [
+        "-- 1.",
+        "-- 2.",
+        "-- 3.",
+        "-- 4.",
+    ]
 
 
 def test_a_comment_says_what_to_do_with_the_lines_that_are_in_doubt(tmp_path):
@@ -78,7 +83,8 @@ def test_a_row_that_is_certainly_another_one_is_named_without_its_parent(tmp_pat
 
 @pytest.mark.parametrize("partial", [False, True])
 @pytest.mark.parametrize(
-    ("change", "facts"), [(FTS, ["fts", "is new"]), ("ALTER TABLE t ADD COLUMN more", ["t", "definition was changed"])]
+    ("change", "facts"),
+    [(FTS, ["fts", "created it"]), ("ALTER TABLE t ADD COLUMN more", ["t", "definition was changed"])],
 )
 def test_a_definition_that_stays_is_called_new_or_changed(tmp_path, change, facts, partial):
     said = undo_of(tmp_path, ROWS, change, partial=partial).said
@@ -223,4 +229,4 @@ def test_a_full_text_index_is_taken_back_beside_a_trigger_with_a_function_of_the
 def test_a_key_that_was_taken_in_another_spelling_is_named(tmp_path):
     table = "CREATE TABLE t(k PRIMARY KEY COLLATE NOCASE)", "INSERT INTO t VALUES ('a'), ('b')"
     end = undo_of(tmp_path, table, "DELETE FROM t", "INSERT INTO t VALUES ('A')", partial=True)
-    assert end == undone("+t('b')", naming=["another row has its k"])
+    assert end == undone("+t('b')", naming=["another row now has this row's old value in the unique column k"])

@@ -59,7 +59,7 @@ def test_a_transaction_that_frees_the_pages_that_it_took_is_no_undo(tmp_path, au
     schema = *users(), "CREATE TABLE big(v)", f"PRAGMA auto_vacuum={auto_vacuum}", *VACUUM
     fill, empty = "INSERT INTO big VALUES (zeroblob({}))", "DELETE FROM big"
     later = BOB, fill.format(40_000), empty, (BOB_AGAIN, fill.format(9000), empty)
-    assert undo_of(tmp_path, schema, REVOKE, *later) == in_doubt("entry 6 put it back")
+    assert undo_of(tmp_path, schema, REVOKE, *later) == in_doubt("entry 6 put the deleted row back")
 
 
 def test_an_entry_is_no_undo_if_the_log_lacks_the_first_page_before_it(tmp_path):
@@ -155,7 +155,9 @@ def test_a_doubt_about_a_parent_does_not_hide_that_it_has_taken_the_name_of_anot
 
 
 def test_a_row_that_came_and_went_between_two_undone_entries_was_not_put_back(tmp_path):
-    assert undo_of(tmp_path, (*users(), REVOKE), BOB, EVE, BOB, EVE, back=(2, 5)) == refused("inserted by entry 3")
+    assert undo_of(tmp_path, (*users(), REVOKE), BOB, EVE, BOB, EVE, back=(2, 5)) == refused(
+        "entry 3 inserted another row"
+    )
 
 
 def test_the_first_entry_that_has_replaced_a_table_is_named(tmp_path):

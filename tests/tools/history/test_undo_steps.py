@@ -120,7 +120,7 @@ def test_only_a_command_that_works_is_advised(tmp_path, transactions, grants):
         connection.executescript(typed(str(failed.value)))
         assert connection.execute("SELECT * FROM grants").fetchall() == grants
     else:
-        assert str(failed.value).endswith("see the list above")
+        assert str(failed.value).endswith("see the obstacles listed above")
         assert not run(connection, history.script(2, partial=True))[1]
 
 

@@ -190,7 +190,7 @@ def test_a_time_that_any_update_sets_is_set_only_once(tmp_path):
     "other", ["CREATE UNIQUE INDEX one ON t(at)", "CREATE TRIGGER h AFTER DELETE ON t BEGIN UPDATE t SET at = 0; END"]
 )
 def test_a_time_that_is_unique_or_also_gets_other_values_is_data(tmp_path, other):
-    assert undo_of(tmp_path, (*TABLE, trigger(), other), CHANGE) == refused("its at")
+    assert undo_of(tmp_path, (*TABLE, trigger(), other), CHANGE) == refused("column at")
 
 
 def test_a_time_of_creation_that_was_changed_later_is_a_conflict(tmp_path):

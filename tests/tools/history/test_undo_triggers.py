@@ -88,7 +88,7 @@ def test_a_trigger_that_does_more_than_add_rows_elsewhere_is_refused(tmp_path: P
     tables = "CREATE TABLE t AS SELECT 1 a", "CREATE TABLE other(id INTEGER PRIMARY KEY, n)"
     trigger = f"CREATE TRIGGER g AFTER INSERT ON t BEGIN {body}; END"
     said, _ = taken_back(tmp_path, (*tables, "INSERT INTO other VALUES (1, 0)", trigger), "DELETE FROM t")
-    assert said == [Facts("trigger", "changes it")]
+    assert said == [Facts("trigger", "would change this row")]
 
 
 def test_a_trigger_that_replaces_a_row_by_its_id_has_not_only_added_one(tmp_path: Path) -> None:
@@ -104,20 +104,20 @@ def test_a_trigger_is_noticed_whichever_row_gets_its_column_back(tmp_path: Path,
     change = "UPDATE t SET a = 0 WHERE a = 1", "UPDATE t SET b = 0 WHERE a = 2"
     trigger = f"CREATE TRIGGER g AFTER UPDATE OF {column} ON t BEGIN DELETE FROM other; END"
     said, _ = taken_back(tmp_path, tables, change, trigger, back=[2])
-    assert said == [Facts("other 1", "changes it")]
+    assert said == [Facts("other 1", "would change this row")]
 
 
 def test_a_trigger_that_moves_a_digit_to_the_next_column_has_changed_the_row(tmp_path: Path) -> None:
     tables = "CREATE TABLE t(a)", "CREATE TABLE other AS SELECT 1 a, 23 b"
     trigger = "CREATE TRIGGER g AFTER DELETE ON t BEGIN UPDATE other SET a = 12, b = 3; END"
     said, _ = taken_back(tmp_path, (*tables, trigger), "INSERT INTO t VALUES (1)")
-    assert said == [Facts("other 1", "changes it")]
+    assert said == [Facts("other 1", "would change this row")]
 
 
 def test_a_row_of_a_log_is_not_gone_if_a_second_entry_has_used_its_id_again(tmp_path: Path) -> None:
     first, second = (f"INSERT INTO machines VALUES ('{uuid}', 0)" for uuid in "cd")
     said, _ = taken_back(tmp_path, (*schema(""), PRUNE), first, PRUNE, second, back=[2, 4])
-    assert said == [Facts("changes 1", "not undone")]
+    assert said == [Facts("changes 1", "not part of the undo")]
 
 
 @pytest.mark.slow

@@ -116,7 +116,7 @@ def test_a_copy_that_may_only_be_old_is_named_but_not_refused(tmp_path):
     side(tmp_path / "new", 1_000_001, 12, is_recovered=True, first=11)
     old = side(tmp_path / "old", 1, 0)
     done = within("-q", "library", "SELECT count(*) FROM books", "--directory", str(tmp_path))
-    assert (done.code, done.stdout, done.stderr) == (0, "13\n", Facts(old, "may have parted"))
+    assert (done.code, done.stdout, done.stderr) == (0, "13\n", Facts(old, "may have diverged"))
 
 
 def test_kube_chooses_no_side(tmp_path):

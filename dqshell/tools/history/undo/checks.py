@@ -135,9 +135,11 @@ class Checks:
             if row in self._merges.rows:
                 yield from self._merges.checks(table, row)
         elif table.rowid not in key_of(table, row):  # it is known by a key, not by its rowid
-            yield Check("another row now has the key of this deleted row", self._unless_back(table, row, taken))
+            yield Check(
+                "the table already has a row with the key of this deleted row", self._unless_back(table, row, taken)
+            )
         elif not self._partial:
-            yield Check("another row now has the rowid of this deleted row", taken)
+            yield Check("the table already has a row with the rowid of this deleted row", taken)
         else:  # it gets another rowid, but only once
             same = f"{table.rowid} >= {row.rowid} AND {has_values(table, row.before or {})}"
             yield Check(

@@ -123,7 +123,7 @@ class MergeFinder:
             return  # `condition` demands this unique value
         merged = is_merged(table, row)
         too_late = (
-            f"this row was changed after entry {self._later.last}, where the log ends, so a new row may have taken "
+            f"this row was changed after entry {self._later.last}, where the log ends, so another row may have taken "
             "its id"
         )
         if column == table.rowid:  # VACUUM changes such rowids, and the version
@@ -133,7 +133,7 @@ class MergeFinder:
         if self._later_changes(row):
             values = self._old_values_in_words(table, row)
             why = (
-                "the log cannot tell whether this is the original row or a new row with the same id. The original "
+                "the log cannot tell whether this is the original row or another row with the same id. The original "
                 f"row had {values}"
             )
             yield Check(why, may_be_another, is_uncertain=True)
