@@ -182,7 +182,10 @@ def _archive_regularly(
 
 
 def _archive(call: Call, directory: str, to: str, keep: float | None, every: int | None) -> ArchiveRun:
-    """Copy what is new, and remove what is older than `keep` seconds. Raises Error."""
+    """Copy what is new, and remove what is older than `keep` seconds. Raises Error.
+
+    `copied.lacks` has the warnings about entries that could not be copied.
+    """
     console = call.console
     with ExitStack() as stack:
         place = only_one(stack.enter_context(find_data([directory])), directory)
@@ -304,7 +307,8 @@ def _describe(console: Console, to: str, form: str | None, copied: ArchiveRun | 
 def _summary_line(overview: ArchiveSummary) -> str:
     """Describe the part of an archive after its last gap in one line.
 
-    Its entries may begin earlier than the moments that can be rebuilt.
+    Its entries may begin earlier than the moments that can be rebuilt. `part.base` is the entry from which on they can
+    be, usually that of a snapshot.
     """
     part = overview.parts[-1]
     if part.base:
@@ -443,7 +447,10 @@ def _verify_member(call: Call, path: str, problems: ArchiveProblems) -> Row | No
 
 
 def _verify_contents(console: Console, saved: SavedMember, problems: ArchiveProblems) -> None:
-    """Report the flaws of the saved files. One in a form that we do not know is no damage."""
+    """Report the flaws of the saved files. One in a form that we do not know is no damage.
+
+    A lower grade is worse. Below UNKNOWN, the file is missing, empty or damaged.
+    """
     for name, flaw in saved.flaws().items():
         problem = f"the saved {name} {flaw.text}"
         if not saved.is_vital(name):

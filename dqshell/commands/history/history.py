@@ -137,7 +137,11 @@ def history(
 def _list_changes(
     call: Call, directory: str, selection: Selection, hides_secrets: bool, *, summary: bool, as_table: bool
 ) -> ExitCode:
-    """Show the selected changes, and then what the list lacks. Raises Error."""
+    """Show the selected changes, and then what the list lacks. Raises Error.
+
+    `log.left_out()` returns caveats about files that were not read. `left_out` has the entries that were read but are
+    not shown; those in `left_out.near` are outside the span, but only by an estimated time.
+    """
     console = call.console
     database, table = selection.database, selection.table
     progress = _Progress(console)
@@ -287,7 +291,7 @@ class _Caveats:
         """Say what the list lacks.
 
         Returns FAILED if damage has made it shorter. Raises Error if damage has made rows unknown.
-        """
+        `selection.reaches_back` tells whether entries before the first one of the log may be selected, too."""
         log = self._log
         if self._is_empty:
             console.notice(f"no changes in entries {log.first} to {log.last} match")

@@ -40,7 +40,10 @@ def read_span(text: str) -> Span:
 def print_undo(
     call: Call, directory: str, database: str | None, spans: Sequence[Span], *, partial: bool, hides_secrets: bool
 ) -> None:
-    """Print the whole script, or nothing. Raises Error."""
+    """Print the whole script, or nothing. Raises Error.
+
+    `check_undo` refuses changes of Kubernetes' table.
+    """
     console = call.console
     first, last = min(span[0] for span in spans), max(span[1] for span in spans)
     console.progress(f"reading {directory}")

@@ -10,8 +10,9 @@ archive ends with a *mark* (`TimeMark`): its last entry, with the term and a che
     another entry 500, of a later term             the archive's entry is replaced, if it may have been uncommitted
     other entries in place of committed ones       an error: this is another cluster, or a restored one
 
-store.py writes the files. `store.files.runs()` are the archive's sequences of segments without a gap.
-"""
+store.py writes the files. `store.files.runs()` are the archive's sequences of segments without a gap, and
+`store.files.bases(run)` are the snapshots from which a run can be rebuilt. "Ours" means the archive's, and "theirs" the
+node's. "Format 1" is the older format of the archive's files (see recovery/packed_file.py)."""
 
 from __future__ import annotations
 

@@ -130,7 +130,8 @@ class ArchiveStore:
         """Write entries from one of the node's segments as a new file: after the last one, or into a gap.
 
         `marks` are earlier ones for the same file. Raises Error, and Damaged if an entry cannot be parsed.
-        """
+        `mark.since` is the first entry that `mark.sum` covers. `crc` is the checksum of the whole batch, and `total`
+        that of the mark."""
         # The mark gets a checksum of all entries since the last one that has changed a database. If none of these has,
         # it continues the checksum of the mark before them.
         since, total = entries[0].index, 0
