@@ -45,7 +45,7 @@ class NoValue(InterfaceError):
 
 
 class Refused(InterfaceError):
-    """A safety check refused it, or the user said no."""
+    """A safety check refused the request, or the user said no."""
 
     exit_code = ExitCode.REFUSED
 
@@ -81,7 +81,7 @@ class DatabaseError(Error):
 
 
 class ProgrammingError(DatabaseError):
-    """The SQL is wrong: syntax, unknown names, misuse."""
+    """The request is wrong: its SQL is empty or invalid, has an unknown name, or misuses the connection."""
 
 
 class RowsExpected(ProgrammingError):
@@ -103,7 +103,7 @@ class NotSupportedError(DatabaseError):
 
 
 class OperationalError(DatabaseError):
-    """Something failed that is not the statement's fault."""
+    """The statement has failed for a reason outside of its SQL, such as a full disk."""
 
 
 def how_to_wait() -> str:
@@ -115,23 +115,24 @@ def how_to_wait() -> str:
         way = "add --busy-timeout SECONDS"
     else:
         way = "raise the setting busy_timeout, in the configuration file or in a DSN"
-    return f"Another connection has an open transaction. To wait longer for it, {way}."
+    return f"Another connection has an open transaction. To wait longer for its end, {way}."
 
 
 class Busy(OperationalError):
-    """Another writer holds the database. Servers wait only if their program has configured that."""
+    """Another connection holds the write lock. A server waits for the lock only if its application has set that up."""
 
     advice: str = LateAdvice(
         lambda: (
-            f"{how_to_wait()} If its client is gone, `{shell_command('dqshell', 'transfer')}` ends it. "
+            f"{how_to_wait()} If the transaction never ends, because its client is gone, end it with "
+            f"`{shell_command('dqshell', 'transfer')}`. "
             "From dqlite 1.18.3 on, restart the former leader afterwards. "
-            "With one voter, or on 1.18.2, restart the leader instead."
+            "With one voter, or on 1.18.2, do not transfer, but restart the leader instead."
         )
     )
 
 
 class BusySnapshot(Busy):
-    """This transaction has read, then another connection wrote: it can never be upgraded to write."""
+    """The transaction cannot write, because another connection has written since the transaction began to read."""
 
     advice = (
         "Another connection has written since this transaction began to read. "
@@ -154,8 +155,9 @@ class Interrupted(OperationalError):
 
 # A server cannot be told to stop a statement before its first row. Up to 1.18.2, it does nothing else in the meantime.
 # If the user tries again, the next leader is blocked, too.
-GOES_ON = "the node may go on running it"
-ANSWERS_NOTHING = "until it has finished or is restarted, that node answers nothing else"  # follows on those releases
+GOES_ON = "the node may go on running the statement"
+# Follows GOES_ON on those releases.
+ANSWERS_NOTHING = "the node answers nothing else until the statement ends or you restart the node"
 
 
 def interrupted(
@@ -214,7 +216,7 @@ class LeaderElsewhere(OperationalError):
     without a leader; 0 if that was not seen.
     """
 
-    advice = "Try again, preferably during fewer writes."
+    advice = "Try again, preferably at a time with fewer writes."
 
     def __init__(self, message: str, leader: str, gap: float) -> None:
         super().__init__(message)
@@ -251,19 +253,19 @@ class NotApplied(OperationalError):
 
 
 class NotLeader(NotApplied):
-    """The node does not lead the cluster (code 10250, 8202 from servers before 1.0): checked before anything ran."""
+    """The node has refused the request, because it is not the leader. Nothing was run."""
 
     meaning = "the node does not lead the cluster any more"
 
 
 class LeadershipMoving(NotApplied):
-    """Leadership was being transferred when the write arrived; servers up to 1.18.1 leak Raft's code 7."""
+    """The write was not applied, because it arrived during a handover. Servers up to 1.18.1 send code 7 for that."""
 
     meaning = "the node was handing its leadership over"
 
 
 class DatabaseClosed(NotApplied):
-    """The node lost leadership, regained it, and closed our database meanwhile (code 12)."""
+    """The node closed the database when it lost the leadership for a while. The statement was not applied."""
 
     meaning = "the node lost the leadership for a while, and closed the database"
 
@@ -276,15 +278,15 @@ class ReadCutOff(NotApplied):
     """A read was under way when the connection was lost: nothing was changed, and the result is incomplete."""
 
     advice = (
-        "The statement was not retried, because it may be what stopped the node. If the cause was something else, "
-        "run it again."
+        "The statement was not retried, because it may be what stopped the node. Run the statement again if the "
+        "node's log shows another cause, or no crash."
     )
 
 
 class Outdated(NotApplied):
     """The rows may be out of date: no majority confirmed that the node which answered was the leader."""
 
-    advice = "Run it again."
+    advice = "Run the query again."
 
 
 class TransactionLost(NotApplied):
@@ -306,17 +308,20 @@ def how_to_find_out(
     `may_arrive`: the node may still lead, and the request may be in the network, in a proxy, or unread in its socket.
     `is_only_voter`: or a transfer is no way for another reason, as on dqlite 1.18.2.
     """
-    lead = "It was not repeated. To find out whether it was applied, run:"
+    lead = "The change was not repeated. To find out whether it was applied, run:"
     steps = [command("dqshell", "health", "--write", "--", database)]
     if may_arrive and is_only_voter:
-        lead = f"It was not repeated, but may still take effect. To find out, restart {node or 'the leader'}, and run:"
+        lead = (
+            "The change was not repeated, but may still take effect. To find out, restart "
+            f"{node or 'the leader'}, and run:"
+        )
     elif may_arrive and node:
-        lead = "It was not repeated, but may still take effect. To find out, run:"
+        lead = "The change was not repeated, but may still take effect. To find out, run:"
         steps.insert(0, command("dqshell", "transfer", "--away-from", node))
     elif may_arrive:  # nothing is known about the node, not even its release
         lead = (
-            "It was not repeated, but may still take effect. With one voter, or on dqlite 1.18.2, restart the leader "
-            "in place of the transfer below. To find out, run:"
+            "The change was not repeated, but may still take effect. With one voter, or on dqlite 1.18.2, restart "
+            "the leader in place of the transfer below. To find out, run:"
         )
         steps.insert(0, command("dqshell", "transfer"))
     return "\n  ".join([lead, *steps]) + "\nOnce that test write has succeeded, look for your change with a SELECT."
@@ -342,12 +347,12 @@ class OutcomeUnknown(OperationalError):
 
 
 class LeadershipLost(OutcomeUnknown):
-    """The leader wrote it to its log and then lost the leadership (code 10506; 8458 from servers before 1.0).
+    """The node lost the leadership during the request, so it is unknown whether a change was applied.
 
     The next leader may have the entry or not; the answer is the same in both cases.
     """
 
-    meaning = "the node lost the leadership before a majority had confirmed the change"
+    meaning = "the node lost the leadership before a majority had confirmed the request"
 
 
 class StoppedByServer(LeadershipLost):
@@ -393,7 +398,7 @@ def interrupted_too(error: Error) -> Error:
 
 
 class ServerFailed(OutcomeUnknown):
-    """The server failed, and did not say whether the change survives."""
+    """The server failed, and did not say whether the change was applied."""
 
 
 class RowsYielded(OutcomeUnknown):

@@ -52,7 +52,7 @@ EXIT_CODE_MEANINGS = {
     ExitCode.NOT_HEALTHY: "a health check is not green",
     ExitCode.REFUSED: "refused by a safety check or by the user",
     ExitCode.TIMED_OUT: "a wait timed out",
-    ExitCode.INTERRUPTED: "interrupted, and nothing is unknown",
+    ExitCode.INTERRUPTED: "interrupted; no change is left in doubt",
 }
 
 
@@ -62,17 +62,21 @@ class Effect(Enum):
     APPLIED = "the statement was applied before the error"
     IN_OPEN_TRANSACTION = "the statement is part of the open transaction"
     INCOMPLETE_RESULT = "the result is incomplete"
-    UNCONFIRMED_RESULTS = "earlier results may be out of date"
+    UNCONFIRMED_RESULTS = "earlier results may be out of date, because their node was not confirmed as the leader"
     TRANSACTION_LOST = "the transaction is lost, and nothing of it was applied"
     TRANSACTION_NOT_APPLIED = "the transaction was not applied"
     NOTHING_OF_IT_APPLIED = "nothing of it was applied"  # after a reason that names the transaction
     TRANSACTION_ROLLED_BACK = "this ended the transaction, and all of it was rolled back"
     TRANSACTION_IN_DOUBT = "whether the transaction was committed is unknown"
-    SETTLED_AS_NOT_APPLIED = "it was in doubt, and was settled: the transaction was not applied, and never will be"
-    SETTLED_AS_NOT_APPLIED_TWICE = "it was tried twice and was in doubt both times, but neither attempt was applied"
+    SETTLED_AS_NOT_APPLIED = "dqshell has settled the outcome: the transaction was not applied, and never will be"
+    SETTLED_AS_NOT_APPLIED_TWICE = (
+        "dqshell has tried the transaction twice, and has found out that neither attempt was applied"
+    )
     NOT_SENT = "the statement was not sent"
     NOT_RUN = "this statement was not run"
-    PART_IN_DOUBT = "it is unknown whether the rows that it had changed before stay, as they can under FAIL"
+    PART_IN_DOUBT = (
+        "it is unknown whether the changes that the statement made before the error are kept, as FAIL allows"
+    )
 
 
 NOTHING_OF_TRANSACTION_APPLIED = (

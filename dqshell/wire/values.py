@@ -52,7 +52,7 @@ def encode_text(value: str) -> bytes:
     except UnicodeEncodeError:
         data = _encode_surrogates(value)
     if 0 in data:
-        raise LocalProtocolError("the text has a NUL, where the protocol would cut it off")
+        raise LocalProtocolError("the text has a NUL character, which dqlite cannot receive in text")
     return data + _PADDING[len(data) & 7]
 
 
@@ -163,7 +163,7 @@ def _encoding_error(params: Sequence[Value]) -> LocalProtocolError:
         except LocalProtocolError as error:
             return LocalProtocolError(f"parameter {number}: {error}")
         except struct_error:
-            return LocalProtocolError(f"parameter {number}: an integer of more than 64 bits")
+            return LocalProtocolError(f"parameter {number}: SQLite cannot store an integer of more than 64 bits")
     raise AssertionError("nothing is wrong with them")
 
 

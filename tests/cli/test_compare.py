@@ -261,6 +261,6 @@ def test_a_trigger_that_was_made_anew_is_not_called_a_vacuum(
     trigger = "CREATE TRIGGER noted AFTER INSERT ON t BEGIN SELECT 1; END"
     assert within(*servers, "-y", database, f"CREATE TABLE t (a); {trigger}; DROP TRIGGER noted; {trigger}").code == 0
     done = within(*servers, "compare", database)
-    assert (done.code, done.first) == (7, Facts("cannot tell", "VACUUM", "schema")), done
+    assert (done.code, done.first) == (7, Facts("cannot rule out", "VACUUM", "shrunk")), done
     assert within(*shlex.split(done.stderr.splitlines()[-1])[1:]).code == 0
     assert within(*servers, "compare", database).code == 0

@@ -199,7 +199,7 @@ def left_in_doubt(cluster: Sandbox, words: tuple[str, ...], state: dict[str, str
             break
         survive(cluster, leader, followers)
     assert run.code == 5, run
-    assert "could not be settled so far" in run.stderr
+    assert "could not settle the transaction yet" in run.stderr
     assert "outcome UNKNOWN" in run.stderr
     assert "dqshell settle" in run.stderr
     return leader, followers
@@ -260,8 +260,11 @@ def test_a_file_that_cannot_be_read_hides_no_other_transaction_in_doubt(cluster:
         assert run.code == 5
         assert [row["outcome"] for row in json.loads(run.stdout)] == ["unknown for good"] * 2
         assert run.stderr.count("error: cannot read ") == 3
-        assert f"error: cannot read {garbled}: it is not a record of a transaction in doubt" in run.stderr
-        assert "hint: It is named after the session" in run.stderr
+        assert (
+            f"error: cannot read {garbled}: the file is damaged, or is not a record of a transaction in doubt"
+            in run.stderr
+        )
+        assert "hint: The file's name has the form SESSION-NUMBER" in run.stderr
         assert "no transaction" not in run.stderr
         assert "00-3.json: is a directory" in run.stderr
         run = dqshell(

@@ -38,14 +38,14 @@ def lonely() -> Iterator[str]:
 def test_a_script_says_so_once(lonely: str) -> None:
     done = dqshell("-s", lonely, "db", stdin="SELECT * FROM t;\nSELECT 2;\n")
     assert (done.code, done.stdout) == (0, "1\n2\n")
-    assert done.stderr == f"notice: {DOUBT}{lonely} leads\n"
+    assert done.stderr == f"notice: {DOUBT}{lonely} leads, which is no majority\n"
 
 
 @pytest.mark.timing
 def test_with_fresh_it_is_a_failure(lonely: str) -> None:
     done = dqshell("-s", lonely, "--wait", "0.5", "--fresh", "db", "SELECT * FROM t")
     assert (done.code, done.stdout) == (4, "1\n")
-    assert done.stderr == f"error: {DOUBT}{lonely} leads\nhint: Run it again.\n"
+    assert done.stderr == f"error: {DOUBT}{lonely} leads, which is no majority\nhint: Run the query again.\n"
 
 
 @pytest.mark.timing

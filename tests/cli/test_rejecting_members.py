@@ -129,7 +129,7 @@ def test_health_neither_starts_nor_gives_up_a_voter_that_answers(ours: Pair, pee
     is_no_node = REFUSED_FROM[kind] is None  # `recover` goes ahead beside it, too
     assert ("dqshell recover" in said, "NO QUORUM" in said) == (is_no_node, is_no_node)
     is_rejected = REFUSED_FROM[kind] == 1
-    assert (said == Facts("rejects this machine", "removed", "no longer trusted")) == is_rejected
+    assert (said == Facts("rejects this machine", "removed", "still trusted")) == is_rejected
     assert ("start n3" in said) != is_rejected  # two members that a recovery has left out would be a majority
 
 
@@ -141,7 +141,7 @@ def test_a_leader_that_rejects_us_is_no_fault_of_the_network(ours: Pair, peers) 
         cluster.nodes[0].error = failure(address, Tls(*ours), "incus")
     cluster.nodes.append(cluster.nodes.pop(0))  # the list of members is that of the first node
     health = Health(cluster.view, {}, None)
-    assert health.problems[0] == Facts("n1.invalid:1 leads", "rejects this machine", "no longer trusted")
+    assert health.problems[0] == Facts("n1.invalid:1 leads", "rejects this machine", "still trusted")
     assert not re.search("firewall|cannot reach", f"{health.summary} {health.problems}")
 
 

@@ -91,14 +91,17 @@ def test_a_refusal_ends_with_three_and_names_both_certificates_with_v(pair: Pair
     assert done.code == 3
     assert done.stdout == ""
     assert done.stderr == Facts("rejected our certificate", "unknown ca")
-    assert "Ours is CN=stranger, names: dqshell-sandbox, valid 2020-01-01 to 2100-01-01, SHA-256 " in done.stderr
-    assert f"({stranger.cert}).\nThe node's own is CN=dqshell-sandbox" in done.stderr
+    assert (
+        "Our certificate is CN=stranger, names: dqshell-sandbox, valid 2020-01-01 to 2100-01-01, SHA-256 "
+        in done.stderr
+    )
+    assert f"({stranger.cert}).\nThe node's certificate is CN=dqshell-sandbox" in done.stderr
 
 
 def test_without_a_certificate_the_way_is_shown(servers: str) -> None:
     done = within("-s", servers, "demo", "SELECT 1")
     assert done.code == 3
-    assert "hint: If the node expects TLS, name your certificate: --cert, --key" in done.stderr
+    assert "If the node expects TLS, name your certificate with --cert and --key" in done.stderr
 
 
 def test_a_certificate_for_a_cluster_without_tls(cluster: Sandbox, pair: Pair) -> None:

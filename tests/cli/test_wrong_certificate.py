@@ -86,7 +86,7 @@ def test_programs_get_each_node_and_both_fingerprints(tls_cluster, wrong) -> Non
 def test_other_examinations_have_the_remedy_and_no_fingerprint(tls_cluster, wrong, command) -> None:
     done = within("-s", ",".join(tls_cluster.addresses), *wrong, "--ca", str(tls_cluster.cert), command)
     said = done.stdout + done.stderr
-    assert (said, "The node's own is" in said) == (Facts("the nodes share", "health -v"), False)
+    assert (said, "The node's certificate is CN" in said) == (Facts("the nodes share", "health -v"), False)
 
 
 def test_later_advice_replaces_the_short_one(tmp_path: Path) -> None:

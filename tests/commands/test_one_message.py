@@ -71,7 +71,13 @@ def messages(script: Shell) -> list[str]:
         ("", "INSERT INTO t VALUES (1);", 0, " (node NODE); outcome UNKNOWN"),
         ("BEGIN;", "DELETE FROM t;", 0, "; the transaction is lost, and nothing of it was applied (node NODE)"),
         ("BEGIN; DELETE FROM t;", "COMMIT;", 0, " (node NODE); outcome UNKNOWN"),
-        ("SELECT 1;", "SELECT 2;", 0, "; earlier results may be out of date (node NODE); no result was received"),
+        (
+            "SELECT 1;",
+            "SELECT 2;",
+            0,
+            "; earlier results may be out of date, because their node was not confirmed "
+            "as the leader (node NODE); no result was received",
+        ),
     ],
     ids=["query", "result", "write", "transaction", "commit", "after a read"],
 )

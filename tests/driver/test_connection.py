@@ -581,7 +581,7 @@ def test_a_peer_that_ends_had_more_queries_in_hand(peer: Peer) -> None:
     second, third, _ = behind = ["SELECT 2", "SELECT 3", "SELECT 4"]
     assert all_of(peer.connection.query("SELECT 1", behind=behind)) == [(7,)]
     peer.hangs_up()
-    with pytest.raises(ConnectionLost, match=r"reads behind this one were on their way, too \(2\)"):
+    with pytest.raises(ConnectionLost, match="had also sent 2 later queries in advance"):
         peer.connection.query(second)
     assert not peer.connection.has_sent(third)
     with pytest.raises(NotSent):

@@ -249,7 +249,7 @@ def test_without_a_leader_it_stays_unknown_until_a_later_session_settles_it(
     for number in followers:
         nodes.pause(number)
     limits.wait = 0.5
-    with pytest.raises(Error, match="could not be settled so far") as caught:
+    with pytest.raises(Error, match="could not settle the transaction yet") as caught:
         session.run("INSERT INTO t VALUES (2)")
     assert caught.value.outcome is Outcome.UNKNOWN
     assert caught.value.exit_code == ExitCode.UNKNOWN
@@ -309,7 +309,7 @@ def test_where_it_cannot_be_kept_nobody_is_sent_to_settle_it_later(tmp_path: Pat
     doubts = Doubts("db", link, journal)
     assert "dqshell settle" in doubts.advice
     doubts.keep(Doubt(CommitToken("ab", 1), "COMMIT", "db", [], []))
-    assert "not kept for later: cannot write" in notices.heard[0]
+    assert "to settle it later: cannot write" in notices.heard[0]
     assert "dqshell settle" not in doubts.advice
 
 

@@ -48,7 +48,7 @@ FULL = found(Fact.FAULT, "Make room")
 DAMAGED = found(Fact.DATA_LOST, "Recover")
 RENAMED = found(Fact.FILE_HIDDEN, "Rename")
 NO_SIDE = Facts("Start nothing", "copy the data directory of every node", "dqshell inspect")
-LOST = Facts("Keep it stopped", "count it as lost")
+LOST = Facts("Keep the node stopped", "count the node as lost")
 
 CHOICES = {
     "a node is down": ([ABSENT], None, ["Remove"]),

@@ -66,7 +66,7 @@ def test_what_stays_is_told(sql: str, table: str, left: list[int], in_transactio
     assert error.outcome is (Outcome.APPLIED if left and not in_transaction else Outcome.NOT_APPLIED)
     assert error.stays is bool(left)
     assert error.exit_code is ExitCode.FAILED
-    said = f"{'1 row was' if len(left) == 1 else f'{len(left)} rows were'} changed, and this stays"
+    said = f"changed {'1 row' if len(left) == 1 else f'{len(left)} rows'} before the error, and that change is kept"
     assert (said in error.message) is bool(left)
     if in_transaction:
         assert session.transaction.is_open
@@ -80,11 +80,11 @@ def test_what_a_trigger_did_before_the_first_row_nothing_tells(session: Session)
     assert values(session, "log") == [3]
     assert error.outcome is Outcome.UNKNOWN
     assert error.exit_code is ExitCode.UNKNOWN
-    assert "under FAIL" in error.message
+    assert "as FAIL allows" in error.message
     session.run("BEGIN")
     error = violation(session, "INSERT INTO guarded VALUES (3)")
     assert (error.outcome, error.exit_code) == (Outcome.NOT_APPLIED, ExitCode.FAILED)
-    assert "stays in the transaction, under FAIL" in error.message
+    assert "kept in the transaction, as FAIL allows" in error.message
     session.run("ROLLBACK")
     assert values(session, "log") == [3]
 

@@ -113,7 +113,7 @@ def test_what_was_set_on_the_connection_is_set_on_the_next_too(session: Session,
     assert session.run("PRAGMA cache_size").fetchall() == [(7,)]
     assert session.run("PRAGMA defer_foreign_keys").fetchall() == [(0,)]
     assert notices.heard == [
-        "PRAGMA foreign_keys=ON has no effect inside a transaction: they stay off",
+        "PRAGMA foreign_keys=ON has no effect inside a transaction: foreign keys stay off",
         f"somebody tripped over the cable; reconnected to {session.node}",
     ]
 
@@ -146,7 +146,9 @@ def test_nothing_is_run_without_what_is_gone_with_its_connection_until_the_user_
         session.run(sql)
     cut(session)
     for sql in ("DELETE FROM t", "CREATE TEMP TABLE another (n)", "DELETE FROM main.t"):
-        with pytest.raises(NotApplied, match=r"^lost with its connection: (?i:create temp|create table)") as caught:
+        with pytest.raises(
+            NotApplied, match=r"^temporary objects .* lost with their connection: (?i:create " r"temp|create table)"
+        ) as caught:
             session.run(sql)
         assert caught.value.exit_code is ExitCode.NOT_APPLIED
     session.temporary.forget()
@@ -181,7 +183,7 @@ def test_a_temporary_table_that_was_lost_while_it_was_made_is_missed_too(
         with pytest.raises(Error):
             session.run(f"CREATE TEMP TABLE t AS {ENDLESS}")
         killing.join()
-        with pytest.raises(NotApplied, match="lost with its connection: CREATE TEMP TABLE t"):
+        with pytest.raises(NotApplied, match="lost with their connection: CREATE TEMP TABLE t"):
             session.run("INSERT INTO t VALUES (1)")
 
 

@@ -176,7 +176,7 @@ class Operator:
         for old, new in (new_addresses or {}).items():
             prose = prose.replace(old, new)
             command = re.sub(rf"{old}=NEW_ADDRESS\d", f"{old}={new}", command)
-        self.app.hosts = [host for host in self.app.hosts if "count it as lost" not in said.get(host, "")]
+        self.app.hosts = [host for host in self.app.hosts if "count the node as lost" not in said.get(host, "")]
         stopped = self.hosts_in(prose.partition(", and ")[0])
         for host in stopped:
             self.stop(host, told=said[host])

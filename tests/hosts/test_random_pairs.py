@@ -62,10 +62,10 @@ class Investigator(Operator):
 
     def _refill(self, host: Host, text: str) -> None:
         advice = line_in(text, "can get all data from the others")
-        if "Keep it stopped" in advice:
+        if "Keep the node stopped" in advice:
             self.stop(host)
         self.type(host, command_in(advice))
-        if "Keep it stopped" in advice:
+        if "Keep the node stopped" in advice:
             self.start(host)
 
     def _visit_the_absent(self, said: Said) -> str:

@@ -49,7 +49,7 @@ def test_go_refuses_a_stranger(go_cluster: GoCluster, tmp_path: Path) -> None:
 def test_without_tls_the_way_is_shown(go_cluster: GoCluster) -> None:
     done = within("-s", go_cluster.addresses[0], "leader")
     assert done.code == 3
-    assert "hint: If the node expects TLS, name your certificate: --cert, --key" in done.stderr
+    assert "If the node expects TLS, name your certificate with --cert and --key" in done.stderr
 
 
 def test_the_profile_of_microk8s_needs_nothing_but_its_name(go_cluster: GoCluster, tmp_path: Path) -> None:

@@ -167,7 +167,7 @@ class Program:
 
     def _runs_of_innermost(self, blocks: Sequence[_Block]) -> float:
         if not all(blocks[-1].is_within(outer) for outer in blocks):
-            raise Unbounded("its plan is not understood")
+            raise Unbounded("dqshell does not understand its query plan")
         return self._runs_of(blocks[-1]) if blocks else 1
 
     def _runs_of(self, block: _Block) -> float:
@@ -176,7 +176,7 @@ class Program:
             self._runs[block] = self._work_out(block)
         runs = self._runs[block]
         if runs is None:
-            raise Unbounded("its plan is not understood")
+            raise Unbounded("dqshell does not understand its query plan")
         return runs
 
     def _work_out(self, block: _Block) -> float:
@@ -199,7 +199,7 @@ class Program:
             return 2 * entries
         drivers = self._drivers(loop)
         if not drivers:
-            raise Unbounded("its plan has a loop that no table limits")
+            raise Unbounded("its query plan has a loop that no table limits")
         last = self._code[loop.last]
         if drivers == [last] and (limit := self._limit(loop)) < inf:
             return entries * limit

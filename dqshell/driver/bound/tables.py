@@ -173,7 +173,7 @@ class Tables:
         """
         names = [name for name in self._virtual if self._exists(name)]
         if not names:
-            raise Unbounded("its plan is not understood")
+            raise Unbounded("dqshell does not understand its query plan")
         return max(self._rows_of_virtual(name, argument_bytes) for name in names)
 
     def _exists(self, name: str) -> bool:

@@ -5,8 +5,8 @@ statement that it was running could hang the next leader, too. work.py bounds th
 the limit is MAX_ROWS. If the table t has 2,000 rows, `why_long` answers:
 
     SELECT * FROM t                      "", so it may be retried
-    SELECT * FROM t AS a, t AS b         "it may examine about 4.3 million rows of 't'"
-    a recursive query                    "its work has no known limit, because it is recursive"
+    SELECT * FROM t AS a, t AS b         "may examine about 4.3 million rows of 't'"
+    a recursive query                    "may run for a long time, because it is recursive"
 """
 
 from __future__ import annotations
@@ -41,15 +41,15 @@ class Verdicts:
             self._work.after(Statement(sql), times)
 
     def why_long(self, parts: Parts, params: Sequence[Value] = ()) -> str:
-        """Why these statements together may run for long, as a clause; "" if they cannot."""
+        """Why these statements together may run for long, as words to follow "the statement"; "" if they cannot."""
         rows = 0.0
         for sql, times in parts:
             try:
                 rows += self._work.rows_examined(Statement(sql), params, times)
             except Unbounded as reason:
-                return f"its work has no known limit, because {reason}"
+                return f"may run for a long time, because {reason}"
             if not rows <= MAX_ROWS:
                 tables = self._work.tables
                 amount = millions(rows) if isfinite(rows) else f"more than {MAX_ROWS:,}"
-                return f"it may examine {amount} rows" + (f" of {listed([*map(repr, tables)], 4)}" if tables else "")
+                return f"may examine {amount} rows" + (f" of {listed([*map(repr, tables)], 4)}" if tables else "")
         return ""

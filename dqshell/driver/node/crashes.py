@@ -72,7 +72,7 @@ def suspected(request: str, error: Error, *, is_routine: bool = False) -> ReadCu
         error.message,
         node=error.node,
         advice=f"Nothing was changed. Check with `{shell_command('dqshell', 'nodes')}` whether the node runs. "
-        "If not, read its log before you try again.",
+        "If the node is down, read its log before you try again.",
     )
     return verdict.amended(detail=f"{request} {harm}", may_have_crashed=True, was_routine=is_routine)
 

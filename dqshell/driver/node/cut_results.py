@@ -45,7 +45,7 @@ _SMALL_RESULT_WAIT_SECONDS = 2.0  # seconds to wait for a query whose result is 
 _STALLED_AFTER_SECONDS = 2.0  # seconds without rows after which they no longer count as flowing
 _RESTART_ADVICE_AFTER_SECONDS = 10.0  # most queries end by themselves before that
 _SIGNALS = (KeyboardInterrupt, SystemExit)  # what handlers of signals raise
-_HARM = "The query stays open: it may keep the database locked, or crash the node later"
+_HARM = "The query stays open, and may keep the database locked, or crash the node later"
 
 
 def safe_to_send_ahead(queries: Sequence[str], in_transaction: bool) -> Sequence[str]:
@@ -125,7 +125,7 @@ class _Rest:
         except _SIGNALS as interrupt:
             has_thread = self._start_thread()
             if not has_thread:
-                self._give_up("reading the rest was interrupted")
+                self._give_up("the wait for its end was interrupted")
             if not was_interrupted or isinstance(interrupt, SystemExit):
                 raise
         finally:
@@ -244,10 +244,12 @@ class _Rest:
             danger = "may crash if more than 30 MB are written meanwhile"
         node = self._connection.address
         if self._is_check:
-            what = f"the statement was not sent. {node} has not finished a query with which dqshell checks it"
+            what = f"your statement was not sent. {node} still runs a query that dqshell sent to check the statement"
         else:
-            what = f"dqlite cannot cancel a query. {node} runs it in the background"
-        return f"{what}, and {danger}. Wait for its end" + (f", or {way_out}" if way_out else self._against_a_transfer)
+            what = f"dqlite cannot cancel a query. {node} runs the query in the background"
+        return f"{what}, and {danger}. Wait until the query ends" + (
+            f", or {way_out}" if way_out else self._against_a_transfer
+        )
 
     @property
     def _against_a_transfer(self) -> str:
@@ -271,7 +273,9 @@ class _Rest:
     def _show_progress(self, limit: float) -> None:
         spent, connection = self._spent, self._connection
         if not connection.is_streaming:
-            line = f"waiting for the query: {spent:.0f} of {limit:g} s; a second Ctrl-C may cost a node restart"
+            line = (
+                f"waiting for the query: {spent:.0f} of {limit:g} s; after a second Ctrl-C, the node may need a restart"
+            )
             _tell(self._listener.discarding, line)
             return
         if not self._is_explained and spent >= self._cleanup.limits.patience:
@@ -284,7 +288,9 @@ class _Rest:
                 + (f". To end the query without harm, {way_out} in another terminal" if way_out else ""),
             )
         progress = f"{readable_size(connection.discarded)}, {spent:.0f} of {limit:g} s"
-        _tell(self._listener.discarding, f"discarding rows: {progress}; a second Ctrl-C costs a node restart")
+        _tell(
+            self._listener.discarding, f"discarding rows: {progress}; after a second Ctrl-C, the node needs a restart"
+        )
 
     def _after_failure(self, failure: Error) -> None:
         """Warn if the query may stay open on the node, now that its result cannot be read.
@@ -312,7 +318,7 @@ class _Rest:
                 Connection.connect(node, _MARKING_STEP_SECONDS, connection.dial) as another,
             ):
                 set_mark(another, RestartMark.CUT_RESULT)
-            problem = f"a result was cut off, because {why}. {_HARM}. To end it"
+            problem = f"a result was cut off, because {why}. {_HARM}. To end the query"
         elif self._is_small:
             problem = (
                 f"{node} goes on with the query, and may crash if others write more than 30 MB before it ends. If "
@@ -320,8 +326,8 @@ class _Rest:
             )
         else:
             problem = (
-                f"a query was left before its first row, because {why}. {_HARM}. If it never ends, or its result has "
-                "more than 4 KB"
+                f"dqshell has given up a query that had sent no rows yet, because {why}. {_HARM}. Only a query with "
+                "a result of at most 4 KB can end by itself. If the result may be larger, or the query never ends"
             )
         _tell(self._listener.warning, f"{problem}, {self._cure}{self._against_a_transfer}")
 
@@ -336,7 +342,7 @@ class _Rest:
             restart = how_to_restart(node, self._cleanup.members)
         if self._is_small and self._failure is None:  # it was given only a moment, and will probably end by itself
             return restart
-        return f"{restart}. If it does not stop, use `kill -9`; no committed data is lost"
+        return f"{restart}. If the node does not shut down, use `kill -9`; no committed data is lost"
 
 
 _unfinished: set[_Rest] = set()

@@ -37,6 +37,7 @@ from ...system.interrupts import raise_if_interrupted
 from ...system.log import Logger
 from ...wire.framing import HANDSHAKE, METADATA, FilesStart, Frame, FrameReader, encode_frame
 from ...wire.messages import Describe, encode
+from ...wording import plural
 from ..transport.stream import MAX_SEND_BYTES, Stream, WaitExpired, is_from_network
 from ..transport.tcp import GIVEN_UP
 from .silence import CHECK_INTERVAL_SECONDS, Inquiry, Silence
@@ -333,7 +334,9 @@ class Exchange:
             reads = sum(isinstance(one, str) for one in self._ahead)
             self._close(error if isinstance(error, (ConnectionLost, NoAnswer)) else None)
             if isinstance(error, ConnectionLost) and reads:  # any of them may have crashed the node
-                raise error.amended(detail=f"reads behind this one were on their way, too ({reads})") from None
+                raise error.amended(
+                    detail=f"dqshell had also sent {reads} later {plural(reads, 'query', 'queries')} in advance"
+                ) from None
             raise
         self._heard = True
         self.last_used = clock.monotonic()

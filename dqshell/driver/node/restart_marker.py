@@ -54,7 +54,7 @@ def how_to_mend(node: str) -> str:
     """The advice for a node that may have kept a lost commit. Its next snapshot would make that permanent."""
     return (
         f"Restart {node} now, before it leads again. Then run `{shell_command('dqshell', 'compare')}`: "
-        "if that node differs, it has stored these changes in a snapshot, and must be replaced"
+        "if that node differs, it has stored these changes permanently, and must be replaced"
     )
 
 

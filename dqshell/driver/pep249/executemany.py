@@ -239,4 +239,4 @@ def _partly_applied(error: Error, applied: str) -> Error:
         error = error.converted(PartlyDone).amended(survives=False)
     if error.outcome is Outcome.UNKNOWN:  # its advice says how to find out
         return error.amended(partial=Partial(applied))
-    return error.amended(Effect.APPLIED, partial=Partial(applied), advice="Run only the rest again.")
+    return error.amended(Effect.APPLIED, partial=Partial(applied), advice="Repeat only the part that was not applied.")

@@ -30,7 +30,7 @@ from ...sqltext.statement import BEGIN, ROLLBACK, Statement
 from ...sqltext.tokens import tokens
 from ...system.log import Logger
 from ...wire.rows import Page
-from ...wording import counted, plural
+from ...wording import counted
 from ..node.connection import Connection
 from .releases import OUR_NAME_PREFIX
 from .wrong_types import is_wrong_type, with_rows_in_doubt
@@ -94,14 +94,16 @@ def with_remains(
     if changed:
         # This is a detail, because a Partial would be replaced by that of a larger work, such as executemany.
         count = int(changed)
-        stays = f"before that {counted(count, 'row')} {plural(count, 'was', 'were')} changed, and this stays"
+        stays = f"the statement had changed {counted(count, 'row')} before the error, and that change is kept"
         if in_transaction:
             return error.amended(detail=f"{stays} in the transaction", stays=True)
         return error.amended(Effect.APPLIED, detail=stays, stays=True)
     if not is_in_doubt:
         return error
     if in_transaction:
-        detail = "it is unknown whether what its triggers did stays in the transaction, under FAIL"
+        detail = (
+            "it is unknown whether the changes of the statement's triggers are kept in the transaction, as FAIL allows"
+        )
         return error.amended(detail=detail, stays=True)
     return error.amended(Effect.PART_IN_DOUBT)
 

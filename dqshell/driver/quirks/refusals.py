@@ -105,7 +105,7 @@ def check_statement(statement: Statement, kind: Releases) -> None:
         _check_pragma(*statement.pragma, kind)
     elif statement.verb in ("SELECT", "VALUES") and not statement.reads:  # it calls optimize() of a full-text index
         raise _refusal(
-            "optimize() in a SELECT is refused: it writes while it is read from, which crashes or wedges the server",
+            "optimize() in a SELECT is refused: it writes while it is read from, which crashes or blocks the server",
             "Run `INSERT INTO table(table) VALUES ('optimize')` instead.",
         )
     elif statement.verb == "ATTACH" and not _attaches_memory(statement) and kind.may(CRASHES_ON_FILES):
@@ -117,7 +117,8 @@ def check_statement(statement: Statement, kind: Releases) -> None:
         raise _refusal(
             "VACUUM is refused: after it, this server may be unable to make backups or snapshots, and you could lose "
             "the cluster",
-            "Leave it out: new rows reuse the free pages. VACUUM works on dqlite 1.18.2 and later.",
+            "You can do without VACUUM, because new rows reuse the free pages. VACUUM works on dqlite 1.18.2 and "
+            "later.",
         )
 
 
@@ -149,7 +150,7 @@ def _check_pragma(name: str, argument: str | None, kind: Releases) -> None:
         return
     safe_arguments, concerned, why = _DANGEROUS[name]
     if argument not in safe_arguments and (concerned is None or kind.may(concerned)):
-        raise _refusal(f"PRAGMA {name} is refused: {why}", "Leave it out.")
+        raise _refusal(f"PRAGMA {name} is refused: {why}", "Leave this PRAGMA out.")
 
 
 def _refusal(reason: str, advice: str) -> EndangersServer:

@@ -67,7 +67,7 @@ def next_version(row: Sequence[object]) -> int:
 def how_to_rule_out_lag() -> str:
     """A node gets the leadership only if it has the whole log. Nothing else shows that without a copy."""
     prove = shell_command("dqshell", "health", "--prove")
-    return f"Before a copy, `{prove}` shows that the voters have caught up; nothing shows that for a stand-by"
+    return f"To check first that the voters have caught up, run `{prove}`. A stand-by cannot be checked"
 
 
 class Shape(NamedTuple):
@@ -113,10 +113,10 @@ class Shape(NamedTuple):
     def danger(self) -> str:
         """Why DUMP may crash a node; "" if it is safe."""
         if self.auto_vacuum:
-            return "this one has auto_vacuum, so any transaction may have made it smaller"
+            return "this database has auto_vacuum, so any transaction may have made it smaller"
         if self.is_large or self.was_never_vacuumed:
             return ""
-        return "dqshell cannot tell whether this one has had a VACUUM, or only a change of its schema"
+        return "dqshell cannot rule out that a VACUUM has shrunk this database"
 
     def curing_command(self, database: str) -> str:
         """The shell command that makes DUMP safe."""
@@ -127,6 +127,7 @@ class Shape(NamedTuple):
         """The advice that makes DUMP safe."""
         effect = "ends auto_vacuum, and adds" if self.auto_vacuum else "adds"
         return (
-            f"The shell command below makes copies safe: it {effect} 4.2 MB of free pages. A follower can still crash "
-            f"until it has received them, so check for lag afterwards.\n  {self.curing_command(database)}"
+            f"The shell command below makes copies safe: it {effect} 4.2 MB of free pages. Afterwards, check that the "
+            "followers have caught up, because a copy can still crash a follower that lacks these pages."
+            f"\n  {self.curing_command(database)}"
         )

@@ -97,7 +97,8 @@ def check_default(sql: str) -> None:
         _log.info("ALTER TABLE is refused: the default does not fit a %s column", kind)
         raise EndangersServer(
             f"a {kind} column cannot have this default: servers crash when they send it",
-            advice=f"BOOLEAN takes 1, 0 or NULL, the others text, integers or NULL. {EndangersServer.advice}",
+            advice="A BOOLEAN column takes 1, 0 or NULL. A date or time column takes text, an integer or NULL. "
+            f"{EndangersServer.advice}",
         )
 
 

@@ -65,9 +65,9 @@ def _for_this_release(error: Busy, leader: Connection) -> Busy:
 def how_to_get_the_lock(leader: str, members: Sequence[ServerInfo], kind: Releases) -> str:
     """The advice for Busy on a leader of this `kind`. `members` is empty if they are not known."""
     if is_only_voter(members) or kind.may(KEEPS_TRANSACTIONS):
-        return f"{how_to_wait()} If its client is gone, restart {leader}."
+        return f"{how_to_wait()} If the transaction never ends, because its client is gone, restart {leader}."
     afterwards = f", and restart {leader} afterwards" if kind.may(HANGS_ON_CUT_RESULTS) else ""
-    cure = f"end it with a transfer{afterwards}:\n  {shell_command('dqshell', 'transfer')}"
+    cure = f"move the leadership to end the transaction{afterwards}:\n  {shell_command('dqshell', 'transfer')}"
     if not members:
         cure += f"\nIf there is no other voter, only restart {leader}."
-    return f"{how_to_wait()} If its client is gone, {cure}"
+    return f"{how_to_wait()} If the transaction never ends, because its client is gone, {cure}"

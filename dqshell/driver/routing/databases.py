@@ -86,7 +86,7 @@ def _looking_for(database: str, *, is_routine: bool) -> AbstractContextManager[N
 
     `is_routine`: no node is known to die of these requests.
     """
-    return suspecting(f"looking for the database {database!r}", is_routine=is_routine)
+    return suspecting(f"dqshell's check whether the database {database!r} exists", is_routine=is_routine)
 
 
 def _is_blank(connection: Connection) -> bool:
@@ -103,8 +103,8 @@ def _has_content(database: str, leader: str, network: Network, known: Databases,
             return True
         if database not in known.empty and identify(connection).may(MIXES_DATABASES):
             listener.warning(
-                f"{database!r} was expected to exist, so it was opened on {leader}, but it is empty. "
-                f"{SEVERAL_DATABASES}. If the name is wrong, restart that node soon"
+                f"dqshell expected the database {database!r} to exist, and opened it on {leader}, but it is empty. "
+                f"{SEVERAL_DATABASES}. If the name is wrong, restart {leader} soon"
             )
     known.empty.add(database)
     return False

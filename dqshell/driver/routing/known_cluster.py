@@ -229,9 +229,9 @@ class Census:
 
     def refusal(self, stranger: str) -> Refused:
         """The error for a search that has found only the cluster of this stranger."""
-        advice = f"Nothing was sent to it. {go_to(stranger)}"
+        advice = f"Nothing was sent to that cluster. {go_to(stranger)}"
         if self._listed:
-            advice += " The cluster.yaml is then out of date, as it is after a recovery."
+            advice += " In that case, cluster.yaml is out of date, which is usual after a recovery."
         return Refused(another_cluster(stranger, self.members, self.strangers[stranger]), advice=advice)
 
     def agrees_with(self, members: Sequence[ServerInfo]) -> bool:
@@ -252,5 +252,5 @@ def go_to(stranger: str) -> str:
     """The advice for a user who may mean the cluster of this node."""
     option = shell_command("-s", stranger)
     return (
-        f"If you mean that cluster, connect to it anew: with `{option}`, or at the prompt with `.connect {stranger}`."
+        f"If you mean that cluster, start a new command with `{option}`, or type `.connect {stranger}` at the prompt."
     )

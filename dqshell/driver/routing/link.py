@@ -290,7 +290,7 @@ class Link:
             try:
                 self._identify(connection, members, is_for_reading)
                 is_identified = True
-                with suspecting("preparing the connection", is_routine=True):
+                with suspecting("dqshell's setup of the connection", is_routine=True):
                     if search.census.has_moved:  # another cluster has taken the place of ours
                         self._check_successor(connection.address, members)
                     self._open_if_allowed(connection, members)
@@ -334,7 +334,11 @@ class Link:
         if not known or distinctive(keys(members)):
             return
         if self._database is None or not has_tables(self._database, leader, self.network):
-            lack = f"It has no tables in {self._database!r}, so it may have lost its data. " if self._database else ""
+            lack = (
+                f"That node has no tables in {self._database!r}, so it may have lost its data. "
+                if self._database
+                else ""
+            )
             advice = f"{lack}No statement was sent to it. {go_to(leader)}"
             raise Refused(another_cluster(leader, known, members), advice=advice)
 
@@ -469,7 +473,7 @@ def _open(connection: Connection, database: str, questions: Sequence[str]) -> No
 
 def _died_while_opening(node: str, database: str) -> NodeUnreachable:
     danger = danger_of_name(database)
-    advice = "It may have crashed because of that. Check its log, then try again."
+    advice = "Opening the database may have crashed the node. Check the node's log, then try again."
     if danger:
         advice = f"No other node was tried, because of that name: {danger}."
     message = f"{node} closed the connection when the database {database[:40]!r} was opened"

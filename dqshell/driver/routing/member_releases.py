@@ -28,6 +28,7 @@ from .network import Listener, Network
 
 _log = Logger(__name__)
 
+_ONLY_ONE = "Use only one database, unless you know that no node has such a release"
 _MAX_NAMED_MEMBERS = 3
 WARNING_PROBE_SECONDS = 1.0  # for the other members once one has answered, if silence only leads to a warning
 
@@ -82,11 +83,11 @@ def _with_flaw(flaw: Releases, kinds: dict[str, Releases | None]) -> str:
 def risk_of_another_database(leader: Releases, members: Sequence[ServerInfo], network: Network) -> str:
     """The warning for somebody who creates a database, which opening it is enough for; "" if that is safe."""
     if leader.may(MIXES_DATABASES):
-        return SEVERAL_DATABASES
+        return f"{SEVERAL_DATABASES}. {_ONLY_ONE}"
     if len(members) == 1:
         return ""
     who = members_that_may(MIXES_DATABASES, members, network, WARNING_PROBE_SECONDS)
-    return f"{MIXING}, and {who}" if who else ""
+    return f"{MIXING}. A member may have such a release: {who}. {_ONLY_ONE}" if who else ""
 
 
 def check_members(
@@ -116,7 +117,8 @@ def check_members(
         reason = f"{name} is refused: {harm}, and {who}"
         _log.info("%s", reason)
         raise EndangersServer(
-            reason, advice=f"Run it when all members are up, and have been upgraded. {EndangersServer.advice}"
+            reason,
+            advice=f"Run the statement when all members are up, and have been upgraded. {EndangersServer.advice}",
         )
     for address in unchecked:
         listener.notice(

@@ -98,7 +98,10 @@ def search_with_others(
         connection = wider.run(max(wait - clock.monotonic() + begun, brief))
         if still_belong(servers, remembered.members, wider.members):
             verb = plural(len(servers), "does", "do")
-            tell(f"{', '.join(servers)} {verb} not answer; found its cluster through the members seen last time")
+            tell(
+                f"{', '.join(servers)} {verb} not answer, so dqshell has reached the cluster through the members "
+                "seen last time"
+            )
             return connection
         connection.close()
     except NoLeader:

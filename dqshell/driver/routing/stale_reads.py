@@ -144,7 +144,7 @@ class Vote:
         if self._missing <= 0:
             return ""
         verb = plural(self._count, "says", "say")
-        return f"{self._count} of {len(self._all_voters)} voters {verb} that {leader} leads"
+        return f"{self._count} of {len(self._all_voters)} voters {verb} that {leader} leads, which is no majority"
 
     def _count_answer(self, address: str, named: Server | None) -> None:
         if address not in self._others:
@@ -198,16 +198,16 @@ class ReadCheck:
         usual_timeout = _shorten_timeout(connection, self._voters)
         try:
             if self._keeps_transactions and hides_rows(connection):
-                cure = "if it stays open, restart that node"
+                cure = "if that transaction stays open, restart the node"
                 return f"a transaction that is open on {leader} may hide what was committed since; {cure}"
             answer = connection.ask(QuerySql(0, "SELECT 1"))
         except DatabaseError as error:
-            return f"{leader}: {error.message}"
+            return f"dqshell could not check that they came from the leader ({leader}: {error.message})"
         finally:
             connection.timeout = usual_timeout
         if isinstance(answer, Failure):
             connection.close()
-            return f"{leader} has lost the leadership since"
+            return f"{leader} has lost the leadership since it sent them"
         return ""
 
 

@@ -45,8 +45,11 @@ _INSERTS = ("INSERT", "REPLACE")
 
 _WITH_CONNECTION = "its value was lost with the last connection"
 _WITH_PROCESS = "its value comes from a statement that was skipped"
-_BY_TOKEN = "it also counts the commit tokens of exactly_once"
-_BY_BATCH = "it includes statements that were rolled back and run again, to find the one that failed"
+_BY_TOKEN = "it also counts the rows that dqshell writes for exactly_once"
+_BY_BATCH = (
+    "its value includes statements that dqshell rolled back and ran again, to find the one that failed. No "
+    "statement was applied twice"
+)
 
 _SQLITE_CONSTRAINT_FOREIGNKEY = 787
 

@@ -145,7 +145,10 @@ class Creation:
         if reason is not None:
             advice = f"{self._names()} A new database begins with a CREATE statement."
             if reason and creates(statement):
-                advice = "This machine's SQLite has checked it. If the server's is newer, set DQSHELL_CREATE=true."
+                advice = (
+                    "Correct the SQL, which dqshell has tried on this machine's SQLite. If the SQL needs the "
+                    "server's newer SQLite, set DQSHELL_CREATE=true to skip this check."
+                )
             elif os.path.isfile(self._database):
                 advice = f"To read the file of that name, name it as ./{self._database} instead."
             raise ProgrammingError(f"there is no database {self._database!r}{reason}", advice=advice)
@@ -236,7 +239,7 @@ def _obstacle(statement: Statement, behind: Iterable[str], settings: Iterable[St
         except (ProgrammingError, sqlite3.Error, ValueError) as error:
             if str(error).startswith("no such table"):  # the missing database explains that
                 return ""
-            return f", and this does not create it: {error}"
+            return f", and dqshell has not created it, because the SQL would fail: {error}"
     return None
 
 

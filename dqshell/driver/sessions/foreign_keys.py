@@ -60,8 +60,11 @@ def turns_on(argument: str) -> bool:
 def ignored_pragma(on: bool) -> str:
     """The warning for a PRAGMA foreign_keys that comes too late to change the setting."""
     if on:
-        return "PRAGMA foreign_keys=ON has no effect inside a transaction: they stay off"
-    return "PRAGMA foreign_keys=OFF has no effect inside a transaction: they are still enforced, and so is ON DELETE"
+        return "PRAGMA foreign_keys=ON has no effect inside a transaction: foreign keys stay off"
+    return (
+        "PRAGMA foreign_keys=OFF has no effect inside a transaction: foreign keys are still enforced, and so is "
+        "ON DELETE"
+    )
 
 
 class ForeignKeys:
@@ -228,7 +231,7 @@ class ForeignKeys:
         if self._should_be_off or is_rebuilt:
             raise Refused(
                 f"dropping {table} would delete or change rows of {', '.join(losing)}: {self._why}",
-                advice=f"{_PRAGMA_ADVICE}, to keep those rows. If they should go, run `DELETE FROM {table}` first.",
+                advice=f"{_PRAGMA_ADVICE}, to keep those rows. If the rows should go, run `DELETE FROM {table}` first.",
             )
         if copies:  # it may only be an archive, so wait whether the table comes back
             self._dropped[table] = losing
@@ -240,7 +243,7 @@ class ForeignKeys:
         if losing := self._without_copy(cascades, cascades.of_delete(statement, params)):
             raise Refused(
                 f"this DELETE would also delete or change rows of {', '.join(losing)}: {self._why}",
-                advice=f"{_PRAGMA_ADVICE}, to keep those rows. If they should go, leave that PRAGMA out.",
+                advice=f"{_PRAGMA_ADVICE}, to keep those rows. If the rows should go, leave that PRAGMA out.",
             )
 
     def _check_return(self, table: str) -> None:

@@ -122,11 +122,11 @@ class IdleTransaction:
             return ""  # its last statement may have taken the write lock
         pause = clock.monotonic() - self._ran
         if others.write_much and pause >= _MIN_PAUSE_SECONDS:
-            return "others wrote so much that its snapshot could crash the node"
+            return "other clients wrote so much that the open transaction could crash the node"
         if others.write_steadily and pause >= USUAL_IDLE_SECONDS:
-            return f"it was idle for {pause:.0f} s while others kept writing, which by our estimate endangered the node"
+            return f"it was idle for {pause:.0f} s while other clients kept writing, which could have crashed the node"
         if others.is_blind and pause >= USUAL_IDLE_SECONDS:
-            return f"it was idle for {pause:.0f} s, and the writes of others could not be watched"
+            return f"it was idle for {pause:.0f} s, and dqshell could not watch how much other clients wrote"
         return ""
 
     def is_due(self) -> bool:
@@ -159,7 +159,10 @@ class IdleTransaction:
         if self._state.transaction.is_lost:
             then = "Nothing of it was applied. Run BEGIN again, or ROLLBACK to continue without a transaction"
         else:
-            then = "It had only read, so it begins again by itself if nobody has written in the meantime"
+            then = (
+                "The transaction had only read, so dqshell begins it again with your next statement, unless "
+                "another client has written in the meantime"
+            )
         if link.is_open:
             link.listener.idle(f"the transaction was rolled back, because {reason}. {then}")
 

@@ -44,4 +44,4 @@ def _check_name(session: Session, name: str) -> str:
     names = [known for (known,) in session.run("PRAGMA pragma_list").fetchall()]
     if name in names or not names:  # SQLite can be built without that list
         return ""
-    return f"PRAGMA {name} has no effect: the server knows none of that name"
+    return f"PRAGMA {name} has no effect: the server knows no PRAGMA of that name"

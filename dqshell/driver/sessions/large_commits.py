@@ -318,7 +318,7 @@ class LargeCommits:
 
     def _mark(self, node: str) -> None:
         _log.info("a large commit has lost its leader; marking %s for a restart", node)
-        unmarked = " It could not be marked, so no later command will remind you."
+        unmarked = " The node could not be marked for a restart, so no later command will remind you."
         try:
             with suppress(Error), self._link.network.connect(node, _STEP_TIMEOUT_SECONDS) as connection:
                 set_mark(connection, RestartMark.LOST_COMMIT)

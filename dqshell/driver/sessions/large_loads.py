@@ -93,7 +93,7 @@ class Load:
         self._has_warned = True
         return (
             f"a load of this size can crash the leader (dqlite {link.kind}) if other programs read {link.database} "
-            "meanwhile, in long or overlapping transactions. To be safe, stop the programs that use it"
+            "meanwhile, in long or overlapping transactions. To be safe, stop the programs that use that database"
         )
 
     def count(self, connection: Connection) -> None:
@@ -137,7 +137,7 @@ class Load:
         if is_loss and self.must_wait and not self._has_named_cause:
             self._has_named_cause = True
             self._link.listener.warning(
-                f"{self._cause}. Before you load more, bring it back, and stop the programs that read "
+                f"{self._cause}. Before you load more, bring that node back, and stop the programs that read "
                 f"{self._link.database}"
             )
 

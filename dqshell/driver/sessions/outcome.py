@@ -84,7 +84,9 @@ def _read_without_answer(error: OutcomeUnknown) -> DatabaseError:
     if isinstance(error, (LeadershipLost, ConnectionDropped)):
         return error.converted(ReadCutOff, NotApplied.advice)
     if isinstance(error, NoAnswer):
-        return error.converted(ReadCutOff, "Run it again, unless it is so slow that it may have blocked the node.")
+        return error.converted(
+            ReadCutOff, "Run the statement again, unless it is so slow that it may have blocked the node."
+        )
     return error.converted(ReadCutOff)
 
 

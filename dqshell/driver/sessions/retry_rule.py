@@ -56,7 +56,7 @@ class Suspect:
     params      the values of a single statement
     sent_along  the queries that were sent in advance; the node may have come to any of them
     changes     the earlier writes of its transaction
-    grounds     why it may be the cause; "" if it cannot be, and None until that is known
+    grounds     why it may be the cause, to follow "the statement"; "" if it cannot be, and None until that is known
     """
 
     node: str
@@ -127,7 +127,7 @@ class RetryRule:
         values = params if isinstance(params, (list, tuple)) else ()
         suspect = Suspect(connection.address, (), values, (), self._changes if had_changes else Changes())
         if error.may_have_crashed and self._unsafe:
-            suspect.grounds = "it was sent without the checks for what crashes a node"
+            suspect.grounds = "was sent without the checks for what crashes a node"
             self.suspect = suspect
         elif _may_have_been_running(error, connection, statement):
             if not self._was_quick(statement, params):
@@ -153,8 +153,9 @@ class RetryRule:
         if not suspect.grounds:
             return ""
         return (
-            f"The statement was not retried, because it may have stopped {suspect.node}: {suspect.grounds}. "
-            "It could stop the next leader, too, so check it before you run it again. "
+            f"The statement was not retried, because it may have stopped {suspect.node}. "
+            f"The statement {suspect.grounds}. "
+            "Check the SQL before you run it again, because it could stop the next leader, too. "
             f"If {suspect.node} does not come back, kill its process and start it again."
         )
 
@@ -172,8 +173,9 @@ class RetryRule:
             self.suspect = None
             return
         raise Refused(
-            f"an earlier statement may have stopped {suspect.node}, and this one could stop the next leader: {reason}",
-            advice=f"It was not sent. Check it, and run it when {suspect.node} answers again.",
+            f"an earlier statement may have stopped {suspect.node}, and this one could stop the next leader: it "
+            f"{reason}",
+            advice=f"This statement was not sent. Check its SQL, and run it when {suspect.node} answers again.",
             statement=statement.sql,
         )
 
@@ -269,9 +271,9 @@ def _why_long(link: Link, suspect: Suspect) -> str:
                 return reason
             for sql in dict.fromkeys(suspect.sent_along):
                 if reason := verdicts.why_long([(sql, 1)]):
-                    return f"a later query was sent along with it, and {reason}"
+                    return f"was sent together with a later query, which {reason}"
     except NoLeader:
         raise
     except DatabaseError as error:
-        return f"its work could not be checked ({error.message})"
+        return f"may run for a long time, since dqshell could not estimate its work ({error.message})"
     return ""

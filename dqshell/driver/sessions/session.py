@@ -203,7 +203,7 @@ class Session:
         if on == self.exactly_once:
             return
         if self.transaction.in_progress:
-            raise Refused("exactly_once cannot be changed inside a transaction", advice="COMMIT or ROLLBACK first.")
+            raise Refused("exactly_once cannot be changed inside a transaction", advice="Run COMMIT or ROLLBACK first.")
         self._end_once()
         self._begin_once(on)
 
@@ -335,7 +335,8 @@ class Session:
             with self.keeper:
                 return look.doubt()
         except DatabaseError as error:
-            return f"{error.node or 'the leader'}: {error.message}"
+            cause = f"{error.node or 'the leader'}: {error.message}"
+            return f"dqshell could not check that they came from the leader ({cause})"
 
     def confirm(self) -> None:
         """Confirm that all rows read so far were current. Raises Outdated if that fails within `limits.wait`
@@ -390,7 +391,7 @@ class Session:
         if self.readonly and not (statement.reads or statement.control):
             raise Refused(
                 "this session is read-only, and the statement may write",
-                advice="It was not sent.",
+                advice="The statement was not sent.",
                 statement=statement.sql,
             )
         if self.readonly and statement.control == BEGIN:
@@ -456,13 +457,13 @@ class Session:
     def _check_deletion(self, is_meant: bool) -> None:
         """Raise Refused unless the database may be deleted. `is_meant`: the caller is `delete_database`, not SQL."""
         if self.readonly:
-            reason, advice = "this session is read-only, and keeps the database", "Nothing was deleted."
+            reason, advice = "this session is read-only, so it cannot delete the database", "Nothing was deleted."
         elif self.transaction.is_open:
             reason = "PRAGMA delete_database is refused inside a transaction: ROLLBACK would not undo it"
             advice = "Run it outside of a transaction."
         elif not is_meant:
             reason = "PRAGMA delete_database deletes the whole database, for good, even after EXPLAIN"
-            advice = "If a program means that, it calls Session.delete_database()."
+            advice = "To delete the database from a program, call Session.delete_database()."
         else:
             return
         raise Refused(reason, advice=advice, statement="PRAGMA delete_database")

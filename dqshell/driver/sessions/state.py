@@ -151,7 +151,11 @@ class State:
         Refused."""
         if self.link.connection is not None:
             return self.link.connection
-        losses = f"lost with the last connection: {self.temporary.lost}" if self.temporary.lost else ""
+        losses = (
+            f"temporary objects or attached databases were lost with the last connection: {self.temporary.lost}"
+            if self.temporary.lost
+            else ""
+        )
         connection = self.link.get(then, is_for_reading, losses)
         self.declared.connected(connection, is_open=not self.link.is_bare)
         self.commits.connected(connection)
@@ -243,7 +247,10 @@ class State:
                 f"has ended. If writes fail for that reason, {cure}"
             )
         if self.reads.unconfirmed and not quietly:
-            self.reads.lost = f"they came from {self.link.before}, and it is too late to check that it was the leader"
+            self.reads.lost = (
+                f"they came from {self.link.before}, and the connection ended before dqshell could "
+                "check that this node was still the leader"
+            )
         self.reads.unconfirmed = False
         self.transaction.disconnected()
         self.temporary.disconnected()

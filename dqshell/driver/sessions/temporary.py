@@ -89,9 +89,10 @@ class TemporaryObjects:
         transaction."""
         if self._lost and not statement.control and _words(statement) != self._lost[0]:
             raise NotApplied(
-                f"lost with its connection: {self.lost}; this statement was not run",
-                advice="Run these statements again, with the same text and in the same order. "
-                "To go on without what they created, run .reconnect",
+                f"temporary objects or attached databases were lost with their connection: {self.lost}; this "
+                "statement was not run",
+                advice="To create them again, run the listed statements with the same text and in the same order. "
+                "To go on without the lost objects, run .reconnect",
             )
 
 

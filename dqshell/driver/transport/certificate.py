@@ -149,7 +149,7 @@ def is_text(pem: str) -> bool:
 
 def where_from(pem: str) -> str:
     """How messages refer to a PEM file or text. The text itself is never shown."""
-    return "the text given" if is_text(pem) else pem
+    return "the text given in place of a certificate or key file" if is_text(pem) else pem
 
 
 def described(pem: str) -> str:
@@ -170,7 +170,8 @@ def text_of(pem: str) -> str:
         return pem
     if is_text(pem):
         raise ConfigurationError(
-            "the text given is neither PEM nor the path of a file", advice=f"PEM begins with a line like {_BEGIN}"
+            "the value given for a certificate or key is neither PEM nor the path of a file",
+            advice=f"Check the settings cert, key, ca and pin. PEM begins with a line like {_BEGIN}",
         )
     try:
         return small_files.read(pem).decode("utf-8", "replace")

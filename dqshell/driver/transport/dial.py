@@ -26,7 +26,10 @@ _log = Logger(__name__)
 # Takes an address and a deadline (time.monotonic), returns a connected stream.
 Dial = Callable[[str, float], Stream]
 
-HOW_TO_RENEW = "Renew the certificate: put a new one and its key on every node that has it, and restart those."
+HOW_TO_RENEW = (
+    "Renew the certificate: put a new certificate and its key on every node that has the old one, and "
+    "restart those nodes."
+)
 
 
 class NotAccepted(OSError):
@@ -94,7 +97,10 @@ def _endpoints(address: str) -> set[object]:
 def split_address(address: str) -> tuple[str, int]:
     """Host and port of `host:port` or `[ipv6]:port`. Raises ConfigurationError."""
     if "://" in address:
-        raise ConfigurationError(f"{address!r} is a URL: expected host:port, and --transport")
+        raise ConfigurationError(
+            f"{address!r} is a URL, but an address has the form host:port. Only if the node "
+            "needs TLS or HTTPS, choose that with --transport"
+        )
     host, _, port = address.rpartition(":")
     if host.startswith("[") and host.endswith("]"):
         host = host[1:-1]

@@ -35,7 +35,10 @@ _QUICKACK = getattr(socket, "TCP_QUICKACK", None)
 
 MAX_SEND_BYTES = 1 << 16  # for one system call. If a signal hides its count, we know that it has sent no more than this
 
-_PERHAPS_TLS = "If the node expects TLS, name your certificate: --cert, --key (and --transport for LXD or Incus)."
+_PERHAPS_TLS = (
+    "If the node expects TLS, name your certificate with --cert and --key (for LXD or Incus, add "
+    "--transport lxd or incus)."
+)
 _CLOSES_WITHOUT_TLS = Mismatch(
     ("closes", "close"), "the connection at once, and no certificate was given", _PERHAPS_TLS, is_guess=True
 )
@@ -74,7 +77,7 @@ class Stream:
     _answers_later = True
 
     def __init__(self, sock: socket.socket) -> None:
-        self.if_ended = _PERHAPS_TLS
+        self.if_ended = f"Check that the port is that of a dqlite node. {_PERHAPS_TLS}"
         self.if_silent = ""
         self.mismatch_if_ended: Mismatch | None = _CLOSES_WITHOUT_TLS  # the short form of `if_ended`
         self._socket = sock

@@ -31,8 +31,8 @@ from .via import Via
 
 _log = Logger(__name__)
 
-_NO_TLS = "It does not seem to speak TLS. If the node does not use TLS, use `--transport tcp`."
-_NO_CERT = "It may require a certificate: name yours with --cert and --key."
+_NO_TLS = "The server does not seem to speak TLS. If the node does not use TLS, use `--transport tcp`."
+_NO_CERT = "The node may require a certificate: name yours with --cert and --key."
 _NAME_YOURS = "Name your certificate and its key with --cert and --key."
 _TRY_TCP = "If the cluster does not use TLS, use `--transport tcp`."
 _NO_UPGRADE = (
@@ -63,7 +63,7 @@ class TlsStream(Stream):
         super().__init__(sock)
         self._when_ready(ssl.SSLSocket.do_handshake, sock, POLLIN, deadline - clock.monotonic())
         if client.own:
-            self.if_ended = f"It may have rejected our certificate: {client.ours}."
+            self.if_ended = f"The node may have rejected our certificate: {client.ours}."
         else:
             self.if_ended = _NO_CERT
         self.mismatch_if_ended = None
@@ -141,11 +141,13 @@ class Client:
         if not (tls.cert or tls.ca or tls.pin or tls.insecure):
             raise ConfigurationError(
                 "TLS needs a certificate to trust",
-                advice="Name your certificate and its key (--cert, --key), and, if the nodes have another one, that "
-                "(--ca, or --pin).",
+                advice="Name your certificate and its key with --cert and --key. If the nodes have a different "
+                "certificate, name their certificate with --ca or --pin.",
             )
         if tls.key and not tls.cert:
-            raise ConfigurationError("a key without a certificate", advice="Name the certificate, too: --cert.")
+            raise ConfigurationError(
+                "a key without a certificate was given", advice="Name the certificate with --cert."
+            )
         self._via = via
         self._trusts_only_own = not tls.ca
         self.was_rejected = False  # by a node, after the handshake
@@ -213,7 +215,7 @@ class Client:
             elif asked:
                 problem = f"the passphrase does not open the key in {where}"
             elif "PRIVATE KEY-----" not in text_of(key):
-                hint = "Name it: --key." if cert == key else None
+                hint = "Name the key's file with --key." if cert == key else None
                 raise ConfigurationError(f"{where}: no private key in it", advice=hint) from None
             else:
                 problem = f"{where}: no private key that can be read ({_openssl_text(error)})"
@@ -261,7 +263,8 @@ class Client:
                     "TLS: the node's certificate is not the pinned one",
                     node=address,
                     advice=_join_hint(
-                        f"The node's is {stream.peer or stream.fingerprint}.", f"Pinned is SHA-256 {self._pin}."
+                        f"The node's certificate is {stream.peer or stream.fingerprint}.",
+                        f"The pinned certificate has the SHA-256 {self._pin}.",
                     ),
                 ),
                 mismatch,
@@ -333,21 +336,21 @@ class Client:
                 NodeUnreachable(
                     "TLS: the node requires a certificate, and none was given",
                     node=address,
-                    advice="Name yours: --cert and --key.",
+                    advice="Name your certificate and its key with --cert and --key.",
                 ),
                 mismatch,
             )
         rejected = f"our certificate, {self.own.name} from {self._own_source}"
         remedy = "Use the certificate and the key that the nodes share."
-        both = [f"Ours is {self.ours}."]
+        both = [f"Our certificate is {self.ours}."]
         if peer and peer.sha256 != self.own.sha256:
-            both.append(f"The node's own is {peer}.")
+            both.append(f"The node's certificate is {peer}.")
             remedy = f"Use the certificate and the key that the nodes share ({peer.name})."
         dates = []
         if alert == "CERTIFICATE_EXPIRED" or not self.own.is_current:  # also if it is not valid yet
             dates.append(f"Check the clocks of both machines: here it is {certificate.today()}.")
         if self.own.days_left < 0:
-            dates.append("If they are right, renew our certificate.")
+            dates.append("If the clocks are right, renew our certificate.")
             rejected += ", which has expired"
         elif not self.own.is_current:
             rejected += ", which is not valid yet"
@@ -355,7 +358,7 @@ class Client:
             NodeUnreachable(
                 f"TLS: the node rejected our certificate ({alert.replace('_', ' ').lower()})",
                 node=address,
-                advice=_join_hint(*both, *dates, "The nodes of a cluster accept the pair that they share."),
+                advice=_join_hint(*both, *dates, "Use the certificate and the key that the nodes share."),
             ),
             Mismatch(("rejects", "reject"), rejected, " ".join(dates) or remedy),
         )
@@ -383,7 +386,7 @@ class Client:
             mismatch = Mismatch(("does", "do"), "not speak TLS", _TRY_TCP)
         elif _alert(error) in _VERSION_CONFLICTS:
             versions = "TLS 1.3" if self._context.minimum_version == ssl.TLSVersion.TLSv1_3 else "TLS 1.2 or 1.3"
-            problem = f"the node and we have no version in common ({_openssl_text(error)})"
+            problem = f"the node and dqshell have no version in common ({_openssl_text(error)})"
             advice = f"We speak {versions}."
         elif isinstance(error, ssl.SSLError):
             problem = f"the handshake failed: {_openssl_text(error)}"
@@ -409,9 +412,9 @@ class Client:
             closing(self._shake_hands(trusting, address, name, deadline)) as stream,
         ):
             peer = stream.peer
-        hints = [f"The node's is {peer}." if peer else "It could not be looked at."]
+        hints = [f"The node's certificate is {peer}." if peer else "dqshell could not read the node's certificate."]
         if self.own:
-            hints.append(f"Ours is {self.ours}.")
+            hints.append(f"Our certificate is {self.ours}.")
         reason = error.verify_message
         remedy = "If this is the right node, name its certificate (or its authority's) with --ca or --pin."
         if self._trusts_only_own:  # --ca alone would only bring the next error, if the node does not accept ours
@@ -425,7 +428,10 @@ class Client:
         elif "expired" in reason:
             remedy = f"{HOW_TO_RENEW} Until then, --pin accepts it regardless of dates, if this is the right node."
         elif self.own and self.own.days_left < 0:
-            remedy = "Renew ours, which has expired. If the nodes share one pair, copy their new one."
+            remedy = (
+                "Renew our certificate, which has expired. If the nodes share a certificate and a key, copy "
+                "their new ones."
+            )
         elif "not yet valid" in reason:
             remedy = f"Check the clocks of both machines: here it is {certificate.today()}."
         untrusted = f"a certificate that is not trusted: {reason}"

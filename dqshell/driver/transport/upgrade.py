@@ -33,15 +33,17 @@ _MAX_BODY_BYTES = 1 << 12
 _NO_HTTP = "If there is no HTTPS server in front of dqlite, use `--transport tls`."
 _IP_ADDRESS = re.compile(r"([\d.]+|\[.+\]):\d+")
 _BY_OWN_ADDRESS = (
-    "It answers only to its own address, which is in its daemon.yaml. If that is not {host}, use:\n"
-    "  --via OWN_ADDRESS={host}\nIf it is, it wants a member's server.crt and server.key, as --cert and --key."
+    "The server answers only to its own address, which is in its daemon.yaml. If that is not {host}, use:\n"
+    "  --via OWN_ADDRESS={host}\nIf the address is right, the server wants a member's server.crt and server.key, as "
+    "--cert and --key."
 )
 
 _ADVICE = {
-    403: "It requires the certificate of a cluster member: their server.crt and server.key, as --cert and --key.",
-    404: "It has no dqlite node: perhaps it belongs to no cluster, or to another application (--transport).",
-    426: "It requires a newer version of the protocol than this dqshell has.",
-    503: "It is not ready, or asks for another version of the protocol; its own log says which.",
+    403: "The server requires the certificate of a cluster member. Give a member's server.crt and server.key as "
+    "--cert and --key.",
+    404: "The server has no dqlite node: perhaps it belongs to no cluster, or to another application (--transport).",
+    426: "The server requires a newer version of the protocol than this dqshell has.",
+    503: "The server is not ready, or asks for another version of the protocol; its own log says which.",
 }
 
 
@@ -110,7 +112,7 @@ def _refusal(status: int, reason: str, body: str, address: str, checked_host: st
         problem += f": {visible(said, 200)}"
 
     if _WRONG_HOST in body:
-        advice = "It knows itself by another address: name that one with --via, or set http_host to it."
+        advice = "The server knows itself by another address. Name that address with --via, or set http_host to it."
     elif is_web_page:
         advice = "A proxy or another web server seems to answer instead."
     elif status == 403 and checked_host:
@@ -164,7 +166,7 @@ def _upgrade(stream: Stream, path: str, host: str, address: str, deadline: float
         head = _read_head(stream, address, deadline)
         status = re.match(rb"HTTP/1\.[01] (\d{3}) ?([^\r\n]*)", head)
         if status is None:
-            problem = f"HTTP: not an answer of HTTP's: {head[:40].decode('latin-1')!a}"
+            problem = f"HTTP: the answer is not HTTP: {head[:40].decode('latin-1')!a}"
             raise NodeUnreachable(problem, node=address) from Answered()
         if status[1] == b"101" and re.search(rb"^upgrade: *dqlite *\r?$", head, re.IGNORECASE | re.MULTILINE):
             return None

@@ -193,7 +193,7 @@ def test_a_certificate_of_another_cluster_is_refused_by_the_node(
 def test_the_nodes_own_certificate_is_told_beside_the_refused_one(shared: Pair, other: Pair) -> None:
     with listener(over_tls(shared)) as address:
         error = failure(address, Tls(*other, ca=shared.cert))
-    assert "The node's own is CN=shared, names: cluster, 10.0.0.1, " in error.advice
+    assert "The node's certificate is CN=shared, names: cluster, 10.0.0.1, " in error.advice
     assert sha256(shared.cert) in error.advice
 
 
@@ -245,7 +245,7 @@ def test_a_node_whose_certificate_has_expired(home: Path) -> None:
 def test_only_our_copy_of_the_shared_pair_has_expired(home: Path, shared: Pair) -> None:
     pair = make(home, "left-behind", "DNS:past", until="20210101000000Z")
     with listener(over_tls(shared)) as address:
-        assert failure(address, Tls(*pair)).advice == Facts("EXPIRED", "Renew ours")
+        assert failure(address, Tls(*pair)).advice == Facts("EXPIRED", "Renew our certificate")
 
 
 def test_a_certificate_of_the_future_means_that_a_clock_is_wrong(home: Path, shared: Pair) -> None:
@@ -280,7 +280,9 @@ def test_the_names_in_a_strangers_certificate_cannot_forge_a_message(home: Path,
     with listener(over_tls(pair)) as address:
         for trust in (Tls(*shared), Tls(*shared, pin="ab" * 32)):
             error = failure(address, trust)
-            [theirs] = [line for line in error.advice.splitlines() if line.lstrip().startswith("The node's is")]
+            [theirs] = [
+                line for line in error.advice.splitlines() if line.lstrip().startswith("The node's certificate is")
+            ]
             assert "CN=\\x1b[2J\\nhint: yes\\u202e\\x1b\\x07, names: \\x1b]0;owned\\x07.example.o, node-001." in theirs
             assert "node-007.example.org, and 492 more, valid" in theirs
             assert error.advice.replace("\n", "").isprintable()

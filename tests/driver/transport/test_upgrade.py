@@ -135,8 +135,8 @@ HTML = "<html><head><title>502 Bad Gateway</title></head><body>" + "x" * 5000 + 
             "another protocol than dqlite",
             "",
         ),
-        (b"220 mail.example.org ESMTP\r\n\r\n", "not an answer of HTTP's: '220 mail.example.org ESMTP", ""),
-        (b"x" * 20000, "not an answer of HTTP's: 'xxxx", ""),
+        (b"220 mail.example.org ESMTP\r\n\r\n", "the answer is not HTTP: '220 mail.example.org ESMTP", ""),
+        (b"x" * 20000, "the answer is not HTTP: 'xxxx", ""),
     ],
 )
 def test_an_answer_that_is_no_upgrade(said: bytes, message: str, advice: str, shared: Pair) -> None:

@@ -211,7 +211,7 @@ def test_other_writers_are_watched_from_the_background(sim, session, threads, mo
     session.run("BEGIN")
     session.run(SELECT)
     threads.run_for(0.4)
-    assert sim.told.about_idleness == [Facts("rolled back", "others wrote")]
+    assert sim.told.about_idleness == [Facts("rolled back", "other clients wrote")]
 
 
 @pytest.mark.parametrize("has_written", [False, True])

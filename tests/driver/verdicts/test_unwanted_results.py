@@ -75,12 +75,12 @@ def test_a_result_without_an_end_is_cut_off_and_its_node_is_marked(sim, session,
     sim.down = set() if is_reachable else {N1}
     close_during_result(sim, session, FOR_EVER)
     assert (sim.was_cut, sim.clock.elapsed, is_marked(sim)) == (True, 30, is_reachable)
-    assert sim.told.warnings == [Facts("cut off", "30 s", f"To end it, restart {N1}")]
+    assert sim.told.warnings == [Facts("cut off", "30 s", f"To end the query, restart {N1}")]
 
 
 @pytest.mark.parametrize(
     ("sql", "seconds", "warnings"),
-    [(SELECT, 3, [Facts("before its first row")]), (COUNT, 2, [Facts(N1, "goes on")]), ("SELECT 1", 0, [])],
+    [(SELECT, 3, [Facts("had sent no rows yet")]), (COUNT, 2, [Facts(N1, "goes on")]), ("SELECT 1", 0, [])],
 )
 def test_the_first_row_is_waited_for_only_as_long_as_it_matters(sim, session, sql, seconds, warnings):
     interrupt(sim, session, sql, FOR_EVER)

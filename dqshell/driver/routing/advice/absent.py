@@ -123,7 +123,8 @@ class Absent:
             # A node that only this machine cannot reach may be needed for the quorum.
             condition = "If a node does not answer on its own machine either, and you cannot wait"
         return (
-            f"{state} A busy node answers again when its query ends; do not repeat that query. {condition}, "
+            f"{state} If a client's long query keeps a node busy, the node answers again when the query ends. Do not "
+            f"repeat such a query. {condition}, "
             f"restart {plural(count, 'the node', 'these nodes')}, with `kill -9` if necessary."
         )
 
@@ -138,19 +139,20 @@ class Absent:
         if rejecting := self.rejecting:
             verbs = plural(len(rejecting), "is running, but rejects", "are running, but reject")
             sentences.append(
-                f"{_some(rejecting)} {verbs} this machine, and the cluster may work without it. If this machine is a "
-                "member, check whether it was removed, as by a recovery, or its certificate is no longer trusted."
+                f"{_some(rejecting)} {verbs} this machine. The cluster may work without this machine. If this "
+                "machine is a member, check whether it was removed (for example by a recovery), and whether its "
+                "certificate is still trusted."
             )
         if self.other_programs:
-            sentences.append(f"A program that is no node of dqlite answers at {_some(self.other_programs)}.")
+            sentences.append(f"A program that is not a dqlite node answers at {_some(self.other_programs)}.")
         if others := [address for address in self.possible_nodes if address not in self.rejecting]:
             sentences.append(
                 f"Something answers at {_some(others)}, but cannot be asked. That may be a running node that needs "
-                "other certificates or another transport, or it may be another program. If it is not the member any "
-                "more, stop it, and check again."
+                "other certificates or another transport, or it may be another program. If that program is not the "
+                "member, stop the program, and check again."
             )
         if sentences:
-            sentences.append(f"To see the cluster from there, {run_health_on(self.unusable)}.")
+            sentences.append(f"To see whether the cluster works, {run_health_on(self.unusable)}.")
         return " ".join(sentences)
 
     def about_those_not_down(self) -> str:
@@ -166,13 +168,13 @@ class Absent:
         other_ways = "use a tunnel (--via), or run dqshell on one of the nodes"
         doubt = " It may also be busy or frozen." if leader in self.silent else ""
         advice = (
-            f"Check the route and the firewall from here to {leader}, {other_ways}. If it has only just failed, the "
-            f"others notice that within seconds.{doubt}"
+            f"Check the route and the firewall from here to {leader}, {other_ways}. If that node has only just "
+            f"failed, the other nodes notice that within seconds.{doubt}"
         )
         if leader in self.refused_or_closed:
             advice = (
-                f"{leader} takes no connections. If it has just stopped, the others elect a new leader within "
-                f"seconds. If they keep naming it, {other_ways}."
+                f"{leader} takes no connections. If it has just stopped, the other voters elect a new leader "
+                f"within seconds, so try again. If they still name it as the leader, {other_ways}."
             )
         return "this machine cannot reach it", advice
 
@@ -193,11 +195,13 @@ class Absent:
             steps.append(f"wait for the silent {plural(len(self.silent), 'voter', 'voters')}.")
         not_down = self.about_those_not_down()
         if not_down:
-            steps.append(not_down)
+            # Without the added words, two addresses would follow each other.
+            steps.append(f"In addition, {not_down}" if self.down and not self.unusable else not_down)
         if self._unreached:
             steps.append(
                 f"If {' or '.join(self._unreached)} is running already, it is cut off, or has long been busy or "
-                "frozen: check the network, and restart it only if it does not answer on its own machine either."
+                "frozen. Then check the network, and restart the node only "
+                "if it does not answer on its own machine either."
             )
         return " ".join(steps).removesuffix(".")
 

@@ -53,7 +53,7 @@ def _with_own_tool(application: Application, kept: Sequence[str], sources: Seque
     command = application.recover_command("")
     if not command:
         return ""
-    stop = f"stop {listed(kept) if kept else 'the others'}"
+    stop = f"stop {listed(kept) if kept else 'the other nodes'}"
     if len(sources) == 1:
         return f"{stop}, and run `{command}` only once, on the machine of {sources[0]}"
     inspect = remote_command("dqshell", "inspect", "DIR1", "DIR2", "...")

@@ -22,8 +22,8 @@ from .outage import Outage
 
 _NEED_A_LEADER = (Fact.WRONGLY_LISTED, Fact.DRAINED, Fact.IN_MAINTENANCE, Fact.ABSENT)
 _COUNT_AS_LOST = (
-    "Keep it stopped, and keep its data, but count it as lost. When the other members have a leader, run this check "
-    "here again."
+    "Keep the node stopped, and keep its data, but count the node as lost. When the other members have a leader, "
+    "run this check here again."
 )
 
 

@@ -112,16 +112,25 @@ class Outage:
             return None
         advice = first.advice
         if self.absent(self.errors).rejecting:
-            advice += " If this machine is a member, check whether it was removed, as by a recovery."
+            advice += " If this machine is a member, check whether it was removed, for example by a recovery."
         return first._replace(nodes=nodes, advice=advice)
 
     def conflicts(self) -> list[Finding]:
         """A finding if there may be two clusters."""
         for stranger in sorted(self.led):
             if not keys(self.members).isdisjoint(keys(self.strangers[stranger])):
-                text = f"the nodes that answer may have been removed, if the cluster goes on at {stranger}"
+                text = (
+                    f"{stranger} now belongs to a cluster with other members, from which the other nodes that "
+                    "answer may have been removed"
+                )
                 health = shell_command("dqshell", "health", "-s", stranger)
-                return [Finding(text, f"Start nothing, and run `{health}`. {go_to(stranger)}", fact=Fact.CONFLICT)]
+                return [
+                    Finding(
+                        text,
+                        f"Do not start any node. To see that cluster, run `{health}`. {go_to(stranger)}",
+                        fact=Fact.CONFLICT,
+                    )
+                ]
         return conflicts_in({**self.lists, **self.strangers})
 
     def way_back(self, lost: Collection[str], faulty: Collection[str], sound: Collection[str]) -> str:
@@ -205,10 +214,11 @@ class Outage:
             if self.is_majority(len(up) - 1):  # a node may not start again without a majority
                 others = " If that shows no fault, restart them one by one."
             return (
-                f"This is longer than an election takes, and their answers show no cause. First {run_health_on(up)}. "
+                "The cluster has had no leader for longer than an election takes, and the voters' answers show no "
+                f"cause. First {run_health_on(up)}. "
                 f"Then check in the nodes' logs whether they can reach each other and write to their disks.{others}"
             )
-        cause = f"The vote of {listed(unaware)} is missing. It does not know that it is a voter."
+        cause = f"The vote of {listed(unaware)} is missing, because a node votes only if it knows that it is a voter."
         if absent.possible_nodes or self.is_majority(len(up) - len(unaware) + len(absent)):
             return cause + others
         return f"{cause} A restart does not help, so {self._how_to_recover()}."
@@ -225,6 +235,6 @@ class Outage:
             inspect = remote_command("dqshell", "inspect", "DIR1", "DIR2", "...")
             return (
                 f"compare copies of the data of {listed([member.address for member in remaining])} with `{inspect}`. "
-                "Recover from the newest, and keep only members that it lists"
+                "Recover from the newest copy, and keep only members that this copy lists"
             )
         return how_to_recover([member.address for member in remaining], without_data)

@@ -74,11 +74,14 @@ class Doubts:
             by_restart = needs_restart(link.members, link.kind)
             node = (link.address or link.before) if by_restart else None
             by_hand = how_to_find_out(shell_command, True, self._database, node, by_restart)
-            return f"{by_hand} If this session goes on, it finds out by itself as soon as there is a leader."
+            return (
+                f"{by_hand} If this session goes on, dqshell finds out the outcome by itself as soon as there is "
+                "a leader."
+            )
         return (
-            "Do not run it again yet. To find out whether it was applied, run "
+            "Do not run the transaction again yet. To find out whether it was applied, run "
             f"`{shell_command('dqshell', 'settle')}` as soon as the cluster has a leader. "
-            "The next session with exactly_once finds out, too."
+            "The next session that uses --exactly-once also reports the outcome."
         )
 
     def keep(self, doubt: Doubt) -> None:
@@ -90,7 +93,9 @@ class Doubts:
             try:
                 self._journal.add(doubt)
             except ConfigurationError as error:
-                self._listener.caveat(f"the transaction in doubt is not kept for later: {error.message}")
+                self._listener.caveat(
+                    f"dqshell cannot record the transaction in doubt, to settle it later: {error.message}"
+                )
                 self._journal = None  # so that `advice` does not promise it
 
     def settle(self, doubt: Doubt, connect: Callable[[], Connection]) -> Fate:
@@ -140,7 +145,12 @@ class Doubts:
             # If the doubt is gone from the journal, another process has settled it, and may have known more.
             is_news = fate is not Fate.UNTOLD or self._journal is None or self._journal.has(doubt)
             self._remove(doubt, fate)
-            if is_news:
+            if is_news and fate is Fate.UNTOLD:
+                self._listener.notice(
+                    f"the outcome of the earlier {describe(doubt)} stays {fate.value}, because "
+                    "dqshell cannot settle it any more. Look for its changes with a SELECT"
+                )
+            elif is_news:
                 self._listener.notice(f"{describe(doubt)} was in doubt, and was settled: {fate.value}")
 
     def _remove(self, doubt: Doubt, fate: Fate) -> None:

@@ -117,14 +117,20 @@ def _read(path: str) -> list[Doubt]:
     except FileNotFoundError:
         return []
     except OSError as error:
-        problem, advice = reason_of(error), f"Run `{shell_command('dqshell', 'settle')}` as a user who may read it."
+        problem, advice = (
+            reason_of(error),
+            f"Run `{shell_command('dqshell', 'settle')}` as a user who may read the file.",
+        )
         advice = directories.how_to_mend(error) or advice
     except state_file.DamagedState:
-        problem = "it is not a record of a transaction in doubt, or it is damaged"
+        problem = (
+            "the file is damaged, or is not a record of a transaction in doubt. dqshell cannot settle a "
+            "transaction from this file"
+        )
         advice = (
-            "It is named after the session and the transaction's number: where "
-            f"`{shell_command('dqshell', 'sessions', 'DATABASE')}` shows that number as applied, it was. "
-            "Move the file out of its folder when you know."
+            f"The file's name has the form SESSION-NUMBER{_SUFFIX}. The transaction was applied if "
+            f"`{shell_command('dqshell', 'sessions', 'DATABASE')}` shows that number as applied for that session. "
+            "When you know the outcome, move the file out of its folder."
         )
     raise ConfigurationError(f"cannot read {directories.newest(path)}: {problem}", advice=advice)
 

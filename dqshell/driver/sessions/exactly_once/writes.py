@@ -270,7 +270,8 @@ class ExactlyOnce:
         if fate is Fate.UNTOLD:  # the outcome stays unknown for good
             self._session = ""
             raise verdict.amended(
-                detail="it cannot be settled any more, because the session's row was removed in the meantime"
+                detail="the transaction cannot be settled any more, because the session's row was removed in the "
+                "meantime"
             )
         if fate is Fate.NOT_APPLIED:
             return None
@@ -290,7 +291,9 @@ class ExactlyOnce:
             if by_our_lock is not None:
                 obstacle = by_our_lock
                 advice = f"{advice} {obstacle.advice}"
-        return verdict.amended(detail=f"it could not be settled so far: {obstacle.message}", advice=advice)
+        return verdict.amended(
+            detail=f"dqshell could not settle the transaction yet: {obstacle.message}", advice=advice
+        )
 
     def postpone(self) -> str | None:
         """Stop waiting for the transaction in doubt. Returns advice for the user, or None if there is no doubt."""
