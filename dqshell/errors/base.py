@@ -95,6 +95,7 @@ class Error(Exception):
 
     An error never changes after it was raised. Whoever knows more raises a copy: see `amended`.
 
+    `survives`: the connection stays usable after this error.
     `may_have_crashed`: the node went away during the request, which may be the cause (see driver.node.crashes).
     `was_routine`: that request was one of our own, of which no node is known to die.
     `may_still_arrive`: the request may still take effect, because it may be on its way to a node that leads on.

@@ -541,11 +541,13 @@ class Connection(Exchange, ABC):
 
     def _inquiry(self) -> Inquiry | None:
         """A function that asks on other connections whether the network has lost the answer; see silence.py."""
-        is_made = self._is_dumping or not self._reader.at_boundary
-        if self.find_loss is None or not (is_made or self._query):
+        is_answer_ready = self._is_dumping or not self._reader.at_boundary  # a dump, or a frame that has begun
+        if self.find_loss is None or not (is_answer_ready or self._query):
             return None
         tcp = self._stream.tcp
-        awaited = Awaited(is_made, self._query, self.is_streaming, self._database, tcp.endpoint if tcp else None)
+        awaited = Awaited(
+            is_answer_ready, self._query, self.is_streaming, self._database, tcp.endpoint if tcp else None
+        )
         return partial(self.find_loss, self.address, awaited)
 
     def _check(
@@ -563,7 +565,7 @@ class Connection(Exchange, ABC):
         else:
             error = from_failure(response.code, response.message, request=kind, node=self.address, statement=statement)
             _log.debug("%s answered with code %d: %s", self.address, response.code, type(error).__name__)
-            if not error.survives:
+            if not error.survives:  # the connection cannot be used after this error
                 self.close()
             try:
                 raise error

@@ -9,7 +9,11 @@ applies them, adds advice, and asks the server what the error alone does not tel
     an unanswered COMMIT with a token  whether it was applied, from the next leader (only with exactly_once)
     Ctrl-C                             whether the statement may have been committed, from how far it had come
 
-A "verdict" is the error that the caller gets in the end. Its `outcome` is applied, not applied, or unknown.
+A "verdict" is the error that the caller gets in the end. Its `outcome` is applied, not applied, or unknown. It
+`survives` if the connection stays usable.
+
+With exactly_once, each transaction also writes a "token", its number, into a small table. By that, the next leader
+tells whether it was committed (exactly_once/token.py). `_once` manages the tokens, and is None without the setting.
 """
 
 from __future__ import annotations
@@ -80,7 +84,7 @@ class Settlement:
         was_open = state.transaction.is_open
 
         state.drop_if_closed(error)
-        state.commits.settled(Outcome.UNKNOWN)
+        state.commits.settled(Outcome.UNKNOWN)  # if a large commit had no answer, marks its node or warns of it
         if isinstance(verdict, (Busy, NotSupportedError, ProgrammingError)) and not is_taken_back:
             state.transaction.changed_nothing(self._sender.had_changes)
         if isinstance(verdict, Busy):
@@ -100,7 +104,7 @@ class Settlement:
             )
             state.drop_if_closed(error)
         if not verdict.survives or isinstance(verdict, TimedOut):
-            state.link.take_cause()  # the verdict tells it
+            state.link.take_cause()  # the verdict says why the connection ended, so the next one needs no notice
         return verdict
 
     def _judge(self, error: DatabaseError, commits: bool) -> DatabaseError:
@@ -125,7 +129,7 @@ class Settlement:
     def _follow_transaction(self, verdict: DatabaseError, would_commit: bool, is_taken_back: bool) -> None:
         """Find out whether the error has ended the open transaction."""
         link = self._state.link
-        if link.connection is not None and not link.is_bare:
+        if link.connection is not None and not link.is_bare:  # bare: no database is open on it yet
             # After COMMIT or OR ROLLBACK, nothing more is meant for the transaction. A full disk comes as a surprise.
             is_expected = would_commit or isinstance(verdict, IntegrityError)
             surprise = "" if is_expected else verdict.message
@@ -207,7 +211,10 @@ class Settlement:
         return None
 
     def _sound_leader(self) -> Connection:
-        """Connect to the leader. Raises Refused if it may have kept the failed commit, and so would show its token."""
+        """Connect to the leader. Raises Refused if it may have kept the failed commit.
+
+        Such a node would show the token of a commit that the other nodes lack, and so report it wrongly as applied.
+        """
         connection = self._state.ready()
         self._state.commits.check_node(connection)
         return connection
@@ -225,6 +232,7 @@ class Settlement:
         """The outcome after Ctrl-C in this phase."""
         state, sql = self._state, self._sender.statement.sql
         node = state.link.address
+        # Stop waiting for a commit that is in doubt. Without such a commit, there is no advice.
         advice = self._once.postpone() if self._once is not None else None
         if advice is not None:  # a commit with a token is in doubt
             phase = Phase.COMMITTING

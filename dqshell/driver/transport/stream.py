@@ -52,6 +52,7 @@ def is_from_network(error: OSError, stream: Stream) -> bool:
     """Whether the kernel, TLS or one of our waits raised this, and not the program, for example in a signal handler."""
     if isinstance(error, (WaitExpired, Stalled)):
         return True
+    # The kernel has not timed out a socket that still has its peer, so such a TimeoutError is the program's.
     if isinstance(error, TimeoutError) and getattr(stream, "has_peer", False):  # a `dial` may have its own streams
         return False
     return error.errno is not None

@@ -138,6 +138,9 @@ class Outage:
 
         The arguments are stopped nodes whose files were read: those that have `lost` their data, the `faulty` ones,
         which must be mended first, and the `sound` ones, which can simply be started.
+
+        `Absent` sorts the nodes that give no answer: they are `down`, `silent` (busy or frozen), or `unusable`. Of the
+        unusable ones, `possible_nodes` may be running nodes, and the `rejecting` ones refuse our certificate.
         """
         if not self.lists:
             return self._how_to_connect()
