@@ -102,7 +102,7 @@ def test_an_altered_page_is_found_with_its_row(fresh_cluster: ClusterFactory, da
     assert within("-s", servers, "transfer", "--yes", address).code == 0
     leading = within("-s", servers, "--wait", "4", "compare", database)
     assert (leading.code, leading.stdout.count(f"DIFFERS from {address}: in 1 page of table books")) == (6, 2), leading
-    assert f"{address} may be the wrong one" in leading.stderr
+    assert f"{address} may have the wrong data" in leading.stderr
     for number in (1, 2, 3):
         cluster.stop(number)
     stopped = within("compare", "--directory", cluster.directory, "-f", "json")

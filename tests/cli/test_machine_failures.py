@@ -76,7 +76,7 @@ def limited(what: int, value: int) -> Iterator[None]:
 
 def text_without_damage(done: Finished) -> str:
     said = " ".join((done.stdout + done.stderr).split())
-    for claim in ("damage", "lost because", "cannot be read", "move that file", "unexpected", "differs"):
+    for claim in ("damage", "the backup lacks", "cannot be read", "move that file", "unexpected", "differs"):
         assert claim not in said.lower(), done
     return said
 

@@ -59,7 +59,7 @@ def test_every_command_says_what_it_could_not_check(fresh_cluster: ClusterFactor
     says([*way, "-f", "list", "again", "SELECT * FROM notes, pragma_integrity_check"], "one,two|ok")
     says([*way, "backup", "store", store], "table stock")
     done = within(*way, "restore", store, "nowhere")
-    assert (done.code, done.stderr) == (1, Facts("cannot read the SQL of the table stock", "Nothing was restored"))
+    assert (done.code, done.stderr) == (1, Facts("cannot read the SQL of the table 'stock'", "Nothing was restored"))
 
     cluster.stop(1)
     home = str(shutil.copytree(cluster.nodes[0].home, tmp_path / "node"))

@@ -155,7 +155,9 @@ def test_a_directory_is_read_without_a_cluster(run, fresh_cluster):
 
 
 def test_a_file_that_could_be_the_name_of_a_database_gets_a_warning(run, database):
-    assert run("-q backup orders").first.startswith(f"warning: 'orders' is taken as the file for '{database}'")
+    assert run("-q backup orders").first.startswith(
+        f"warning: dqshell backs up the database '{database}' into a file named 'orders'"
+    )
     assert run("-q backup orders.db").stderr == ""
 
 

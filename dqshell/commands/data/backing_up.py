@@ -83,7 +83,10 @@ class _Content:
         if application is None:
             return
         if application.resemblance(self._tables) and (elsewhere := application.data_elsewhere(self._tables)):
-            console.reminder(f"this is no backup of the controller: {elsewhere}")
+            console.reminder(
+                f"the file was written, but it is no backup of the controller: {elsewhere}. Back up the controller "
+                f"with the tools of {application.title}"
+            )
         elif application.model_tables[0] in self._tables:
             models = shell_command("dqshell", "models")
             console.reminder(
@@ -100,7 +103,7 @@ class _Content:
             console.warning(f"{name} was made, but cannot be restored: {obstacle.reason}")
             console.tell("hint", obstacle.advice, shown=True)
         else:
-            console.caveat(f"whether {name} can be restored is not known: {obstacle.reason}.\n{obstacle.advice}")
+            console.caveat(f"dqshell cannot tell whether {name} can be restored. {obstacle.reason}.\n{obstacle.advice}")
 
 
 def make(
@@ -133,13 +136,18 @@ def make(
         copy = copy_to(path)
         call.show(_result(console, path, path, copy.manifest))
         if ending_of(path) in ("zst", "lz4", "7z", "tgz"):
-            console.caveat(f"despite its name, {path} is not compressed; only .gz, .bz2, .xz and .zip are")
+            console.caveat(
+                f"despite its name, {path} is not compressed. dqshell compresses only files that end in .gz, .bz2, "
+                ".xz or .zip"
+            )
         content.warn_unless_restorable(console, path)
     content.warn_of_other_data(console, database)
     for line in copy.caveats:
         console.caveat(line)
     for loss in copy.losses:
-        console.warning(f"lost because of damage: {loss}")
+        console.warning(
+            f"the data directory is damaged, so the backup lacks {loss}. Use another member's directory if you can"
+        )
     return ExitCode.FAILED if copy.losses else ExitCode.OK
 
 
@@ -157,12 +165,13 @@ def _to_stdout(call: Call, copy_to: Callable[[str], _Copy], content: _Content) -
     """Nothing is written before the copy is whole and checked. So a slow reader costs the node nothing."""
     console = call.console
     if call.at_prompt or console.environment.stdout_is_terminal:
+        where = "between the results of other commands" if call.at_prompt else "to a terminal"
         raise InterfaceError(
-            "- means standard output, and a backup is not written to a terminal or between other results",
-            advice="Name a file, or send the output of the command backup into a pipe. A file that is called - is ./-",
+            f"'-' means standard output, but dqshell does not write a backup {where}",
+            advice="Name a file, or pipe the backup into another program. For a file named '-', write './-'.",
         )
     if call.has_format:
-        raise InterfaceError("-f cannot be used with -, because standard output has the backup itself")
+        raise InterfaceError("-f cannot be used with '-', because the backup itself goes to standard output")
     with ExitStack() as files:
         with scratch_path() as path:
             try:
@@ -170,7 +179,7 @@ def _to_stdout(call: Call, copy_to: Callable[[str], _Copy], content: _Content) -
             except Error as error:
                 if not os.path.exists(path):
                     raise
-                advice = "Nothing was written. To keep the damaged copy, name a file instead of -."
+                advice = "Nothing was written. To keep the damaged copy, name a file instead of '-'."
                 raise error.amended(advice=advice) from None
             content.warn_unless_restorable(console, "the backup")
             file = files.enter_context(open(path, "rb"))
@@ -183,8 +192,8 @@ def _warn_of_staged_tables(console: Console, tables: list[str], name: str) -> No
     """Warn if the backup has the tables that a large restore fills under temporary names, beside the old content."""
     if staged_among(tables) and not is_incomplete(tables):
         console.warning(
-            f"{name} was made during an unfinished restore. It has the whole content from before that restore, and "
-            "only this would be restored"
+            f"{name} was made during an unfinished restore. The backup is usable, but gives you the content from "
+            "before that restore began"
         )
 
 
@@ -208,7 +217,9 @@ def verify_file(console: Console, path: str) -> CommandResult:
         manifest = verify(path, console.progress, unchecked.append, plain)
         tables = tables_in(plain)
         if is_incomplete(tables):
-            raise Error(f"{path} is unchanged, but {ONLY_A_PART.reason}", advice=ONLY_A_PART.advice)
+            raise Error(
+                f"{path} matches its manifest, but cannot be restored: {ONLY_A_PART.reason}", advice=ONLY_A_PART.advice
+            )
         _warn_of_staged_tables(console, tables, path)
     state = "unchanged, and undamaged as far as it was checked" if unchecked else "unchanged and undamaged"
     for line in unchecked:
@@ -230,7 +241,8 @@ def _verdict_without_manifest(console: Console, path: str, plain: str, cause: Er
     state = "undamaged as far as it was checked" if file.unchecked else "undamaged"
     return cause.amended(
         context=f"{path} itself is {state}, but was not compared with a manifest",
-        advice="It can be restored. Only a manifest shows whether it was changed, and a piped backup has none.",
+        advice="The file can be restored. But only a manifest shows whether the file was changed after the backup. A "
+        "backup that was written to a pipe has no manifest.",
     )
 
 
@@ -270,7 +282,8 @@ def _extract(console: Console, directory: str, database: str, path: str, examine
         caveats = caveats_if_left_behind(place, inspection.members)
     if has_several_voters(inspection):
         caveats.append(
-            f"the backup includes the log up to entry {inspection.last.index}; its last entries may not be committed"
+            f"the backup includes this node's log up to entry {inspection.last.index}. The backup is usable, but may "
+            "contain a few last changes that the cluster has not committed"
         )
     caveats += unused_files(inspection, database)
     return _Copy(manifest, caveats, lacks_of_a_backup(inspection, database))

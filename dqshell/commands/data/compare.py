@@ -34,7 +34,10 @@ def _about_backups(words: Sequence[str]) -> str:
     if backup is None:
         return ""
     dump = shell_command("dqshell", "--directory", backup, "-e", ".dump")
-    return f"Only nodes can be compared. This prints a backup as SQL, which diff can compare with a .dump:\n  {dump}"
+    return (
+        f"{backup} is a backup, and only nodes can be compared. To compare a backup with a database, print both as "
+        f"SQL with .dump, and use diff. This command prints the backup:\n  {dump}"
+    )
 
 
 @contextmanager
@@ -94,7 +97,8 @@ def compare(
     with _explaining_backups(directory, Error), find_data(directory) as places:  # none without --directory
         if len(places) == 1:
             raise InterfaceError(
-                f"{directory[0]} is the data of one node", advice="Add another node's data with a second --directory."
+                f"{directory[0]} is the data of one node, and a comparison needs at least two",
+                advice="Add another node's data with a second --directory.",
             )
         for caveat in chain.from_iterable(map(caveats_about, places)):
             console.caveat(caveat)
@@ -142,7 +146,7 @@ def _compare_nodes(call: Call, database: str | None) -> Iterator[ComparisonResul
         with closing(NodeComparison(target, name, leader, console.progress, options)) as comparison:
             others = comparison.others()
             if not others:
-                console.notice("no other node has data")
+                console.notice("nothing was compared, because no other node has data")
                 if advice := _about_backups([name]):
                     console.notice(advice)
             for address in others:
@@ -186,14 +190,20 @@ def _advice(results: Sequence[ComparisonResult], are_stopped: bool) -> str:
     """Say what to do about differences. A node is blamed only if two others agree."""
     if parted := next((result for result in results if result.problem == PARTED), None):
         inspect = shell_command("dqshell", "inspect", parted.node, parted.other)
-        return f"these are two clusters, so keep the data of both. To see what each has on its own, run:\n  {inspect}"
+        return (
+            "these directories belong to two separate clusters, so keep the data of both. To see what each has on "
+            f"its own, run:\n  {inspect}"
+        )
     first = next(result for result in results if result.state == DIFFERS)
     compared = [result for result in results if result.database == first.database and result.state in (SAME, DIFFERS)]
     # If all nodes differ from the reference in the same way, the reference is the odd one out.
     if len(compared) > 1 and all((result.pages, result.changes) == (first.pages, first.changes) for result in compared):
-        return f"the others agree with each other, so {first.other} may be the wrong one: do not copy its data to them"
+        return (
+            f"the other nodes agree with each other, so {first.other} may have the wrong data. Do not copy its data "
+            "to them"
+        )
     if not any(result.state == SAME for result in compared):
-        return "no two nodes agree, so dqshell cannot tell which is right: keep all nodes' data, and check the rows"
+        return "no two nodes agree, so dqshell cannot tell which is right. Keep all nodes' data, and check the rows"
     if are_stopped:  # then `node` is a directory, not an address
         address, culprit = "ADDRESS", f"the node of {first.node}"
     else:
@@ -201,6 +211,6 @@ def _advice(results: Sequence[ComparisonResult], are_stopped: bool) -> str:
     remove = shell_command("dqshell", "remove", address)
     add = shell_command("dqshell", "add", address, "--role", "voter")
     return (
-        f"back up first. Then replace {culprit}: run `{remove}`. On its machine, stop it, move its data directory "
-        f"aside, and start it as a new node. Then, with its former role, run `{add}` here"
+        f"back up first. Then replace {culprit}: run `{remove}`. On the node's machine, stop the node, move its data "
+        f"directory aside, and start it as a new node. Then run `{add}` here, with the role that the node had before"
     )

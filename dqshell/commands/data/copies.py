@@ -46,7 +46,7 @@ def dump(call: Call, *words: str, leader: bool, output: str, unsafe: bool) -> Co
     Exits with 7 if the request may crash the node, as it does on dqlite 1.18.3 and later soon after a VACUUM.
     """
     if leader and len(words) == 2:
-        raise InterfaceError("--leader takes only the database", advice="A directory needs -o before it.")
+        raise InterfaceError("--leader takes only the database", advice="To choose the target directory, use -o DIR.")
     if not leader and _lacks_node(call, words):
         advice = _with_databases(call, _kinds_of_copies(call, words))
         raise InterfaceError("name a node, or use --leader; then name the database", advice=advice)
@@ -153,7 +153,8 @@ def backup(
     database = chosen_database(call, named, *command, "DATABASE", path if _is_path(path) else "FILE")
     if named is None and not _is_path(path):
         call.console.warning(
-            f"{path!r} is taken as the file for {database!r}. For another database, name it and a file"
+            f"dqshell backs up the database {database!r} into a file named {path!r}. If you meant the database "
+            f"{path!r}, give two arguments: the database, and then the file"
         )
     return backing_up.make(call, database, path, node, directory, at, is_named=named is not None)
 

@@ -72,5 +72,7 @@ def from_leader(console: Console, target: Target, copy: Callable[[Connection], C
                     may_try_again = has_lost_leader = True
                 if attempt == _MAX_ATTEMPTS or not may_try_again:
                     raise
-                console.notice(f"{connection.address}: {error.reason}; copying again")
+                console.notice(
+                    f"the attempt to copy from {connection.address} failed, so dqshell is copying again: {error.reason}"
+                )
     raise AssertionError("the last attempt ends")

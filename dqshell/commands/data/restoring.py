@@ -89,7 +89,9 @@ def restore_tables(
         is_backup = _is_backup(source, file)
         plan = TableRestore(session, source, tables, force, is_backup, console.progress)
         if is_new := session.is_new():  # otherwise, a mistyped name would look just like a dropped table
-            console.warning(f"there is no database {database!r}, so this creates it. {call.which_databases(database)}")
+            console.warning(
+                f"there is no database {database!r}, so the restore creates it. {call.which_databases(database)}"
+            )
         _announce(console, plan, "each chosen table", dry_run)
         if dry_run:
             return _dry_run(console, session, plan, file)
@@ -118,7 +120,10 @@ def _announce(console: Console, plan: restore.Restore, replaced: str, dry_run: b
     for notice in plan.notices(will):
         console.caveat(notice)
     if plan.in_batches and plan.replaces and not plan.no_swap:  # no_swap: the old content is dropped first
-        console.notice(f"{replaced} {will} keep its old content until the end, and then lose all that programs wrote")
+        console.notice(
+            f"{replaced} {will} keep its old content until the restore has finished. Whatever programs write there "
+            f"during the restore {will} be lost"
+        )
     for notice in plan.growth(will):
         console.notice(notice)
 
@@ -140,8 +145,9 @@ def _report_changed_values(console: Console, plan: restore.Restore) -> ExitCode:
     if not plan.loading.changed:
         return ExitCode.OK
     console.warning(
-        f"not restored exactly: in {listed(plan.loading.changed)}, the server's SQLite has stored texts that are a "
-        f"number followed by a NUL as that number. {plan.source.name} has the texts"
+        f"some values in {listed([repr(name) for name in plan.loading.changed])} were not restored exactly. They were "
+        "texts of digits followed by a NUL character, and the server has stored them as numbers. Keep "
+        f"{plan.source.name} if you need the original texts"
     )
     return ExitCode.FAILED
 
@@ -227,7 +233,7 @@ def _compare_with_manifest(console: Console, file: str, plain: str) -> None:
     try:
         backup.read_manifest(file)
     except Error as error:
-        console.caveat(f"{error.message}, so {file} is not compared with it")
+        console.caveat(f"{error.message}, so dqshell cannot check whether {file} was changed after the backup")
     else:
         backup.verify(file, console.progress, plain=plain)
 
@@ -236,9 +242,10 @@ def _receive(call: Call, file: str, database: str) -> SqliteFile:
     """Open what comes through a pipe. Once it is open, its copy has no name, so even kill -9 leaves nothing of it."""
     console = call.console
     if file == "-" and (call.at_prompt or console.environment.stdin_is_terminal):
+        why = "dqshell reads your statements from there" if call.at_prompt else "standard input is a terminal"
         raise InterfaceError(
-            "- means standard input, which is a terminal or has your statements",
-            advice="Name a file, or pipe the backup into the command restore. A file that is called - is ./-",
+            f"'-' means standard input, but no backup can be read from it, because {why}",
+            advice="Name a file, or start dqshell with the backup piped into it. For a file named '-', write './-'.",
         )
     name = "standard input" if file == "-" else file
     pipe = nullcontext(console.environment.stdin) if file == "-" else piping.open_pipe(file)
@@ -253,7 +260,10 @@ def _receive(call: Call, file: str, database: str) -> SqliteFile:
 def _refuse_kine(source: SqliteFile, tables: Sequence[str]) -> None:
     for table in find_tables(source, tables):
         if is_kine(table.name, map(unquoted, table.columns)):
-            what = "kine cannot be restored as a table, because Kubernetes notices only new rows in it"
+            what = (
+                "the table 'kine' cannot be restored with --table, because Kubernetes notices only new rows in that "
+                "table"
+            )
             raise refusal(what, RESTORES.advice)
 
 
@@ -266,7 +276,7 @@ def _warn_of_kubernetes(console: Console, session: Session) -> None:
 def _dry_run(console: Console, session: Session, plan: restore.Restore, file: str) -> CommandResult:
     result = _result(plan.summary("would"), plan, file, dry_run=True)
     if unchecked := plan.try_out():
-        console.notice(f"did not check that the server accepts {unchecked}")
+        console.notice(f"the dry run did not check that the server accepts {unchecked}")
         result = result.real_run_would("go ahead if the server accepts them")
     if session.is_missing() and (risk := risk_of_another_database(session.kind, session.members, session.network)):
         console.caveat(risk)
@@ -288,12 +298,13 @@ def _save_old_content(call: Call, database: str) -> str:
         raise
     except Error as error:
         advice = (
-            "Nothing was restored. XDG_STATE_HOME chooses another disk for the copy. If you do not need the old "
-            "content, drop its largest tables, and run the restore again."
+            "Nothing was restored. dqshell saves the old content below $XDG_STATE_HOME, so you can set that variable "
+            "to another directory, which must be writable and have enough room. If you do not need the old content, "
+            "drop its largest tables, and run the restore again."
         )
         raise error.amended(context=f"the old content of {database} could not be saved", advice=advice) from None
     call.console.caveat(
-        f"the content that {database} had at {manifest.time} was saved in {path}, and stays there until you remove it. "
-        f"This brings it back:\n  {restore_command(path, database)}"
+        f"the content that {database} had at {manifest.time} was saved in {path}, and stays there until you remove "
+        f"it. To bring that content back, run:\n  {restore_command(path, database)}"
     )
     return path

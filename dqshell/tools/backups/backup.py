@@ -77,7 +77,7 @@ def new_backup(path: str) -> Iterator[tuple[AtomicFile, AtomicFile]]:
     with AtomicFile(path) as main, AtomicFile(path + ".json") as manifest_file:
         if logs := logs_of(path):
             raise Refused(
-                f"{logs[0]} exists, and SQLite would apply it to the backup",
+                f"no backup was made, because {logs[0]} exists, and SQLite would apply that file to the backup",
                 advice="Choose another name for the backup, or move that file aside.",
             )
         yield main, manifest_file
@@ -121,7 +121,7 @@ def check_copy(
         integrity = check()
     except MachineError as error:
         notice(f"{main.path} was not checked: {error.message}")
-        notice(f"to check it later, run:\n  {shell_command('dqshell', 'backup', '--verify', '--', main.path)}")
+        notice(f"to check the backup later, run:\n  {shell_command('dqshell', 'backup', '--verify', '--', main.path)}")
         return
     _log.debug("checked the copy of %s: %d flaws", database, len(integrity.flaws))
     if integrity.flaws:
@@ -214,7 +214,10 @@ def _merge_wal(path: str, progress: ReportProgress) -> None:
     except sqlite3.Error as error:
         if is_machine_failure(error):
             raise MachineError(f"cannot write {path}: {error}") from None
-        raise Error(f"the copy cannot be used: {error}", advice="`dump` copies the files as they are.") from None
+        raise Error(
+            f"SQLite cannot use the copy that the node has sent: {error}",
+            advice="No backup was made. The command `dump` copies the node's files as they are.",
+        ) from None
 
 
 class _Extraction(SizeCollector):
@@ -321,14 +324,15 @@ def compare_with_manifest(path: str, progress: ReportProgress) -> Manifest:
     manifest = read_manifest(path)
     size, digest = _size_and_digest(path, progress)
     if (size, digest) != (manifest.size, manifest.sha256):
-        problem = f"sha256 {digest}"
+        problem = f"its checksum differs from the one in its manifest (the sha256 is now {digest})"
         if size != manifest.size:
-            problem = f"{size} bytes, {manifest.size} when it was made"
+            problem = f"it has {size} bytes, but had {manifest.size} when it was made"
         forget = shell_command("mv", "--", manifest_of(path), f"{manifest_of(path)}.old")
         raise Error(
             f"{path} is not the original backup: {problem}",
-            advice="It was changed since, or damaged. If you have changed it yourself, for example with VACUUM, move "
-            f"its manifest aside, and restore it again:\n  {forget}",
+            advice="The file was changed or damaged, so use another backup. If you have changed the file yourself, "
+            "for example with VACUUM, you can still restore it. First move aside its manifest, which has the old "
+            f"checksum:\n  {forget}",
         )
     for log in logs_of(path):
         if log.endswith("-wal") and os.path.isfile(log) and os.path.getsize(log):

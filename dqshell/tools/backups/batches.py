@@ -133,11 +133,12 @@ class BatchedRestore:
         try:
             if not self._drop_staged() and cause.exit_code is not ExitCode.UNKNOWN:
                 return Error(
-                    f"the restore stopped: its tables in {database} were dropped, probably by another restore",
+                    f"the restore stopped: the tables that it was loading into {database} were dropped, probably by "
+                    "another restore",
                     advice=f"Nothing of {self._source.name} was restored. Find out who else works on {database}.",
                 )
         except (Error, Cancelled):
-            advice.append(f"It could not clean up: {how_to_clean_up(database)}")
+            advice.append(f"dqshell could not drop the temporary tables of this restore. {how_to_clean_up(database)}")
         detail = f"nothing was restored, and {database} has its old content"
         again = f"To start again, run:\n  {self._loading.command()}"
         if self._empties:

@@ -157,7 +157,9 @@ def _write_pages(file: BinaryIO, parts: Sequence[object]) -> None:
 
 def _check_size(leader: Connection, file: BinaryIO, pages: int, page_size: int) -> None:
     if file.tell() != pages * page_size:
-        raise Error(f"{leader.address} sent {file.tell():,} bytes for {pages:,} pages")
+        raise Error(
+            f"the copy failed: {leader.address} sent {file.tell():,} bytes for {pages:,} pages, which is the wrong size"
+        )
 
 
 def copy_rows(leader: Connection, path: str, progress: Callable[[str], object], *, with_lock: bool) -> None:
@@ -169,7 +171,7 @@ def copy_rows(leader: Connection, path: str, progress: Callable[[str], object], 
         raise Error(
             f"the database must be copied row by row, and SQLite {sqlite3.sqlite_version} on this machine failed: "
             f"{error}",
-            advice="On a node's machine, backup --directory needs no SQL.",
+            advice="Make the backup from a node's files instead: run `backup --directory DIR` on the node's machine.",
         ) from None
 
 
@@ -193,7 +195,10 @@ class _RowCopy:
         tables = zip(queries, store(leader, queries), strict=True)
         stored = [f"SELECT {', '.join(query.columns)} FROM {table}" for query, table in tables]
         if _fetch_all(leader, stored[0]) != settings:  # they include schema_version
-            raise Error("the schema was changed just as the copy began, so none was made", advice="Run it again.")
+            raise Error(
+                "no copy was made, because the schema was changed just as the copy began",
+                advice="Run the command again.",
+            )
         self._build(objects, columns, stored)
 
     def _plan(self) -> tuple[list[SchemaObject], dict[str, list[str]], list[Subquery]]:

@@ -27,6 +27,7 @@ from .piping import scratch_path
 
 _BEGINNING_BYTES = 1 << 14  # what `beginning_of` returns at most
 _SECTOR_BYTES = 512
+_USE_ANOTHER = "dqshell cannot read this file. Use another copy of it, or another backup."
 # How our backups begin: plain, and as gz, bz2, xz and zip.
 _SIGNATURES = (MAGIC, b"\x1f\x8b\x08", b"BZh91AY&SY", b"\xfd7zXZ\0", compression.ZIP)
 
@@ -76,11 +77,11 @@ def check_head(path: str, name: str) -> bytes:
         with closing(_content_of(path, name)) as pieces:
             head = next(pieces)
     if head == bytes(_SECTOR_BYTES):
-        raise Error(f"{name} is damaged: it begins with zeros")
+        raise Error(f"{name} is damaged: it begins with zeros", advice=_USE_ANOTHER)
     for signature in _SIGNATURES:
         difference = int.from_bytes(head[: len(signature)], "big") ^ int.from_bytes(signature, "big")
         if difference.bit_count() == 1:
-            raise Error(f"{name} is damaged: a bit in its first bytes is wrong")
+            raise Error(f"{name} is damaged: a bit in its first bytes is wrong", advice=_USE_ANOTHER)
     return head[: len(MAGIC)]
 
 

@@ -135,7 +135,9 @@ class FileValues:
                 yield [self._pack(row, packed, encoding) for row in rows] if packed else rows
             except UnicodeError:
                 raise DataError(
-                    f"a text in table {table} is not valid {self.encoding}, so a database in {encoding} cannot hold it"
+                    f"a text in the table {table!r} is not valid {self.encoding}, so it cannot be converted to the "
+                    f"database's encoding, {encoding}",
+                    advice="Nothing was restored. Correct that text in a copy of the file, and restore the copy.",
                 ) from None
 
     def changed_columns(self, table: str, ask: Callable[[str], Value]) -> Iterator[str]:

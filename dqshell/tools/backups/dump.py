@@ -70,7 +70,10 @@ _VOTER_POLL_SECONDS = 0.1
 _SQLITE_BUSY = 5
 _NO_DATABASE_CODE = 1002  # dqlite's code
 _NEEDS_MEMORY = "A node needs as much free memory as the database has."
-_OTHER_WAYS = "On its machine, backup --directory DIR copies it without asking the node. dump --unsafe risks the crash."
+_OTHER_WAYS = (
+    "To copy the node's data safely from its files, run `backup --directory DIR` on its machine. To accept the risk "
+    "of a crash, use `dump --unsafe`."
+)
 
 
 @dataclass
@@ -154,9 +157,9 @@ def fetch(
     except OutcomeUnknown as error:
         incomplete = error.amended(detail="the copy was incomplete, and was deleted")
         if not may_ask_another(error):
-            crash = suspected("the request for it", incomplete)
+            crash = suspected("the request for the copy", incomplete)
             raise crash.amended(advice=f"{crash.advice} {_NEEDS_MEMORY}") from None
-        raise ReadCutOff(incomplete.message, node=connection.address, advice="Run it again.") from error
+        raise ReadCutOff(incomplete.message, node=connection.address, advice="Run the command again.") from error
     except ProgrammingError as error:
         if error.code != _NO_DATABASE_CODE:
             raise
@@ -166,7 +169,7 @@ def fetch(
         raise no_database(connection, database)
     main.seek(0)
     if main.read(len(MAGIC)) != MAGIC:
-        raise Error(f"what {connection.address} sent is not an SQLite database")
+        raise Error(f"the copy that {connection.address} sent is not an SQLite database")
     return sizes
 
 
@@ -189,7 +192,7 @@ def _why_not_leader(connection: Connection, cluster: Target) -> str:
         leader = connection.leader()
         if leader.address != connection.address:
             connection.close()
-            return "it does not lead any more"
+            return "the node does not lead any more"
         members = connection.cluster()
     except DatabaseError as error:
         return error.message
@@ -199,9 +202,10 @@ def _why_not_leader(connection: Connection, cluster: Target) -> str:
 
 def _not_leading(connection: Connection, reason: str) -> NotLeader:
     return NotLeader(
-        f"a copy might lack the latest changes, so none was made: {reason}",
+        "no copy was made, because dqshell could not confirm that the node is the leader and has the latest changes "
+        f"({reason})",
         node=connection.address,
-        advice="Run it again, or name the node to copy from:\n  "
+        advice="Run the command again, or name the node to copy from:\n  "
         + shell_command("dqshell", "backup", "DATABASE", "FILE", "--node", "NODE"),
     )
 
@@ -310,7 +314,10 @@ class _Copy:
         if shape.danger:
             cure = shape.cure(self._database)
             if self._options.may_lock:
-                advice = f"A backup from the leader is safe. {how_to_rule_out_lag()}. {cure}"
+                advice = (
+                    "Use the command `backup` without --node instead, which can copy from the leader in a safe way. "
+                    f"{how_to_rule_out_lag()}. {cure}"
+                )
             else:  # as for `compare`, to which a copy of only the leader is of no use
                 prove = shell_command("dqshell", "health", "--prove")
                 advice = f"To check whether a voter lags behind (but not a stand-by), run:\n  {prove}\n{cure}"
@@ -318,8 +325,8 @@ class _Copy:
 
     def _refusal(self, reason: str, advice: str, kind: type[DumpUnsafe] = DumpUnsafe) -> DumpUnsafe:
         return kind(
-            f"{self._connection.address} was not asked for a copy of {self._database!r}: the node can crash when it "
-            f"copies a database that has just shrunk, and {reason}",
+            f"{self._connection.address} was not asked for a copy of {self._database!r}, because that could crash the "
+            f"node. Its release of dqlite crashes when it copies a database that has just shrunk, and {reason}",
             advice=advice,
         )
 
@@ -331,9 +338,9 @@ class _Copy:
         follower = self._connection
         _, mark = split_weight(follower.describe().weight)
         if mark in (RestartMark.COMMITTING, RestartMark.LOST_COMMIT):  # the lost commit may have been a VACUUM
-            reason = "this node may have kept a commit that the others do not have"
-            raise self._refusal(reason, "Restart it first.", DumpUnsafeNow)
-        reason = "this node follows no leader that could rule that out"
+            reason = "dqshell cannot rule that out, because this node may have kept a commit that the other nodes lack"
+            raise self._refusal(reason, "Restart the node, and then run the command again.", DumpUnsafeNow)
+        reason = "dqshell cannot rule that out, because it could not ask a leader that this node follows"
         try:
             if address := leader_for(follower):
                 with self._network.connect(address) as leader:
@@ -359,8 +366,12 @@ class _Copy:
         if shape.was_never_vacuumed:
             return
         if not self._options.followers.keeps_up(self._connection, self._database, shape):
-            advice = f"Run it again when the node follows the leader. {_OTHER_WAYS}"
-            raise self._refusal("this node has not caught up with the leader", advice, FollowerMayLag)
+            advice = f"Run the command again when the node has caught up. {_OTHER_WAYS}"
+            raise self._refusal(
+                "dqshell cannot rule that out, because this node has not caught up with the leader",
+                advice,
+                FollowerMayLag,
+            )
         self._refuse_if_unsafe(Shape.of(leader))  # somebody may have run VACUUM while we waited
 
     def _copy_by_sql(self, rows_to: str) -> tuple[int, int] | None:
@@ -399,12 +410,20 @@ class _Copy:
         """Warn that the copy will take the write lock. Raises DumpUnsafe if the options forbid that."""
         if not self._options.may_lock:
             self._refuse_if_unsafe(shape)
-        why = f"{self._database!r} has auto_vacuum, so this server can copy it safely only under the write lock"
+        why = (
+            f"dqshell needs the write lock to copy {self._database!r} safely from this server, because the database "
+            "has auto_vacuum"
+        )
         if self._options.readonly:
-            advice = "--no-readonly allows that. On a node's machine, backup --directory DIR needs no lock."
-            raise DumpUnsafe(f"{why}, and this session is read-only", advice=advice)
+            advice = (
+                "To allow the write lock, add --no-readonly. Or run `backup --directory DIR` on a node's machine, "
+                "which needs no lock."
+            )
+            raise DumpUnsafe(f"{why}. But this session is read-only, so no copy was made", advice=advice)
         size = readable_size(shape.pages * shape.page_size)
-        self._options.listener.warning(f"{why}; other writers wait or fail while it stores {size}")
+        self._options.listener.warning(
+            f"{why}. Other writers will wait or fail until the leader has made a temporary copy of {size}"
+        )
 
     def _sizes_after_sql(self) -> tuple[int, int]:
         main = self._files[0]
@@ -430,7 +449,7 @@ class _Copy:
                 self._report_progress(done, sizes[-1])
             elif hasattr(event, "size"):  # the next file begins
                 if len(sizes) == len(files):
-                    raise Error(f"{connection.address} sent more files than a database has")
+                    raise Error(f"the copy failed: {connection.address} sent more files than a database has")
                 self._options.sizes[self._database] = sum(sizes) + event.size
                 if not sizes:
                     self._begun()
@@ -441,7 +460,9 @@ class _Copy:
             with explained("write", str(file.name)):
                 file.flush()
         if len(sizes) != len(files):
-            raise Error(f"{connection.address} sent {len(sizes)} files, where a database has {len(files)}")
+            raise Error(
+                f"the copy failed: {connection.address} sent {len(sizes)} files, where a database has {len(files)}"
+            )
         return sizes[0], sizes[1]
 
     def _report_progress(self, done: int, size: int) -> None:
@@ -452,7 +473,7 @@ class _Copy:
 
 
 def _before_the_copy() -> AbstractContextManager[None]:
-    return suspecting("a request that prepares the copy", is_routine=True)
+    return suspecting("a request that dqshell sends before it copies the database", is_routine=True)
 
 
 @contextmanager

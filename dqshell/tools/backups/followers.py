@@ -63,8 +63,9 @@ class Followers:
         """False if the follower loses its leader while we wait. `shape` is the leader's. Raises DatabaseError."""
         if not self._deadlines:  # warn only once for each command
             self._listener.danger(
-                f"not checked: whether a follower lags behind a VACUUM of {database!r}, which dqshell cannot tell from "
-                f"a change of its schema; a copy could crash such a node. {how_to_rule_out_lag()}"
+                f"not checked: whether the followers have caught up. dqshell goes on, but copying {database!r} could "
+                "crash a follower that lags behind, if somebody has recently run VACUUM on that database. "
+                f"{how_to_rule_out_lag()}"
             )
         deadline = self._deadlines.setdefault((database, shape.schema_version), Deadline(ELECTION_TIMEOUT_SECONDS))
         if shape.pages >= _FAR_BEYOND_CHECKPOINT_PAGES:

@@ -45,11 +45,14 @@ class BackupLoader:
         """Check that the database still has the tables and views of the plan, now that nobody else can write."""
         self._check_tables(planned)
         if self.session.value("PRAGMA encoding") != self.encoding:
-            raise Refused(f"the encoding of {self.session.database} has changed in the meantime", advice="Try again.")
+            raise Refused(
+                f"the encoding of {self.session.database} has changed in the meantime",
+                advice="Nothing was restored. Run the restore again.",
+            )
 
     def _check_tables(self, planned: Sequence[str]) -> None:
         if self.session.content() != planned:
-            advice = "Look at them, then try again."
+            advice = "Nothing was restored. Check which tables the database has now, and then run the restore again."
             raise Refused(f"the tables of {self.session.database} have changed in the meantime", advice=advice)
 
     def replace_at_once(self) -> None:
@@ -103,7 +106,10 @@ class BackupLoader:
         self.session.progress(f"counting the rows of {table.name}")
         count = self.session.value(f"SELECT count(*) FROM {quoted(table.name)}")
         if count != table.count:
-            raise Error(f"table {table.name} would have {count!r} rows, and has {table.count} in {self.source.name}")
+            raise Error(
+                f"the table {table.name!r} would have {count!r} rows after the restore, but has {table.count} in "
+                f"{self.source.name}"
+            )
 
     def _fill_internal_tables(self) -> None:
         """Restore the statistics in sqlite_stat1, and the counters of AUTOINCREMENT in sqlite_sequence."""

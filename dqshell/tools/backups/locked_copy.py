@@ -30,14 +30,18 @@ def store(leader: Connection, queries: Sequence[Subquery]) -> list[str]:
     try:
         take_write_lock(leader, _LOCK_WAIT_SECONDS, then=[*map(_statement_to_store, tables, queries), "COMMIT"])
     except Busy as error:
-        advice = f"Others have kept the write lock for {_LOCK_WAIT_SECONDS:g} s, and nothing was read. Run it again."
+        advice = (
+            f"No copy was made, because other clients have kept the write lock for {_LOCK_WAIT_SECONDS:g} s. Run the "
+            "command again."
+        )
         raise error.amended(advice=advice, statement=None) from None
     except DatabaseError as error:
         if (error.code or 0) & 0xFF not in _FILE_ERROR_CODES:
             raise
         raise Error(
             f"{leader.address} cannot store a copy of the database in its temporary directory: {error.reason}",
-            advice="Make room there. On a node's machine, backup --directory DIR needs none.",
+            advice="Free some space in that directory, and try again. Or run `backup --directory DIR` on a node's "
+            "machine, which reads the node's files instead.",
         ) from None
     return tables
 

@@ -20,7 +20,7 @@ from ...applications import Application
 from ...driver import Value
 from ...errors import Error
 from ...sqltext.quoting import quoted
-from ...wording import listed
+from ...wording import listed, plural
 from .certificate_edits import missing_certificates
 from .member_edits import Edit
 from .roster import Roster, read_roster
@@ -30,7 +30,7 @@ from .sqlite_file import EditRejected, SqliteFile
 def edit_and_check(
     source: SqliteFile, edits: Sequence[Edit], application: Application, saved: Roster, live: Roster
 ) -> str:
-    """Returns why the `live` members could not run with the edited `source`; "" if they can. Raises Error."""
+    """Returns a sentence on why the `live` members could not run with the edited `source`; or "". Raises Error."""
     if fault := _uncopyable_certificates(source, saved, live):
         return fault
     if not edits:
@@ -42,14 +42,20 @@ def edit_and_check(
     try:
         source.amend(edits)
     except EditRejected as error:
-        return f"its schema rejects the members' present rows ({error.message})"
+        return f"A constraint or trigger in the backup rejects the present members ({error.message})"
     restored = read_roster(source.query, application)
     if restored is None:
-        return "its list of members could not be read afterwards"
+        return (
+            "After dqshell had put the present members into a copy of the backup, it could not read the list of "
+            "members there"
+        )
     if fault := _lacking_identity(restored, saved, live):
         return fault
-    if tables := [name for name, before in dangled.items() if _dangling_rows(source, name) - before]:
-        return f"foreign keys in {listed(tables)} would refer to rows that are gone"
+    if tables := [repr(name) for name, before in dangled.items() if _dangling_rows(source, name) - before]:
+        return (
+            "Putting the present members into the backup would break foreign keys in the "
+            f"{plural(len(tables), 'table')} {listed(tables)}"
+        )
     return ""
 
 
@@ -63,16 +69,22 @@ def _uncopyable_certificates(source: SqliteFile, saved: Roster, live: Roster) ->
     missing = missing_certificates(saved, live)
     without_pem = [str(entry.name) for entry in missing.values() if not entry.pem]
     if without_pem and not all(member.certificate for member in live.members):  # else, no member uses them
-        return f"no certificate was found for the present identity of {listed(without_pem)}"
+        return (
+            f"The backup lacks the present certificate of {listed(without_pem)}, and dqshell did not find it in the "
+            "running database either"
+        )
     if live.has_certificates and not missing:  # the backup is of these members
         return ""
     tables = {
-        stray.table
+        repr(stray.table)
         for stray in live.strays
         if not stray.is_in(source.query) and not any(map(saved.pem, stray.values.values()))
     }
     if tables:
-        return f"it lacks the members' certificates in {listed(sorted(tables))}, whose form dqshell does not know"
+        return (
+            "The backup lacks the members' present certificates, and dqshell does not know how to copy them from the "
+            f"{plural(len(tables), 'table')} {listed(sorted(tables))}"
+        )
     return ""
 
 
@@ -80,7 +92,7 @@ def _lacking_identity(restored: Roster, saved: Roster, live: Roster) -> str:
     """Say which `live` members lack their row or their certificate in the `restored` roster; or return ""."""
     found = {(member.row, member.name, member.address) for member in restored.members}
     if names := [member.name for member in live.members if (member.row, member.name, member.address) not in found]:
-        return f"{listed(names)} would not have the present id, name and address"
+        return f"dqshell could not put the present id, name and address of {listed(names)} into the restored data"
     # The application goes by the fingerprint. If the backup has that, its certificate is kept, because the live one may
     # be the damage that is to be undone.
     locked_out = [
@@ -89,7 +101,7 @@ def _lacking_identity(restored: Roster, saved: Roster, live: Roster) -> str:
         if entry.pem and restored.pem(key) != (saved.pem(key) or entry.pem)
     ]
     if locked_out:
-        return f"the present certificate of {listed(locked_out)} would be missing"
+        return f"dqshell could not put the present certificate of {listed(locked_out)} into the restored data"
     return ""
 
 

@@ -73,7 +73,8 @@ class MemberCheck:
         elif known:
             self._warn(
                 f"not checked: whether {self._source.name} has the present members of {application.title}, because "
-                f"{database} does not say who they are. If it has others, they will refuse each other"
+                f"{database} does not list them. Make sure that the file is a backup of these members, or they will "
+                "refuse each other after the restore"
             )
 
     def warn_of_restart(self) -> None:
@@ -97,7 +98,9 @@ class MemberCheck:
             return
         live = self._read_live()
         if live is None or list(map(identity, live.members)) != list(map(identity, self._compared)):
-            raise refusal(f"the members of {self._application.title} have changed in the meantime", "Try again.")
+            raise refusal(
+                f"the members of {self._application.title} have changed in the meantime", "Run the restore again."
+            )
 
     def _read_live(self) -> Roster | None:
         """The database's list, with only the members that run nodes of this cluster; None for a copy in a sandbox.
@@ -141,7 +144,8 @@ class MemberCheck:
         saved = read_roster(self._source.query, application)
         if saved is None or not saved.members:
             raise refusal(
-                f"{file} has no list of the members of {application.title}, which could not start with it",
+                f"{file} has no list of the members of {application.title}, so {application.title} could not start "
+                "after the restore",
                 f"Name a backup of {application.database}.{self._how_to_look()}",
             )
         self._refuse_newer(saved, live)
@@ -153,7 +157,8 @@ class MemberCheck:
         for member in unpaired:
             if taken := [one for one in live.members if member.name == one.name or have_same_address(member, one)]:
                 raise refusal(
-                    f"the member {_named(taken)} has the name or the address that another one has in {file}",
+                    f"{file} lists a former member {_named([member])}, whose name or address now belongs to "
+                    f"{_named(taken)}. Two members cannot share a name or an address",
                     self._how_to_rebuild(saved),
                 )
         if application.identities:
@@ -168,9 +173,9 @@ class MemberCheck:
         for member in members:
             remove = application.how_to_remove_missing(member, len(self._nodes))
             warning = (
-                f"{self._source.name} has the member {_named([member])}, which is not in this cluster. "
-                f"{application.title} {application.missing_effect}. To remove it with all its objects after the "
-                f"restore, {remove}"
+                f"{self._source.name} has the member {_named([member])}, which is not in this cluster. After the "
+                f"restore, {application.title} {application.missing_effect}. To remove {member.name} with all its "
+                f"objects then, {remove}"
             )
             if len(members) > 1 and member is members[-1]:
                 warning += f"\n{application.about_several_removals}"
@@ -189,7 +194,8 @@ class MemberCheck:
         if ours and theirs > ours:
             title = self._application.title
             raise refusal(
-                f"{self._source.name} is from a newer release of {title}, so these members could not start with it",
+                f"{self._source.name} is from a newer release of {title}, so the members could not start after the "
+                "restore",
                 f"Upgrade {title} on all members, and run the restore again.",
             )
 
@@ -206,8 +212,10 @@ class MemberCheck:
             edits["certificates"] = list(certificates.replace(live, pairs))
         elif not live.certificates.keys() <= saved.certificates.keys():
             raise refusal(
-                f"{file} lacks the members' certificates, and its release of {title} keeps them in another form",
-                "Build the cluster with the release that made the backup, restore it there, and upgrade afterwards.",
+                f"{file} lacks the members' present certificates. dqshell cannot add them, because the backup is from "
+                f"a release of {title} that stores certificates differently",
+                "Build the cluster with the release that made the backup, restore the backup there, and upgrade "
+                "afterwards.",
             )
         all_edits = [edit for statements in edits.values() for edit in statements]
         if fault := edit_and_check(self._source, all_edits, self._application, saved, live):
@@ -216,16 +224,20 @@ class MemberCheck:
         brings_them_back = live.trust == saved.trust and saved.has_certificates and not all_edits
         if not live.has_certificates and not brings_them_back:
             self._warn(
-                f"not checked: whether {file} has the members' certificates, since they were not found in "
-                f"{self._application.database}. If it has others, the members will refuse each other"
+                f"not checked: whether {file} has the members' present certificates, because dqshell found none in "
+                f"{self._application.database} to compare. Make sure that the file is a backup of these members, or "
+                "they will refuse each other after the restore"
             )
         kept = [what for what, statements in edits.items() if statements]
         if not kept:
             return
-        text = f"the members of {title} keep their present {listed(kept)}, which differ from those in {file}"
+        text = (
+            f"the members of {title} have other {listed(kept)} than in {file}. The restore keeps their present "
+            f"{listed(kept)}, so that the members can go on working together"
+        )
         for old, new in pairs:
             if old.name != new.name:
-                text += f". What belonged to {old.name} will belong to {new.name}"
+                text += f". The instances and settings that the backup has for {old.name} will belong to {new.name}"
         self._warn(text)
 
     def _cannot_keep(self, fault: str, saved: Roster, pairs: Sequence[Pair]) -> Refused:
@@ -235,9 +247,12 @@ class MemberCheck:
         )
         if any(old.name != new.name for old, new in pairs):  # LXD refuses a member with the name of a client
             names = listed([member.name for member in saved.members if not member.is_pending])
-            advice += f" If a name is in the way, build the cluster again with the members {names}."
-        what = f"the members of {self._application.title} cannot keep their identities with {self._source.name}"
-        return refusal(f"{what}: {fault}", advice + self._how_to_look())
+            advice += (
+                " The cause may be that the members have other names than in the backup. In that case, build the "
+                f"cluster again with the backup's member names: {names}."
+            )
+        what = f"{self._source.name} does not fit the present members of {self._application.title}"
+        return refusal(f"{what}. {fault}", advice + self._how_to_look())
 
     def _refuse_changed(self, pairs: Sequence[Pair]) -> None:
         if changed := [new for old, new in pairs if identity(old) != identity(new)]:
@@ -253,24 +268,33 @@ class MemberCheck:
         application = self._application
         what = f"{self._source.name} does not list {_named(joined)} among the members of {application.title}"
         if not application.identities:
-            return refusal(f"{what}. Such a member may never start again", self._without_identities())
-        what += ". Such a member would never start again"
+            return refusal(
+                f"{what}. After the restore, a member that is not listed might never start again",
+                self._without_identities(),
+            )
+        what += ". After the restore, a member that is not listed would never start again"
         if unpaired == saved.members:
             return refusal(what, self._how_to_rebuild(saved))
         advice = (
-            "Use a newer backup, or remove each such member, restore, and let it join again. To remove it, export "
-            "and delete its instances, go to another member, and run:"
+            "Use a newer backup. Or remove each unlisted member, run the restore, and let the member join again. To "
+            "remove a member, first export and delete its instances. Then run this on another member:"
         )
         advice += "".join(f"\n  {application.remove_command(one.name, one.address, is_lost=False)}" for one in joined)
         if gone := [member.name for member in unpaired if not member.is_pending]:
-            advice += f"\nIf it has taken the place of {' or '.join(gone)}, rename it to that instead."
+            advice += (
+                f"\nThe backup also lists {listed(gone)}, which the cluster no longer has. If a new member has "
+                "replaced an old one, just rename the new member to the old name instead."
+            )
         return refusal(what, advice)
 
     def _how_to_rebuild(self, saved: Roster) -> str:
         if not self._application.identities:
             return self._without_identities()
         names = listed([member.name for member in saved.members if not member.is_pending])
-        return f"If this is the right backup, rename or add members until the cluster has {names}, and try again."
+        return (
+            f"Check that this is the right backup. Its members are named {names}. To restore it, first rename or add "
+            "members so that the cluster has the same names."
+        )
 
     def _without_identities(self) -> str:
         return (

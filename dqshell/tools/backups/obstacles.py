@@ -35,8 +35,8 @@ class Obstacle(NamedTuple):
 
 
 ONLY_A_PART = Obstacle(
-    "it holds only part of an earlier restore, which was unfinished when this copy was made",
-    "Use the file of that restore, or an older backup.",
+    "it was made in the middle of a restore, and so holds only part of the data",
+    "Use an older backup, or the file that was being restored at that time.",
     error=Refused,
 )
 
@@ -87,20 +87,29 @@ def _obstacles(schema: SchemaReader) -> Iterator[Obstacle]:
         table = readable.get(name)
         if table is None:
             advice = (
-                "Unless the file is damaged, it can be restored with a Python whose SQLite is as new as the server's."
-                f"\n{_from_archive()}"
+                "The SQLite that dqshell gets from Python is probably too old, or else the file is damaged. To "
+                "restore the file, run dqshell on a machine whose SQLite is as new as the "
+                f"server's.\n{_from_archive()}"
             )
-            yield Obstacle(f"{THIS_SQLITE} cannot read the SQL of the table {name}", advice)
+            yield Obstacle(f"{THIS_SQLITE} cannot read the SQL of the table {name!r}", advice)
         elif not _is_utf8(name + "".join(column.name for column in table.writable_columns)):
-            yield Obstacle(f"the name of table {name}, or of one of its columns, is not UTF-8", _from_archive())
+            yield Obstacle(
+                f"the name of the table {name!r}, or of one of its columns, is not UTF-8",
+                _after_change("give the table or column a name in UTF-8"),
+            )
         elif table.hidden_rowid and len(table.writable_columns) >= _SQLITE_MAX_COLUMNS:
-            yield Obstacle(f"table {name} has too many columns to be copied with its rowids", _from_archive())
+            yield Obstacle(
+                f"the table {name!r} has too many columns to be copied with its rowids",
+                _after_change("give the table fewer columns"),
+            )
     for name in (definition.name for definition in definitions if definition.is_virtual):
         try:
             schema.columns(name)
         except sqlite3.Error as error:
-            reason = f"the server must be able to create the virtual table {name}, which {THIS_SQLITE} cannot open"
-            reason += f": {error}"
+            reason = (
+                f"{THIS_SQLITE} cannot open the virtual table {name!r} ({error}). A restore works only if the server "
+                "can create that table"
+            )
             yield Obstacle(reason, _from_archive(), is_certain=False)
 
 
@@ -108,12 +117,15 @@ def _is_utf8(text: str) -> bool:
     return text.encode("utf-8", "replace").decode() == text
 
 
+def _after_change(change: str) -> str:
+    return f"To restore the data, {change} in a copy of the file, and restore that copy.\n{_from_archive()}"
+
+
 def _from_archive() -> str:
     archive = remote_command("dqshell", "archive", "DIR", "ARCHIVE")
     recover = remote_command("dqshell", "recover", "COPY", "--keep", "ADDRESS")
     return (
-        "An archive of a node's data directory can hold any database. Make one on that node's machine:\n"
-        f"  {archive}\n"
-        "If the cluster is lost, this turns a copy of the archive into that node's data directory:\n"
-        f"  {recover}"
+        "To protect this database in a way that has no such limit, keep an archive of a node's data directory. Run "
+        f"this on the machine of a node:\n  {archive}\nIf the cluster is ever lost, this command rebuilds the node "
+        f"from a copy of the archive:\n  {recover}"
     )

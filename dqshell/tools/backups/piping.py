@@ -44,7 +44,7 @@ def receive(stream: BinaryIO, name: str, path: str, progress: ReportProgress, da
         raise Error(f"{name} is empty", advice="Nothing was restored. Check the command that writes into the pipe.")
     if piece != MAGIC and not is_compressed(piece):
         refuse_sql_dump(piece, name, database, is_piped=True)
-        advice = "If it is compressed, unpack it first, as with zstdcat."
+        advice = "Nothing was restored. If the backup is compressed, unpack it first, as with zstdcat."
         raise Error(f"{name} is not an SQLite database", advice=advice)
     with scratch_space(), open(path, "xb") as file:
         while piece:

@@ -42,18 +42,23 @@ class Reloading:
         """What to do after the restore, in that order."""
         application, title = self.application, self.application.title
         if self.is_older:
-            text = f"{file} is from an older release of {title}. Requests may fail until a restart upgrades its tables"
+            text = (
+                f"{file} is from an older release of {title}. After the restore, requests may fail until you restart "
+                f"{title}, which then upgrades the tables"
+            )
             if application.has_one_time_patches:
                 text += (
-                    f". But {title} does not repeat its one-time patches of the data, so some features may stay broken"
+                    f". Some features may stay broken even then, because {title} does not repeat the data fixes "
+                    "(patches) of its earlier upgrades. Use a backup from the present release if you have one"
                 )
             yield text
         if self.patches:
             abilities = " or ".join(patch.needed_to for patch in self.patches)
             yield (
-                f"{file} lacks patches that newer releases of {title} need to {abilities}. Other patches were not "
-                "checked. Run this on each member between the restore and the restart, also if you go back to the "
-                f"older release:\n  {application.repeat_patches_command(self.patches)}"
+                f"{file} lacks data fixes (patches) without which newer releases of {title} cannot {abilities}. "
+                f"dqshell has not checked for other patches. The command below makes {title} apply the missing "
+                "patches again. Run it on each member after the restore and before the restart, even if you plan to "
+                f"downgrade {title}:\n  {application.repeat_patches_command(self.patches)}"
             )
         if self.is_half_upgraded:
             yield f"an upgrade of {title} is half done, so give all members the same release before you restart them"

@@ -73,7 +73,10 @@ def plan(
     check_name(session)
     if present and not force:
         # No other name is suggested, because some servers do not survive a second database.
-        advice = "--force replaces its whole content, and --table chooses single tables."
+        advice = (
+            "Nothing was restored. Add --force to replace the whole content of the database, or --table to restore "
+            "single tables."
+        )
         if not source.is_piped:
             look = shell_command("dqshell", "--directory", source.path)
             advice += f" To look into the file without restoring it, run:\n  {look}"
@@ -166,10 +169,16 @@ class Restore:
         if not self.in_batches or not self.replaces or self._replaced_size() <= MAX_ONE_TRANSACTION_BYTES:
             return ""
         if self._auto_vacuum == _AUTO_VACUUM_FULL:
-            return f"{self.database} has auto_vacuum, which would move all new pages in one commit"
+            return (
+                f"{self.database} has auto_vacuum, so replacing the old content at the end would need a commit that "
+                "is too large"
+            )
         both = self._old_size + self.source.size
         if both > max(MAX_OLD_AND_NEW_BYTES, self._size):
-            return f"the old and the new content together would make {self.database} grow to {both >> 20} MiB"
+            return (
+                f"the old and the new content together would make {self.database} grow too large "
+                f"({readable_size(both)})"
+            )
         return ""
 
     def save_first(self) -> None:
@@ -189,19 +198,23 @@ class Restore:
         if readable_size(after) == now:
             yield f"{self.database} {will} keep its size of about {now}, {where}"
         else:
-            lasting = "It does not shrink by itself"
+            lasting = "The database does not shrink by itself"
             if self._plain.kind.may(CANNOT_SHRINK):
-                lasting = "On this server, which runs dqlite 1.18.1 or older, nothing makes it smaller again"
+                lasting = "On this server, which runs dqlite 1.18.1 or older, nothing makes the database smaller again"
             yield f"{self.database} {will} grow from {now} to as much as {readable_size(after)}, {where}. {lasting}"
         rows = "some of the replaced rows may" if self.no_swap else "the replaced rows"
-        yield f"{rows} stay readable in its free pages, also in backups, until new rows overwrite them"
+        yield (
+            f"{rows} stay readable in the unused space of {self.database} and of its later backups, until new rows "
+            "overwrite them. This matters only if the old rows contain secrets"
+        )
         if after > least * _NOTABLE_SIZE_RATIO:
             yield from self._smaller_way(least)
 
     def _smaller_way(self, size: int) -> Iterator[str]:
         yield (
-            f"with --save-first, it would have about {readable_size(size)}. That saves the old content to a file "
-            "and drops it first, so programs find no tables until the end"
+            f"with --save-first, {self.database} would have only about {readable_size(size)} after the restore. That "
+            "option saves the old content to a file and drops it first, so programs find no tables until the restore "
+            "has finished"
         )
 
     def summary(self, will: str = "will") -> str:
@@ -233,19 +246,23 @@ class Restore:
         """What the user risks with it."""
         if self.contents.harmful:
             yield (
-                f"some values in {listed(self.contents.harmful, _MAX_LISTED_NAMES)} do not fit the declared type. "
-                "They are restored as they are, and dqshell can read them. "
-                "But a server crashes when another client selects "
-                "them: BOOLEAN takes only integers, and DATE, DATETIME and TIMESTAMP only integers and text"
+                f"some values in {_the_columns(self.contents.harmful)} do not fit the declared type, and are restored "
+                "as they are. dqshell can read them, but a server crashes when another client selects them. Find "
+                "them with typeof(), and correct them before other clients read them. BOOLEAN takes only integers, "
+                "and DATE, DATETIME and TIMESTAMP take only integers and text"
             )
         if self.source.may_miss_its_wal:
             yield (
-                f"{self.source.name} is in WAL mode, and no WAL came with it. If a program has the original open, its "
-                "latest changes are not restored"
+                f"{self.source.name} is in WAL mode, and no WAL came with it. If a program has the original file "
+                "open, the latest changes are in the WAL, and are not restored. In that case, close the program, and "
+                "copy the file again"
             )
         if self.no_swap:
             fate = "saved to a file, and dropped first" if self.must_save else "dropped first"
-            yield f"{self.no_swap}. So its old content {will} be {fate}. Programs {will} find no tables until the end"
+            yield (
+                f"{self.no_swap}. So the old content {will} be {fate}. Programs {will} find no tables until the "
+                "restore has finished"
+            )
         if warning := self._plain.load.take_warning(self.source.size):
             yield warning
 
@@ -254,15 +271,15 @@ class Restore:
         yield from self.source.unchecked
         if self.unfinished:
             yield (
-                f"{self.database} has an unfinished restore, whose tables {will} be dropped. If it still runs, it "
-                f"{will} fail"
+                f"{self.database} has the temporary tables of an earlier, unfinished restore, which {will} be "
+                f"dropped. If that earlier restore is still running, it {will} fail"
             )
         yield from _conversions(self.contents, self.database, self._encoding)
         yield from self._left_out()
 
     def _left_out(self) -> Iterator[str]:
         if self.source.staged:
-            yield f"{self.source.name} has the tables of an unfinished restore, which are left out"
+            yield f"{self.source.name} has the temporary tables of an unfinished restore, which are left out"
         yield from _settings_left_out(self.contents, self.database, self._auto_vacuum)
 
     def try_out(self) -> str:
@@ -339,15 +356,22 @@ class Restore:
         self.loading.replace_at_once()
 
 
+def _the_columns(names: Sequence[str]) -> str:
+    return f"the {plural(len(names), 'column')} {listed([repr(name) for name in names], _MAX_LISTED_NAMES)}"
+
+
 def _conversions(contents: FileValues, database: str, encoding: str) -> Iterator[str]:
     """A notice for each way in which the values in a database with this encoding will differ from the file's."""
     if contents.converted:
         yield (
-            f"words such as 'true' in {listed(contents.converted, _MAX_LISTED_NAMES)} become 1, 0 or NULL, "
-            "as BOOLEAN requires"
+            f"the restore converts words in {_the_columns(contents.converted)}, because the type BOOLEAN cannot hold "
+            "text. Words such as 'true' and 'false' become 1 and 0, and an empty text becomes NULL"
         )
     if encoding != contents.encoding:
-        yield f"the texts are converted from {contents.encoding} to {encoding}: {database} cannot change its encoding"
+        yield (
+            f"the texts are converted from {contents.encoding} to {encoding}, because {database} cannot change its "
+            "encoding"
+        )
 
 
 def _settings_left_out(contents: FileValues, database: str, auto_vacuum: int) -> Iterator[str]:
@@ -355,9 +379,20 @@ def _settings_left_out(contents: FileValues, database: str, auto_vacuum: int) ->
     wanted = int(str(contents.setting("auto_vacuum")))
     if wanted != auto_vacuum:
         # See CANNOT_SHRINK and CRASHES_ON_DUMP.
-        why = ". Most releases of dqlite can fail after a database has shrunk" if wanted else ""
-        yield f"auto_vacuum={_AUTO_VACUUM[wanted]} is not restored: {database} has {_AUTO_VACUUM[auto_vacuum]}{why}"
+        why = (
+            ". dqshell leaves the setting alone on purpose, because most releases of dqlite can fail after "
+            "auto_vacuum has shrunk a database"
+            if wanted
+            else ""
+        )
+        yield (
+            f"the file's setting auto_vacuum={_AUTO_VACUUM[wanted]} is not restored, so {database} keeps "
+            f"auto_vacuum={_AUTO_VACUUM[auto_vacuum]}{why}"
+        )
     if (page_size := contents.setting("page_size")) != _SERVER_PAGE_BYTES:
-        yield f"page_size={page_size!r} is not restored: servers use only {_SERVER_PAGE_BYTES}"
+        yield (
+            f"the file's setting page_size={page_size!r} is not restored, because servers use only "
+            f"{_SERVER_PAGE_BYTES}. This does not affect the rows"
+        )
     if others := [name for name in contents.internal_tables() if name not in _RESTORED_INTERNALS]:
-        yield f"of SQLite's own tables, these are not restored: {listed(others)}"
+        yield f"these internal tables of SQLite are not restored: {listed(others)}"

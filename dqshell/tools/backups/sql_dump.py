@@ -32,5 +32,6 @@ def refuse_sql_dump(beginning: bytes, name: str, database: str, *, is_piped: boo
         command = shell_command("dqshell", "sql", "--read", name, "--", database)
     raise Error(
         f"{name} is not an SQLite database, but SQL text",
-        advice=f"Nothing was restored. To load all of it into a database that lacks its tables, {how}:\n  {command}",
+        advice=f"Nothing was restored. To load the SQL into a database that does not have these tables yet, {how}:\n  "
+        f"{command}",
     )

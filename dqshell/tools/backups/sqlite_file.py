@@ -93,7 +93,8 @@ class SqliteFile:
                 wal = "a WAL" if piped_from else beside(path, "-wal")
                 raise Error(
                     f"{name} is empty; its data may be in {wal}, which is missing",
-                    advice="Copy both files, or close the program that has it open, and copy it again.",
+                    advice="Copy the database file together with its WAL. Or close the program that has the database "
+                    "open, and copy the file again.",
                 )
         except BaseException:
             self._connection.close()
@@ -214,7 +215,7 @@ def _lacks_wal(path: str) -> bool:
 def _open(path: str, name: str) -> sqlite3.Connection:
     """Open an SQLite file for reading, without creating any file beside it if it has no log. Raises Error."""
     if sqlite3.sqlite_version_info < _MIN_SQLITE_VERSION:
-        raise Error(f"Python's SQLite is {sqlite3.sqlite_version}, and this needs 3.37 or newer")
+        raise Error(f"Python's SQLite is {sqlite3.sqlite_version}, but dqshell needs 3.37 or newer to read this file")
     with explained("read", path), open(path, "rb") as file:
         header = file.read(HEADER_SIZE)
         size = os.fstat(file.fileno()).st_size

@@ -86,10 +86,16 @@ def not_made(error: Error, sql: str, path: str, database: str) -> Error:
     target = target_of(sql, "CREATE")
     if target is None:
         return error
-    advice = "Drop or change it in a copy of the file, and restore that."
+    advice = (
+        f"The content of {database} is unchanged. Drop or change this {target.kind} in a copy of the file, and "
+        "restore that copy."
+    )
     if Definition(sql).is_virtual:
         dump = shell_command("sqlite3", "--", path, ".dump")
         load = shell_command("dqshell", "sql", "--", database)
-        advice = f"This loads all data, but the server will not be able to use that table:\n  {dump} | {load}"
+        advice = (
+            f"The following command loads all data, but the server will not be able to use that table:\n  {dump} | "
+            f"{load}"
+        )
     name = sql[target.begin : target.end]
     return error.amended(context=f"the server cannot create the {target.kind} {name} of {path}", advice=advice)

@@ -65,14 +65,18 @@ def describe(query: Query, tables: Collection[str], database: str) -> str:
         return ""
     # UNFINISHED sorts after the markers, so it is read if it exists. dqshell 0.2.0 gave it only its first column.
     file, *rest = next(iter(query(f"SELECT * FROM {notes[-1]}", [])), ["FILE"])
-    text = f"{database} has an unfinished restore, which is still running or has stopped"
+    text = f"{database} has an unfinished restore"
+    check = "Look on the machine where the restore was started to see whether it is still running"
     if not is_incomplete(tables):
-        return f"{text}. Its old content is whole. If the restore has stopped, {how_to_clean_up(database)}"
+        return (
+            f"{text}, but its old content is whole. {check}. If it has stopped, it has left temporary tables behind. "
+            f"{how_to_clean_up(database)}"
+        )
     again = restore_command(str(file), database)
-    text += f". Its content is incomplete. If the restore has stopped, go to its machine, and run:\n  {again}"
+    text += f", so its content is incomplete. {check}. If it has stopped, start it again on that machine:\n  {again}"
     if UNFINISHED in tables and any(rest):
         back = restore_command(str(rest[0]), database)
-        text += f"\nTo bring the old content back instead, run this on the machine of the restore:\n  {back}"
+        text += f"\nTo bring the old content back instead, run this on the same machine:\n  {back}"
     return text
 
 
@@ -83,4 +87,4 @@ def restore_command(file: str, database: str, tables: Sequence[str] = ()) -> str
 
 def how_to_clean_up(database: str) -> str:
     command = shell_command("dqshell", "restore", "--clean-up", "--", database)
-    return f"the next restore drops what it has loaded, and so does:\n  {command}"
+    return f"The next restore will drop those tables. To drop them now, run:\n  {command}"

@@ -204,7 +204,10 @@ class NodeComparison:
             return WriteOutcome.IMPOSSIBLE, "this session is read-only, and makes no test write"
         if not may_overwrite:
             return WriteOutcome.IMPOSSIBLE, "a test write would overwrite the first page, which differs"
-        self._listener.notice(f"to tell whether {address} differs or only lags, {about_test_write(self._database)}")
+        self._listener.notice(
+            f"dqshell makes a test write to tell whether {address} has different data or only lags behind: "
+            f"{about_test_write(self._database)}"
+        )
         target = self._target.reached_through(self._target.addresses)
         target.wait = target.network.timeout
         try:
@@ -297,7 +300,10 @@ def _record_verdict(
         where = f" in {', '.join(result.places)}" if result.places else ""
         result.state = UNKNOWN
         result.changes = ()
-        result.problem = f"it has other data{where}, but may only lag: {why_no_write}. Compare again while others write"
+        result.problem = (
+            f"it has other data{where}, but may only lag behind. dqshell could not check that ({why_no_write}). "
+            "Compare again while other clients write"
+        )
 
 
 @contextmanager

@@ -65,10 +65,17 @@ def _compare_logs(log: Log, newest: Log, database: str) -> ComparisonResult:
     index = _last_common(log, newest)
     with closing(Moment(log, index, database)) as own_moment, closing(Moment(newest, index, database)) as other_moment:
         if not (index and own_moment.is_complete and other_moment.is_complete):
-            result.state, result.problem = UNKNOWN, "the two have no entry in common at which both are complete"
+            result.state, result.problem = (
+                UNKNOWN,
+                f"its log and that of {newest.place.shown} have no entry in common at which both databases can be "
+                "rebuilt",
+            )
             for one in (log, newest):
                 if damaged := next((finding.file for finding in one.damage if finding.file.startswith("snapshot")), ""):
-                    result.problem = f"{damaged} in {one.place.shown} is damaged"
+                    result.problem = (
+                        f"the comparison needs the data of both directories, but {damaged} in {one.place.shown} is "
+                        "damaged"
+                    )
             return result
         own, other = own_moment.of(database), other_moment.of(database)
         numbers = range(1, max(own.last, other.last) + 1)

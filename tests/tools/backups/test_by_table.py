@@ -86,7 +86,11 @@ def test_a_dropped_table_comes_back_whole_and_its_emptied_child_is_named(live, b
     live.begin(LIBRARY)
     live.change("DROP TABLE books")
     done = live.restore("BOOKS", '"books"', options=())
-    assert (done.code, done.stdout, done.stderr) == (0, Facts("missing", "2 rows"), Facts("cascaded into loans"))
+    assert (done.code, done.stdout, done.stderr) == (
+        0,
+        Facts("missing", "2 rows"),
+        Facts("cascaded", "'loans' may have lost"),
+    )
     assert within(*commands_in(done.stderr)[0], "--yes").code == 0
     assert live.everything() == in_file("saved.db")
 
@@ -102,7 +106,7 @@ def test_an_existing_table_keeps_its_definition_and_its_counter(live, both_ways)
     assert (plan["before"]["rows"], plan["after"]["rows"]) == ({"books": 3}, {"books": 2})
     assert live.everything() == before
     done = live.restore("books")
-    assert (done.code, done.stderr) == (0, Facts("does not get the index by_title"))
+    assert (done.code, done.stderr) == (0, Facts("not the index 'by_title'"))
     assert live.everything() == {**before, "rows of books": in_file("saved.db")["rows of books"]}
 
 
@@ -112,7 +116,7 @@ def test_the_command_in_a_refusal_restores_the_other_table_too(live):
     before = live.everything()
     for table in "books", "loans":
         done = live.restore(table)
-        assert (done.code, done.stderr) == (7, Facts("rows of loans", "books lacks"))
+        assert (done.code, done.stderr) == (7, Facts("rows of the table 'loans'", "missing from the table 'books'"))
     assert live.everything() == before
     assert within(*commands_in(done.stderr)[0], "--yes").code == 0
     assert live.everything() == {**in_file("saved.db"), "rows of audit": before["rows of audit"]}
@@ -123,7 +127,7 @@ def test_that_command_names_all_tables_that_are_needed(live):
         CREATE TABLE "order items" (id REFERENCES "order")""")
     live.change(";".join(f"INSERT INTO '{table}' VALUES (1)" for table in ("people", "order", "order items")))
     done = live.restore("people")
-    assert (done.code, done.stderr) == (7, Facts('rows of "order" would', '"order" and "order items" too'))
+    assert (done.code, done.stderr) == (7, Facts("table 'order' would", "'order' and 'order items' too"))
     assert (within(*commands_in(done.stderr)[0], "--yes").code, live.everything()) == (0, in_file("saved.db"))
 
 
@@ -145,7 +149,7 @@ def test_a_member_that_has_joined_since_does_not_lose_its_rows(live):
     live.begin(f"{COMMON} {CERTIFICATES} {join.format(1)}")
     live.change(f"{join.format(2)}; INSERT INTO instances VALUES (1, 'c1', 2)")
     done = live.restore("instances")
-    assert (done.code, done.stderr) == (7, Facts("m2", "would be lost"))
+    assert (done.code, done.stderr) == (7, Facts("m2", "would lose its rows"))
     live.change("DROP TABLE instances")
     done = live.restore("instances")
     assert (done.code, done.stderr) == (0, Facts("warning", "m2", "no rows"))
@@ -191,20 +195,20 @@ def test_what_cannot_be_right_is_refused_with_its_reason(live):
         CREATE TABLE young (a REFERENCES parent (a)); INSERT INTO young VALUES ('new')""")
     before = live.everything()
     reasons = {
-        "wider": "has year; only saved.db has a",
-        "retyped": "a is INTEGER",
+        "wider": "has 'year'; only saved.db has 'a'",
+        "retyped": "'a' is INTEGER",
         "checked": "CHECK constraint",
         "indexed": "UNIQUE constraint",
-        "renamed": "the index kept of moved",
-        "parent": "has no table young",
-        "feeding": "feeds the virtual table words",
-        "content": "feeds the virtual table outside",
+        "renamed": "the index 'kept' on the table 'moved'",
+        "parent": "has no table 'young'",
+        "feeding": "feeds the virtual table 'words'",
+        "content": "feeds the virtual table 'outside'",
         "words": "is a virtual table",
         "words_data": "part of the data of a virtual table",
-        "nodes": "lock them out",
-        "certificates": "lock them out",
+        "nodes": "lock members out",
+        "certificates": "lock members out",
         "schema": "cannot be restored alone",
-        "instances": "others for m1",
+        "instances": "the id of m1 is not the same",
         "sqlite_sequence": "internal",
     }
     for table, reason in reasons.items():

@@ -39,7 +39,7 @@ def test_newer_rows_hide_no_cascade(live):
     done = live.restore("profiles")
     assert done.code == 0
     assert done.stderr == Facts(
-        "cascaded into devices and options", "1 newer row of devices", "2 newer rows of options"
+        "cascaded", "'devices' and 'options' may have lost", "1 newer row of 'devices'", "2 newer rows of 'options'"
     )
     follow(live, done)
 
@@ -49,7 +49,7 @@ def test_a_new_row_with_the_id_of_a_deleted_one_hides_nothing(live):
     live.change("""DELETE FROM profiles WHERE name = 'db'; INSERT INTO profiles (name) VALUES ('test');
         INSERT INTO devices (profile, name) VALUES (1, 'net')""")
     done = live.restore("profiles")
-    assert done.stderr == Facts("cascaded into devices and options", "1 newer row of devices")
+    assert done.stderr == Facts("cascaded", "'devices' and 'options' may have lost", "1 newer row of 'devices'")
     follow(live, done)
 
 
@@ -71,7 +71,7 @@ def test_nothing_is_said_if_nothing_has_cascaded(live, sql):
 
 
 @pytest.mark.parametrize("encoding", ["UTF-8", "UTF-16le"])
-@pytest.mark.parametrize(("action", "cost"), [("CASCADE", "no newer rows"), ("SET NULL", "1 newer row of rooms")])
+@pytest.mark.parametrize(("action", "cost"), [("CASCADE", "costs no rows"), ("SET NULL", "1 newer row of 'rooms'")])
 def test_a_key_may_have_several_columns_of_any_type(live, encoding, action, cost):
     live.begin(f"""PRAGMA encoding='{encoding}';
         CREATE TABLE floors (house COLLATE NOCASE, height, PRIMARY KEY (house, height)) WITHOUT ROWID;
@@ -81,7 +81,7 @@ def test_a_key_may_have_several_columns_of_any_type(live, encoding, action, cost
         INSERT INTO rooms VALUES (1, 'A', 0.1 + 0.2, 5), (2, 'a', x'', ''),
             ('ż' || char(0) || 'b', 'b', 0.1 + 0.2, 0)""")
     live.change("DELETE FROM floors WHERE house = 'a' AND height < 1; INSERT INTO floors VALUES ('c', 1)")
-    assert live.restore("floors").stderr == Facts("cascaded into rooms", cost)
+    assert live.restore("floors").stderr == Facts("cascaded", "'rooms' may have lost", cost)
 
 
 def test_the_command_has_the_tables_that_the_lost_rows_need(live):
@@ -90,7 +90,9 @@ def test_the_command_has_the_tables_that_the_lost_rows_need(live):
         INSERT INTO uses VALUES (1, 2)""")
     live.change("DELETE FROM profiles WHERE id = 2; UPDATE instances SET id = 2")
     done = live.restore("profiles")
-    assert done.stderr == Facts("cascaded into devices, uses and options", "1 newer row of instances")
+    assert done.stderr == Facts(
+        "cascaded", "'devices', 'uses' and 'options' may have lost", "1 newer row of 'instances'"
+    )
     follow(live, done)
 
 
@@ -98,7 +100,7 @@ def test_a_drop_cascades_to_all_levels(live):
     live.begin(PROFILES)
     live.change("DROP TABLE profiles")
     done = live.restore("profiles")
-    assert done.stderr == Facts("cascaded into devices and options", "no newer rows")
+    assert done.stderr == Facts("cascaded", "'devices' and 'options' may have lost", "costs no rows")
     follow(live, done)
 
 
@@ -106,7 +108,10 @@ def test_no_command_is_suggested_that_would_be_refused(live):
     live.begin(PROFILES)
     live.change("DELETE FROM profiles WHERE id = 2; ALTER TABLE devices RENAME name TO title")
     done = live.restore("profiles")
-    assert (done.code, done.stderr) == (0, Facts("cascaded into devices and options", "columns of devices differ"))
+    assert (done.code, done.stderr) == (
+        0,
+        Facts("cascaded", "'devices' and 'options' may have lost", "columns of the table 'devices' differ"),
+    )
     assert not commands_in(done.stderr)
 
 
@@ -115,7 +120,7 @@ def test_a_refusal_counts_the_rows_that_were_added_or_changed(live):
     live.change("""INSERT INTO profiles VALUES (4, 'test'); INSERT INTO devices VALUES (4, 4, 'root');
         UPDATE devices SET name = 'boot' WHERE id = 1; INSERT INTO options VALUES (4, '/')""")
     done = live.restore("profiles")
-    assert (done.code, done.stderr) == (7, Facts("2 newer rows of devices", "1 newer row of options"))
+    assert (done.code, done.stderr) == (7, Facts("2 newer rows of 'devices'", "1 newer row of 'options'"))
     follow(live, done)
 
 
@@ -128,4 +133,6 @@ def test_long_and_wide_tables_are_compared_to_their_end(live):
     live.change("""DELETE FROM devices WHERE id BETWEEN 4 AND 2200 AND id <> 999; DELETE FROM profiles WHERE id = 999;
         UPDATE devices SET name = 'new' WHERE id > 2300; UPDATE wide SET c599 = 1 WHERE rowid = 1""")
     done = live.restore("profiles")
-    assert done.stderr == Facts("cascaded into devices and wide", "1,200 newer rows of devices", "1 newer row of wide")
+    assert done.stderr == Facts(
+        "cascaded", "'devices' and 'wide' may have lost", "1,200 newer rows of 'devices'", "1 newer row of 'wide'"
+    )

@@ -56,7 +56,7 @@ def test_values_that_crash_other_clients_are_restored_with_a_warning(node: Sandb
     assert dqshell(node, "backup", "library", "a.db").code == 0
     for option in "--dry-run", "--yes":
         done = dqshell(node, "restore", "--force", option, "a.db", "library")
-        assert (done.code, done.first) == (0, Facts("warning", "t.at, t.ok and t.day", "crashes")), done
+        assert (done.code, done.first) == (0, Facts("warning", "'t.at', 't.ok' and 't.day'", "crashes")), done
     assert dqshell(node, "backup", "library", "b.db").code == 0
     assert everything_in(Path("b.db")) == everything_in(Path("a.db"))
     assert fetch(node, "library", "SELECT at, ok FROM t") == [(2461071.5, "true"), (b"\0", "")]
@@ -82,7 +82,7 @@ def test_a_text_that_the_server_takes_for_a_number_does_not_change_in_silence(no
     done = dqshell(node, "restore", "a.db", "library")
     [stored] = fetch(node, "library", "SELECT typeof(n), hex(n) FROM t")
     is_changed = stored != ("text", "313200")
-    assert (done.code, "not restored exactly: in t.n" in done.stderr) == (int(is_changed), is_changed), done
+    assert (done.code, "'t.n' were not restored exactly" in done.stderr) == (int(is_changed), is_changed), done
 
 
 @pytest.mark.slow
@@ -118,7 +118,9 @@ def test_settings_that_are_not_restored_are_named(node: Sandbox) -> None:
     for option in "--dry-run", "--yes":
         done = dqshell(node, "restore", "--force", option, "a.db", "library")
         assert done.code == 0, done
-        assert done.stderr == Facts("from UTF-16be to UTF-8", "auto_vacuum=FULL", "has NONE", "sqlite_stat4")
+        assert done.stderr == Facts(
+            "from UTF-16be to UTF-8", "auto_vacuum=FULL", "keeps auto_vacuum=NONE", "sqlite_stat4"
+        )
     assert fetch(node, "library", "SELECT typeof(a), hex(a) FROM t") == [("text", "C5BC0078"), ("blob", "00")]
     assert fetch(node, "library", "PRAGMA auto_vacuum") == [(0,)]
 
@@ -135,7 +137,7 @@ def test_a_text_that_the_other_encoding_cannot_hold_changes_nothing(node: Sandbo
     make(Path("a.db"), "CREATE TABLE t (a); INSERT INTO t VALUES (CAST(x'ff' AS TEXT))")
     as_a_program(node, "PRAGMA encoding='UTF-16le'; CREATE TABLE old (a)")
     done = dqshell(node, "restore", "--force", "--yes", "a.db", "library")
-    assert (done.code, done.stderr) == (1, Facts("table t", "not valid UTF-8")), done
+    assert (done.code, done.stderr) == (1, Facts("table 't'", "not valid UTF-8")), done
     assert tables(node, "library") == ["old"]
 
 
@@ -166,7 +168,7 @@ def test_a_large_backup_goes_over_the_schema_that_a_program_has_just_made(node: 
     assert dqshell(node, "restore", "--force", "a.db", "library").code == 7
     assert fetch(node, "library", "SELECT n FROM version") == [(1,)]
     done = dqshell(node, "restore", "--force", "--yes", "a.db", "library")
-    assert (done.code, done.stderr) == (0, Facts("will keep its old content until the end")), done
+    assert (done.code, done.stderr) == (0, Facts("will keep its old content until the restore has finished")), done
     assert fetch(node, "library", "SELECT n, count(*), sum(length(a)) FROM version, t") == [(7, 20, 18_000_000)]
     assert tables(node, "library") == ["version", "t"]
 
@@ -198,7 +200,7 @@ def test_what_cannot_be_restored_is_said_at_once_and_comes_back_from_an_archive(
 ) -> None:
     as_a_program(node, f"CREATE TABLE t ({columns}); INSERT INTO t (a) VALUES ('kept')")
     done = dqshell(node, "backup", "library", "a.db")
-    assert (done.code, done.first) == (0, Facts("warning: a.db was made", "table t", reason)), done
+    assert (done.code, done.first) == (0, Facts("warning: a.db was made", "table 't'", reason)), done
     refused = dqshell(node, "restore", "--force", "--yes", "a.db", "library")
     assert (refused.code, refused.first) == (1, Facts("a.db cannot be restored", reason)), refused
     assert commands_in(refused.stderr) == commands_in(done.stderr)
@@ -220,7 +222,7 @@ def test_a_backup_of_an_unfinished_restore_says_so(node: Sandbox) -> None:
     as_a_program(node, f"CREATE TABLE {UNFINISHED} (file)")
     node.stop(1)
     done = within("backup", "library", "a.db", "--directory", str(Path(node.directory, "node1")))
-    assert (done.code, done.first) == (0, Facts("warning", "only part of an earlier restore")), done
+    assert (done.code, done.first) == (0, Facts("warning", "in the middle of a restore")), done
 
 
 def test_a_virtual_table_that_is_unknown_here_leaves_a_doubt(node: Sandbox) -> None:
@@ -230,11 +232,11 @@ def test_a_virtual_table_that_is_unknown_here_leaves_a_doubt(node: Sandbox) -> N
         INSERT INTO sqlite_master VALUES ('table', 'near', 'near', 0, 'CREATE VIRTUAL TABLE near USING extension()')""",
     )
     done = dqshell(node, "backup", "library", "a.db")
-    assert (done.code, done.first) == (0, Facts("notice", "not known", "near", "extension")), done
+    assert (done.code, done.first) == (0, Facts("notice", "cannot tell", "near", "extension")), done
 
 
 def test_a_table_in_syntax_that_is_unknown_here_is_not_called_damaged(node: Sandbox) -> None:
     novel = "CREATE TABLE t (a CHECK (a <=> 1))"
     make(Path("a.db"), f"CREATE TABLE t (a); PRAGMA writable_schema=ON; UPDATE sqlite_schema SET sql = '{novel}'")
     done = dqshell(node, "restore", "a.db", "library")
-    assert (done.code, done.stderr) == (1, Facts(sqlite3.sqlite_version, "SQL of the table t", "as new as")), done
+    assert (done.code, done.stderr) == (1, Facts(sqlite3.sqlite_version, "SQL of the table 't'", "as new as")), done

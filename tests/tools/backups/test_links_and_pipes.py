@@ -99,5 +99,5 @@ def test_a_pipe_that_ends_early_restores_nothing(tmp_path, end):
 @pytest.mark.parametrize("words", [("backup", "library", "-"), ("restore", "-", "library")])
 def test_a_terminal_is_no_place_for_a_backup(tmp_path, words):
     with Terminal("-s", NOBODY, *words, home=tmp_path) as terminal:
-        terminal.expect("- means standard")
+        terminal.expect("'-' means standard")
         assert terminal.wait_for_end() == 2

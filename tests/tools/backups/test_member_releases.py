@@ -36,7 +36,7 @@ def refusal(scene, backup):
     scene.restore(backup, "--dry-run", code=7)
     said = scene.restore(backup, code=7)
     assert scene.dump() == before
-    assert "keep their present" not in said
+    assert "keeps their present" not in said
     return said
 
 
@@ -185,7 +185,7 @@ def made_up(tables, form, more):
 
 NO_FORM = Form("", 3, "")
 MADE_UP = {
-    "the present identity": made_up(
+    "did not find it": made_up(
         f"{IDENTITIES} CREATE TABLE vault (owner INTEGER, content TEXT);",
         JSON,
         """UPDATE identities SET metadata = '';
@@ -223,7 +223,7 @@ def test_an_unknown_schema_suits_only_the_same_members(scene, reason):
     scene.has(backup)
     before = scene.dump()
     scene.rows("DELETE FROM instances")
-    assert ("not checked" in scene.restore(backup)) == (reason in ("the present identity", "principals"))
+    assert ("not checked" in scene.restore(backup)) == (reason in ("did not find it", "principals"))
     assert scene.dump() == before
 
 

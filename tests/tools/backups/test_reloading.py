@@ -50,7 +50,7 @@ def test_only_the_patches_that_the_backup_lacks_are_named(scene, addresses, live
     scene.has(release(addresses, live))
     said = scene.restore(release(addresses, *saved), "--dry-run")
     assert [patch for patch in RESULTS if patch in said] == lacking
-    assert ("one-time patches" in said) == (saved[0] < live)
+    assert ("does not repeat the data fixes" in said) == (saved[0] < live)
     commands = [line for line in said.splitlines() if line.startswith("  ")]
     assert set(commands) <= set(between_words(said, 40).splitlines())
 
@@ -59,7 +59,7 @@ def test_incus_gets_no_patches_of_lxd(scene, addresses):
     own = "CREATE TABLE networks_integrations (id);"
     scene.has(release(addresses, 80) + own)
     said = scene.restore(release(addresses, 73) + own, "--dry-run")
-    assert (said, "DELETE" in said) == (Facts("one-time patches", "systemctl restart incus"), False)
+    assert (said, "DELETE" in said) == (Facts("does not repeat the data fixes", "systemctl restart incus"), False)
 
 
 def test_a_backup_from_the_middle_of_an_upgrade_counts_as_one_of_the_older_release(scene, addresses):

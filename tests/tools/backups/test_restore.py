@@ -215,7 +215,7 @@ def test_booleans_are_restored_as_what_they_mean(cluster: Sandbox, database: str
         "INSERT INTO t VALUES ('true', 'true', 'true'), ('', '', ''), (NULL, NULL, NULL), (0, 'No', 0), ('1', 1, '1')",
     )
     done = within("-s", ",".join(cluster.addresses), "restore", str(tmp_path / "t.db"), database)
-    assert (done.code, done.stderr) == (0, Facts("'true' in t.ok", "1, 0 or NULL")), done
+    assert (done.code, done.stderr) == (0, Facts("'true'", "'t.ok'", "1 and 0", "NULL")), done
     expected = [("true", 1, "true"), ("", None, ""), (None, None, None), (0, 0, 0), ("1", 1, 1)]
     assert fetch(cluster, database, "SELECT * FROM t") == expected
 

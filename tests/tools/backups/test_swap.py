@@ -172,7 +172,7 @@ def test_without_room_the_old_content_is_saved_and_both_ways_out_work(node, monk
     assert (health.code, commands_in(health.stdout + health.stderr)) == (6, [again, back]), health
     assert dqshell(node, "backup", "library", "ruin.db").code == 0
     verified = within("backup", "--verify", "ruin.db")
-    assert (verified.code, verified.stderr) == (1, Facts("unfinished")), verified
+    assert (verified.code, verified.stderr) == (1, Facts("in the middle of a restore")), verified
     assert dqshell(node, *FORCE, "ruin.db", "library").code == 7
     ways = [(back, "old.db"), (again, "new.db")]
     for words, file in reversed(ways) if cleans_up else ways:

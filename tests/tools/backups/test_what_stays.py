@@ -49,7 +49,7 @@ def test_the_sizes_are_told_before_the_question_and_come_true(node, options):
     make(Path("large.db"), notes("restored"))
     dry = dqshell(node, *FORCE, "--dry-run", "large.db", "library")
     asked = dqshell(node, "restore", "--force", "large.db", "library")
-    assert dry.stderr == Facts("grow", "memory", "free pages", "--save-first")
+    assert dry.stderr == Facts("grow", "memory", "unused space", "--save-first")
     foreseen, told = (done.stderr.replace("would", "will") for done in (dry, asked))
     assert (asked.code, told.startswith(foreseen)) == (7, True)
     before, swapped, saved = map(float, re.findall(r"([\d.]+) MB", dry.stderr))

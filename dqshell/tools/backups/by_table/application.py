@@ -25,7 +25,7 @@ from ....sqltext.schema import Query, SchemaReader
 from ....wording import listed
 from ..roster import read_roster
 from ..sqlite_file import SqliteFile
-from .choice import WHOLE_INSTEAD
+from .choice import WHOLE_INSTEAD, the_table
 
 
 class ApplicationCheck:
@@ -48,19 +48,31 @@ class ApplicationCheck:
     def objection(self, table: str) -> tuple[str, str] | None:
         """Why this table of the file must not be restored alone, and what to do instead."""
         title, identities = self._application.title, self._application.identities
-        whole = f"{WHOLE_INSTEAD} It compares the members first."
+        alone = f"{the_table(table)} cannot be restored alone"
+        whole = (
+            f"{WHOLE_INSTEAD} Before a whole restore, dqshell checks that the file fits the cluster's present members."
+        )
         if self._application.knows_members_by(table):
-            return f"{title} knows its members by {table}, so old rows there could lock them out", whole
+            return (
+                f"{alone}, because {title} identifies its members by this table. Old rows could lock members out of "
+                "the cluster",
+                whole,
+            )
         if identities is None:  # it is not known how this application's tables refer to members
             return None
         if table == identities.migrations:
-            return f"{table} tells {title} which form all other tables have, so it cannot be restored alone", whole
+            return f"{alone}, because it records the schema version of all other tables of {title}", whole
         renumbered = self._renumbered_members()
         if renumbered and self._member_columns(self._source.query, table):
-            return f"{table} refers to members by ids, and {self._source.name} has others for {renumbered}", whole
+            return (
+                f"{alone}, because its rows refer to members by id. In {self._source.name}, the id of {renumbered} is "
+                "not the same as in the cluster",
+                whole,
+            )
         if losing := [member.name for member in self._new_members() if self._has_rows(table, member)]:
             return (
-                f"{self._source.name} was made before {listed(losing)} joined, whose rows in {table} would be lost",
+                f"{self._source.name} was made before {listed(losing)} joined the cluster, so {the_table(table)} "
+                f"would lose its rows for {listed(losing)}",
                 f"Use a newer backup, or undo only the mistake: see `{shell_command('dqshell', 'history', '--help')}`.",
             )
         return None
@@ -95,15 +107,18 @@ class ApplicationCheck:
         application = self._application
         if self._saved and self._live and self._saved.schema != self._live.schema:
             yield (
-                f"{self._source.name} is from another release of {application.title}. Whether the present one can use "
-                "its rows was not checked"
+                f"{self._source.name} is from another release of {application.title}. dqshell has not checked whether "
+                f"the present release can use the file's rows, so test {application.title} after the restore"
             )
         new = listed([member.name for member in self._new_members()])
         for table in tables:
             if new and self._member_columns(self._source.query, table):
-                yield f"{self._source.name} was made before {new} joined, so it has no rows in {table} for them"
+                yield (
+                    f"{self._source.name} was made before {new} joined the cluster. After the restore, "
+                    f"{the_table(table)} will have no rows for {new}. If you need such rows, use a newer backup"
+                )
         if overlooked := [table for table in tables if application.overlooks_restore_of(table)]:
             yield (
-                f"{application.title} may not notice the new rows of {listed(overlooked)} while it runs. Right after "
-                f"the restore, {application.how_to_restart_all()}"
+                f"{application.title} may not notice the restored rows of {the_table(*overlooked)} until it is "
+                f"restarted. Right after the restore, {application.how_to_restart_all()}"
             )

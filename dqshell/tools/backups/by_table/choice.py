@@ -22,7 +22,7 @@ from ....render.literals import identifier
 from ....sqltext.quoting import fold, folded_name, quoted
 from ....sqltext.schema import Column, Query, SchemaObject, SchemaReader, Table
 from ....sqltext.virtual_tables import with_content_from, written_by
-from ....wording import did_you_mean, listed, similar
+from ....wording import did_you_mean, listed, plural, similar
 from ..obstacles import refusal
 from ..sqlite_file import FileTable, SqliteFile
 
@@ -53,8 +53,13 @@ class ChosenTable:
 
 
 def named(*tables: str) -> str:
-    """List tables for a message, quoted where necessary, so that the user can copy a name into SQL."""
+    """List tables for a result, quoted where necessary, so that the user can copy a name into SQL."""
     return listed([identifier(table) for table in tables])
+
+
+def the_table(*tables: str) -> str:
+    """Tables in a sentence, where a bare name would read as a word: "the tables 'a' and 'b'"."""
+    return f"the {plural(len(tables), 'table')} {listed([repr(table) for table in tables])}"
 
 
 def objects_of(table: str, objects: Iterable[SchemaObject]) -> list[SchemaObject]:
@@ -81,16 +86,19 @@ def find_tables(source: SqliteFile, names: Sequence[str]) -> list[FileTable]:
 
 def _no_such_table(source: SqliteFile, name: str) -> ProgrammingError | Refused:
     if source.schema.find(name, "table"):
-        return refusal(f"{name} is an internal table, which cannot be restored alone", "Name one of your own.")
+        return refusal(
+            f"{name!r} is an internal table, which cannot be restored alone", "Name only your own tables with --table."
+        )
     if other := source.schema.find(name):
-        return ProgrammingError(f"the {other.kind} {other.name} of {source.name} is not a table, and has no rows")
+        problem = f"the {other.kind} {other.name!r} in {source.name} is not a table, so it has no rows to restore"
+        return ProgrammingError(problem, advice="Nothing was restored. Name only tables with --table.")
     names = {fold(table.name): named(table.name) for table in source.tables if not table.is_shadow}
     if "," in name:
         advice = "Repeat --table for each table."
     elif near := similar(fold(name), names):
         advice = did_you_mean([names[near[0]]])
     else:
-        advice = f"It has {listed(list(names.values()), _MAX_LISTED_NAMES) or 'no tables'}."
+        advice = f"The file has {listed(list(names.values()), _MAX_LISTED_NAMES) or 'no tables'}."
     return ProgrammingError(f"{source.name} has no table {name!r}", advice=advice)
 
 
@@ -117,14 +125,23 @@ class TableComparison:
 
     def _refuse_virtual(self, table: FileTable, its_objects: Sequence[SchemaObject]) -> None:
         if table.is_virtual:
-            raise refusal(f"{named(table.name)} is a virtual table, whose data is in other tables", WHOLE_INSTEAD)
+            raise refusal(
+                f"{table.name!r} cannot be restored alone, because it is a virtual table, whose data is in other "
+                "tables",
+                WHOLE_INSTEAD,
+            )
         if table.is_shadow:
-            raise refusal(f"{named(table.name)} holds only a part of the data of a virtual table", WHOLE_INSTEAD)
+            raise refusal(
+                f"{table.name!r} holds a part of the data of a virtual table, and --table can restore neither a "
+                "virtual table nor its parts",
+                WHOLE_INSTEAD,
+            )
         fed = with_content_from(table.name, self._live_objects)
         fed |= written_by(its_objects, self._live_objects + self._saved_objects)
         if fed:
             raise refusal(
-                f"{named(table.name)} feeds the virtual table {named(*sorted(fed))}, which would no longer match it",
+                f"{the_table(table.name)} cannot be restored alone, because it feeds the virtual table "
+                f"{listed([repr(name) for name in sorted(fed)])}, whose data would no longer match",
                 WHOLE_INSTEAD,
             )
 
@@ -132,25 +149,28 @@ class TableComparison:
         """A table that was renamed has kept the names of its indexes and triggers."""
         needed = {(item.kind == "trigger", fold(item.name)) for item in saved}  # triggers have a separate namespace
         taken = [
-            f"the {item.kind} {named(item.name)}" + (f" of {named(item.table)}" if item.table != item.name else "")
+            f"the {item.kind} {item.name!r}" + (f" on {the_table(item.table)}" if item.table != item.name else "")
             for item in self._live_objects
             if (item.kind == "trigger", fold(item.name)) in needed
         ]
         if taken:
             raise refusal(
-                f"{named(table)} cannot be created, because {self._database} already has {listed(taken)}",
-                "If the table was renamed, rename it back. Otherwise, free these names first.",
+                f"{the_table(table)} cannot be created, because a name that it needs is taken: {self._database} "
+                f"already has {listed(taken)}",
+                f"If {table!r} was renamed after the backup, rename it back. Otherwise, give another name to what is "
+                "in the way. Then run the restore again.",
             )
 
     def _columns(self, table: FileTable) -> list[str]:
         """The columns to copy into an existing table. Raises Refused if they differ in more than their order."""
         saved, live = self._source.schema.table(table.name), SchemaReader(self._live).table(table.name)
         if saved is None or live is None:
-            raise refusal(f"{named(table.name)} has just been dropped", "Try again.")
+            raise refusal(f"{the_table(table.name)} has just been dropped", "Run the restore again.")
         if differences := list(self._differences(saved, live)):
             raise refusal(
-                f"the columns of {named(table.name)} differ: {'; '.join(differences)}",
-                "Give the table its present columns in a copy of the file, with sqlite3, and restore from that copy.",
+                f"the columns of {the_table(table.name)} differ: {'; '.join(differences)}",
+                "In a copy of the file, give the table the same columns as in the database, for example with "
+                "sqlite3. Then restore from that copy.",
             )
         if saved.hidden_rowid and not live.hidden_rowid:
             return table.columns[1:]  # without the rowid, which comes first
@@ -161,11 +181,11 @@ class TableComparison:
         in_file = {fold(column.name): column for column in saved.columns}
         in_database = {fold(column.name): column for column in live.columns}
         for place, own, others in (database, in_database, in_file), (file, in_file, in_database):
-            if only := [column.name for name, column in own.items() if name not in others]:
+            if only := [repr(column.name) for name, column in own.items() if name not in others]:
                 yield f"only {place} has {listed(only)}"
         for name, column in in_database.items():
             if name in in_file and _kind_of(column) != _kind_of(in_file[name]):
-                yield f"{column.name} is {_kind_of(column)} in {database}, but {_kind_of(in_file[name])} in {file}"
+                yield f"{column.name!r} is {_kind_of(column)} in {database}, but {_kind_of(in_file[name])} in {file}"
 
 
 def _kind_of(column: Column) -> str:

@@ -20,7 +20,7 @@ from ....sqltext.schema import Query, SchemaReader
 from ..loading import BackupLoader
 from ..staging import Staging
 from ..unfinished import restore_command
-from .choice import ChosenTable, count_rows, named, objects_of
+from .choice import ChosenTable, count_rows, objects_of, the_table
 
 
 class TableLoader(BackupLoader):
@@ -47,8 +47,8 @@ class TableLoader(BackupLoader):
         for table in self._chosen:
             if {item.sql for item in objects_of(table.name, objects)} != {item.sql for item in table.live}:
                 raise Refused(
-                    f"the definition of {named(table.name)} has changed in the meantime",
-                    advice="Look at it, then try again.",
+                    f"another client has changed the definition of {the_table(table.name)} in the meantime",
+                    advice="Nothing was restored. Check the table's new definition, and then run the restore again.",
                 )
 
     def replace_at_once(self) -> None:

@@ -11,7 +11,7 @@ from ....sqltext.quoting import quoted
 from ..obstacles import refusal
 from ..sqlite_file import EditRejected, SqliteFile
 from ..trial import as_temporary
-from .choice import ChosenTable, named
+from .choice import ChosenTable, the_table
 
 
 def has_new_constraints(table: ChosenTable) -> bool:
@@ -36,7 +36,7 @@ def rehearse(source: SqliteFile, table: ChosenTable) -> int:
         return source.bytes_in_use("temp")
     except EditRejected as error:
         raise refusal(
-            f"{named(table.name)} keeps its definition, which rejects a row of {source.name}: {error.message}",
+            f"a row in {source.name} breaks a constraint that {the_table(table.name)} has now: {error.message}",
             "Correct such rows in a copy of the file, with sqlite3, and restore from that copy.",
         ) from None
     finally:

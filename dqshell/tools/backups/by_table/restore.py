@@ -22,7 +22,7 @@ from ....sqltext.quoting import fold
 from ....sqltext.schema import Query, SchemaReader
 from ....sqltext.virtual_tables import trigger_targets
 from ....system.progress import ReportProgress
-from ....wording import counted, listed, plural
+from ....wording import counted, listed
 from .. import restore
 from ..contents import UTF8, FileValues
 from ..obstacles import refusal
@@ -31,7 +31,7 @@ from ..sqlite_file import SqliteFile
 from ..unfinished import restore_command
 from .application import ApplicationCheck
 from .cascades import tables_with_losses
-from .choice import WHOLE_INSTEAD, ChosenTable, TableComparison, find_tables, named
+from .choice import WHOLE_INSTEAD, ChosenTable, TableComparison, find_tables, named, the_table
 from .differences import Differences
 from .loading import TableLoader
 from .references import FoldedReference, ReferenceCheck
@@ -63,8 +63,10 @@ class TableRestore(restore.Restore):
         self._names = [table.name for table in self.chosen]
         existing = [table for table in self.chosen if table.exists]
         if existing and not force:
-            tables = listed([f"{named(table.name)} ({counted(table.rows_before, 'row')})" for table in existing])
-            raise refusal(f"{session.database} already has {tables}", "With --force, these rows are replaced.")
+            tables = listed([f"{the_table(table.name)} ({counted(table.rows_before, 'row')})" for table in existing])
+            raise refusal(
+                f"{session.database} already has {tables}", "To replace these rows with those of the file, add --force."
+            )
         self._sizes = [self._size_of(table, progress) for table in self.chosen]
         objects = [item for table in self.chosen for item in table.objects("index", "trigger")]
         source.narrow([table.stored for table in self.chosen], objects, min(sum(self._sizes), source.size))
@@ -72,7 +74,11 @@ class TableRestore(restore.Restore):
         contents = FileValues(source, is_backup, progress)
         super().__init__(source, contents, session, [table.name for table in existing], force=False)
         if self.no_swap:  # the old rows would have to be dropped first, and this says why
-            raise refusal(f"{named(*self.replaces)} cannot be replaced in one step: {self.no_swap}", WHOLE_INSTEAD)
+            raise refusal(
+                f"{the_table(*self.replaces)} cannot be replaced, because --table must keep the old rows until the "
+                f"new ones are loaded, and {self.no_swap}",
+                WHOLE_INSTEAD,
+            )
         if not self.in_batches:
             self.unfinished = []  # the tables of other unfinished restores stay, because this one needs no room
         progress("checking the foreign keys")
@@ -99,7 +105,10 @@ class TableRestore(restore.Restore):
             raise
         except Error as error:
             if has_new_constraints(table):
-                self._unchecked.append(f"did not check that {named(table.name)} accepts these rows: {error.message}")
+                self._unchecked.append(
+                    "dqshell could not check in advance that the file's rows fit the present constraints of "
+                    f"{the_table(table.name)}: {error.message}"
+                )
             return source.size
 
     def _replaced_size(self) -> int:
@@ -109,18 +118,28 @@ class TableRestore(restore.Restore):
 
     def _check_references(self) -> None:
         if dangling := self._references.dangle_now():
-            raise refusal(self._describe(dangling), "A program may have written meanwhile. Run the restore again.")
+            raise refusal(
+                self._describe(dangling),
+                "The foreign keys were in order when the restore began, so a program may have written meanwhile. Run "
+                "the restore again to check them anew.",
+            )
 
     def _describe(self, dangling: Sequence[FoldedReference]) -> str:
         pairs = dict.fromkeys((self._spelled(key.child), self._spelled(key.parent)) for key in dangling)
-        return "; ".join(f"rows of {named(one)} would refer to rows that {named(other)} lacks" for one, other in pairs)
+        return "; ".join(
+            f"rows of {the_table(child)} would refer to rows that are missing from {the_table(parent)}"
+            for child, parent in pairs
+        )
 
     def _how_to_mend(self, dangling: Sequence[FoldedReference]) -> str:
         try:
             others = self._with_needed([], dangling)
         except Refused as error:
-            return f"{error.message}. Change the rows that refer to them first. {WHOLE_INSTEAD}"
-        return self._how_to_add(others, named(*others))
+            return (
+                f"{error.message}. First change the rows whose foreign keys would break, and then run the restore "
+                f"again. {WHOLE_INSTEAD}"
+            )
+        return self._how_to_add(others)
 
     def _with_needed(self, wanted: Sequence[str], dangling: Sequence[FoldedReference] = ()) -> list[str]:
         """The `wanted` tables, those of the `dangling` keys, and all that these need in turn, except the chosen ones.
@@ -134,23 +153,27 @@ class TableRestore(restore.Restore):
             involved = {name for key in dangling for name in (key.child, key.parent)}
             further = wanted or sorted(map(self._spelled, involved.difference(map(fold, self._names + others))))
             if not further:
-                raise Refused(f"A foreign key is newer than {self.source.name}")
+                raise Refused(f"A foreign key was added after {self.source.name} was made")
             others += further
             if obstacle := next(filter(None, map(self._obstacle_to, further)), ""):
-                raise Refused(f"You cannot restore {named(*others)} too, because {obstacle}")
+                raise Refused(f"You cannot restore {the_table(*others)} too, because {obstacle}")
             references = ReferenceCheck(self.source.query, self._live, self._names + others, self._is_all_utf8)
             dangling = references.would_dangle()
             wanted = []
         return others
 
-    def _how_to_add(self, others: list[str], called: str) -> str:
-        """The command that also restores these tables, and the rows that it would cost. `called`: words for them."""
+    def _how_to_add(self, others: list[str]) -> str:
+        """The command that also restores these tables, and the rows that it would cost."""
         command = restore_command(self.source.origin, self.database, self._names + others)
         differences = Differences(self.source.query, self._live, self._is_all_utf8)
         newer = {name: differences.count_newer_rows(name) for name in others}
-        losses = [f"{counted(rows, 'newer row')} of {named(name)}" for name, rows in newer.items() if rows]
-        cost = f"but deletes or overwrites {listed(losses)}" if losses else "and deletes no newer rows there"
-        return f"The following command restores {called} too, {cost}:\n  {command}"
+        losses = [f"{counted(rows, 'newer row')} of {name!r}" for name, rows in newer.items() if rows]
+        cost = (
+            f"but deletes or overwrites {listed(losses)}"
+            if losses
+            else "which costs no rows that were written after the backup"
+        )
+        return f"The following command restores {the_table(*others)} too, {cost}:\n  {command}"
 
     def _spelled(self, folded: str) -> str:
         """The name of a table as the file spells it, for its name in lower case."""
@@ -159,7 +182,7 @@ class TableRestore(restore.Restore):
     def _obstacle_to(self, name: str) -> str:
         """Why this table cannot be restored with the chosen ones; "" if it can."""
         if fold(name) not in self._in_file:
-            return f"{self.source.name} has no table {named(name)}"
+            return f"{self.source.name} has no table {name!r}"
         try:
             self._choose(name)
         except Refused as error:
@@ -193,22 +216,30 @@ class TableRestore(restore.Restore):
         present.update(map(fold, self._names))
         for table in self.chosen:
             kept = {fold(item.name) for item in table.objects("table", "index", "trigger")}
-            lacking = [f"the {item.kind} {named(item.name)}" for item in table.saved if fold(item.name) not in kept]
+            lacking = [f"the {item.kind} {item.name!r}" for item in table.saved if fold(item.name) not in kept]
             if lacking:
-                yield f"{named(table.name)} keeps its definition, so it does not get {listed(lacking)} back"
+                yield (
+                    f"only the rows of {the_table(table.name)} are restored, and not {listed(lacking)}, which you can "
+                    "create yourself if needed"
+                )
             if absent := sorted(map(self._spelled, trigger_targets(table.objects("trigger")) - present)):
-                yield f"a trigger of {named(table.name)} will fail as long as {self.database} lacks {named(*absent)}"
+                yield (
+                    f"a trigger of {the_table(table.name)} will fail as long as {self.database} lacks "
+                    f"{the_table(*absent)}"
+                )
         if others := tables_with_losses(self.source.query, self._live, self._names, self._is_all_utf8):
             yield self._describe_cascade(others)
 
     def _describe_cascade(self, others: list[str]) -> str:
-        text = f"deletions may have cascaded into {named(*others)}, which you have not named"
+        text = (
+            f"{the_table(*others)} may have lost data since the backup, through deletions that cascaded along foreign "
+            "keys. This restore does not bring that data back"
+        )
         try:
             needed = self._with_needed(others)
         except Refused as error:
             return f"{text}. {error.message}"
-        called = plural(len(others), "that table", "these tables") if needed == others else named(*needed)
-        return f"{text}. {self._how_to_add(needed, called)}"
+        return f"{text}. {self._how_to_add(needed)}"
 
 
 def _queries_of(session: Session) -> Query:
