@@ -375,7 +375,12 @@ class _Copy:
         self._refuse_if_unsafe(Shape.of(leader))  # somebody may have run VACUUM while we waited
 
     def _copy_by_sql(self, rows_to: str) -> tuple[int, int] | None:
-        """Copy the leader's database with queries. Returns None if DUMP is to be used instead."""
+        """Copy the leader's database with queries. Returns None if DUMP is to be used instead.
+
+        `shape.is_large` means at least CHECKPOINT_PAGES (4 MB), and also no auto_vacuum. `may_await_checkpoint`: the
+        database was perhaps vacuumed, and is so small that a reader may have kept that VACUUM in the WAL.
+        `shape.danger` says why DUMP may crash the node, or is "".
+        """
         leader = self._connection
         main = self._files[0]
         with _reading(leader):

@@ -126,6 +126,8 @@ class Restore:
     unfinished  the marker tables of other restores (see unfinished.py), whose tables are dropped, too
     no_swap     why the old content must be dropped first; "" if it stays until the new one is whole
     must_save   the caller must back up the old content first; not if that is only the remains of another restore
+
+    `_plain` is the user's session, and `_session` is the RestoringSession around it.
     """
 
     restored = "the whole file"  # for messages
