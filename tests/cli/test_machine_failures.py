@@ -79,8 +79,9 @@ def text_without_damage(done: Finished) -> str:
     for claim in (
         "damage",
         "lost because",
+        "the backup lacks",
         "cannot be read",
-        "move that file",
+        "move the damaged file",
         "unexpected",
         "differs",
         "other contents",
