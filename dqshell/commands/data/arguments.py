@@ -76,7 +76,11 @@ def are_swapped(file: str, database: str) -> bool:
 def wrong_order(file: str, database: str, *meant: str) -> ConfigurationError:
     """The error for arguments that `are_swapped`. It suggests the command that was `meant`."""
     advice = f"Type:\n  {shell_command('dqshell', *meant)}"
-    return ConfigurationError(f"there is no file {file!r}, but {database!r} is one", advice=advice)
+    return ConfigurationError(
+        f"the arguments seem to be in the wrong order: there is no file {file!r}, and {database!r} is in the place of "
+        "the database",
+        advice=advice,
+    )
 
 
 def only_one(places: Sequence[DataPlace], directory: str) -> DataPlace:

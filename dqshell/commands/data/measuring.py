@@ -103,7 +103,10 @@ def _measure_copy(session: Session, console: Console, pages: int, free: int) -> 
         try:
             [(path, _), _] = dump(leader, database, directory, console.progress, options=options)
         except DumpUnsafe:
-            console.notice("this server can only send rows, so the sizes are those that a VACUUM would leave")
+            console.notice(
+                "dqshell cannot safely copy the pages of this database, so it measures a copy of the rows. The sizes "
+                "of tables and indexes are therefore those that they would have after a VACUUM"
+            )
             path = os.path.join(directory, "rows")
             with target.network.connect(leader.address) as again:
                 back_up(again, database, path, role="leader", progress=console.progress, options=options)

@@ -39,7 +39,11 @@ def models(call: Call, *, query: str | None) -> CommandResult | ExitCode:
       sudo dqshell -C juju models --query "SELECT name, life_id FROM unit"
     """
     if query is not None and not Statement(query).reads:
-        raise Refused("--query takes a statement that only reads", advice="To change a model, open it by its name.")
+        raise Refused(
+            "--query takes a statement that only reads",
+            advice="To change a model, give its name as the database in an ordinary dqshell command, and run the "
+            "statement there.",
+        )
     chosen = call.target.network.application
     application = application_with_models(chosen, [call.database or ""])
     if application is None:
@@ -47,7 +51,9 @@ def models(call: Call, *, query: str | None) -> CommandResult | ExitCode:
         names = " or ".join(f"`-C {known.name}`" for known in candidates)
         databases = " or ".join(known.database for known in candidates)
         advice = f"Use {names}, or the database {databases}."
-        raise InterfaceError("this cluster is not known to have models", advice=advice)
+        raise InterfaceError(
+            "dqshell does not recognise this cluster as a Juju controller, so it cannot list models", advice=advice
+        )
     all_models = of_cluster(application, call.target, call.console)
     if not all_models:
         raise Error(why_none(application, call.target, call.console))
@@ -102,7 +108,9 @@ class _Table:
             self._renderer.columns(["model", *self._columns])
         elif result.columns != self._columns:
             result.close()
-            raise ProgrammingError(f"it has other columns: {', '.join(result.columns or ())}")
+            raise ProgrammingError(
+                f"the query returns other columns here than in the earlier models: {', '.join(result.columns or ())}"
+            )
         for page in result.pages:
             self._renderer.rows([(label, *row) for row in page])
 

@@ -77,8 +77,8 @@ def sessions(call: Call, named: str | None = None, *, expire: float | None, remo
         removed = 0
         if rows:
             question = (
-                f"this removes {counted(len(rows), 'session')} from {TABLE}; an in-doubt transaction cannot be settled "
-                "without its session"
+                f"this removes {counted(len(rows), 'session')} from {TABLE}. If a removed session still has an "
+                "in-doubt transaction, dqshell can never find out whether that transaction was applied"
             )
             confirm_for_database(question, console, session)
             removed = session.run(f"DELETE FROM main.{TABLE} {where}").rows_affected or 0
@@ -150,7 +150,7 @@ def settle(call: Call) -> ExitCode:
                 worst = ExitCode.UNKNOWN  # the worst result: it may have been applied, or not
             else:
                 if fate is Fate.UNTOLD and not kept.has(doubt):  # UNTOLD: the row no longer tells
-                    console.notice(f"settled by another program in the meantime: {describe(doubt)}")
+                    console.notice(f"another program has settled this transaction in the meantime: {describe(doubt)}")
                     continue
                 outcome = fate.value
                 kept.remove(doubt)
@@ -186,6 +186,9 @@ def _recorded_target(call: Call, doubt: Doubt, targets: dict[str, Target]) -> Ta
         # Some settings were not recorded, such as keys that were not files. The user must give those again.
         if not all(again.chosen[name] for name in left_out):
             command = exact_command("dqshell", *words_of(given, left_out), "settle")
-            raise ConfigurationError(f"some settings for reaching the cluster are not stored; type:\n  {command}")
+            raise ConfigurationError(
+                "dqshell has not stored all the settings that it needs to reach the cluster. Give them again:\n  "
+                f"{command}"
+            )
         targets[key] = again.target
     return targets[key]

@@ -201,7 +201,10 @@ def import_(
         table = _table_for(file)
         if not table:
             advice = f"Type:\n  {_import_command(database, file, 'TABLE', options)}"
-            raise InterfaceError("--table is missing", advice=advice)
+            raise InterfaceError(
+                f"name the table with --table, because dqshell cannot derive a table's name from {file!r}",
+                advice=advice,
+            )
     form = form_of(
         file, format or "", delimiter=delimiter, quote=quote, encoding=encoding, skip_lines=skip_lines, sheet=sheet
     )
@@ -325,7 +328,7 @@ def _check_new_table(call: Call, session: Session, plan: ImportPlan, options: Se
     database = session.database
     if call.database and call.database != database and _is_empty(session):
         command = _import_command(call.database, plan.file, database, options)
-        advice = f"If that is the table, run:\n  {command}\n{call.which_databases(database)}"
+        advice = f"If {database!r} is the table, run:\n  {command}\n{call.which_databases(database)}"
         raise InterfaceError(f"there is no database {database!r}", advice=advice)
     if not session.is_missing() and TargetTable(session, plan.table).ordinary_columns() is not None:
         command = _import_command(database, plan.file, plan.table, options)
@@ -350,7 +353,9 @@ def settings_for(path: str, mode: str = "") -> Settings:
     settings = Settings()
     if mode and (mode == "xlsx") is not (packed == "xlsx"):
         raise InterfaceError(
-            f"{path} does not match the format {mode}", advice="The name of a spreadsheet ends in .xlsx."
+            f"the extension of {path} does not match the format {mode}",
+            advice="Change the file's name or the format. The extension .xlsx and the format xlsx can only be "
+            "used together.",
         )
     if packed == "xlsx":
         settings.mode = "xlsx"
@@ -474,10 +479,14 @@ def _check_last_word(
         arguments = [call.database or "DATABASE", *others] if is_empty else [*others, "TABLE"]
         command = shell_command("dqshell", "export", *options, "-o", last, "--", *arguments)
         names = f"\n{call.which_databases(session.database)}" if is_empty else ""
-        raise InterfaceError(problem, advice=f"A file needs -o before it:\n  {command}{names}")
+        raise InterfaceError(problem, advice=f"If {last!r} is the output file, put -o before it:\n  {command}{names}")
     if others == [table]:
         command = shell_command("dqshell", "export", *options, "--table", last, "--", *others)
-        raise InterfaceError(problem, advice=f"If {table!r} is the database, run:\n  {command}")
+        raise InterfaceError(
+            problem,
+            advice=f"dqshell took {table!r} as a table of the configured database {session.database!r}, and {last!r} "
+            f"as the output file. If you meant the table {last!r} of the database {table!r}, run:\n  {command}",
+        )
 
 
 def _database_and_table(
@@ -488,8 +497,10 @@ def _database_and_table(
         raise InterfaceError("--table and --query exclude each other")
     has_source = table is not None or query is not None
     if len(words) > (1 if has_source else 2):
-        advice = "A file needs -o before it, unless its extension is that of a format."
-        raise InterfaceError("name a table or a query only once, and only one file", advice=advice)
+        advice = (
+            "Name either a table or a query, and only once. If the extra argument is the output file, put -o before it."
+        )
+        raise InterfaceError("export was given too many arguments", advice=advice)
     if has_source:
         return words[0] if words else None, table
     if len(words) == 2:

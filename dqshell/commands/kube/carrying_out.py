@@ -70,7 +70,9 @@ def carry_out(call: Call, kine: Kine, make_draft: Callable[[], Draft]) -> Comman
     after = {"objects": sorted({str(step.key) for step in steps if step.action is not WriteAction.DELETE})}
     result = CommandResult.change(steps=_in_words(steps), dry_run=is_dry, before=before, after=after)
     if is_dry and plan.is_partial:
-        result = result.real_run_would("do only a part: see the warnings" if steps else "fail: see the warnings")
+        result = result.real_run_would(
+            "do only a part of the work: see the warnings" if steps else "fail: see the warnings"
+        )
     return result.with_exit_code(ExitCode.FAILED if plan.is_partial else ExitCode.OK)
 
 
@@ -110,9 +112,9 @@ def _show(call: Call, plan: plans.WritePlan, is_dry: bool) -> None:
     for warning in plan.warnings:
         console.warning(warning)
     for volume in plan.erased:
-        console.warning(f"Kubernetes may erase the data of the volume {volume}")
+        console.warning(f"Kubernetes may erase the data of the volume {volume!r}")
     if any(step.action is WriteAction.RETAIN for step in plan.steps):
-        call.tell("Retain keeps Kubernetes from erasing the data of a volume without a claim.", wraps=True)
+        call.tell("The reclaim policy Retain keeps Kubernetes from erasing a volume that loses its claim.", wraps=True)
     if plan.steps:
         bypasses = "would bypass" if is_dry else "bypasses"
         call.tell(f"This {bypasses} Kubernetes' admission, validation and finalizers.", wraps=True)
@@ -196,7 +198,9 @@ def _remainder(
 ) -> plans.WritePlan:
     """Plan to bring back what a controller has deleted before it saw that the deletion was cancelled."""
     console = call.console
-    with _after_the_controllers(console, written, "bringing back what was deleted in the meantime"):
+    with _after_the_controllers(
+        console, written, "bringing back the objects that Kubernetes deleted while this command ran"
+    ):
         plan = plans.remainder(first, make_draft())
     _show_steps(call, plan, is_dry=False)
     for warning in plan.warnings:
@@ -210,14 +214,17 @@ def _set_owners(console: Console, kine: Kine, written: WriteResult) -> None:
     if not written.without_owners:
         return
     adopted = WriteResult()  # the report counts each object once
-    with _after_the_controllers(console, written, "setting the owners of objects"):
+    with _after_the_controllers(console, written, "giving the restored objects their ownerReferences back"):
         write(kine, adoption(kine, written.without_owners), adopted, console.progress)
     if left := adopted.skipped | adopted.held_back:  # changed meanwhile, or dependent on such an object
         _warn_of_missing_owners(console, left.values())
 
 
 def _warn_of_missing_owners(console: Console, steps: Iterable[WriteStep]) -> None:
-    console.warning(f"{_keys(steps)} came back without ownerReferences, and may still lack them")
+    console.warning(
+        f"dqshell brought back {_keys(steps)} without ownerReferences, and may not have added them afterwards. Check "
+        "that with kubectl, because Kubernetes does not delete such an object together with its owner"
+    )
 
 
 def _report(call: Call, kine: Kine, written: WriteResult, retained: list[RetainedVolume]) -> list[str]:
@@ -237,14 +244,22 @@ def _report(call: Call, kine: Kine, written: WriteResult, retained: list[Retaine
 def _check_complete(written: WriteResult, undone: Sequence[str]) -> None:
     problems = []
     if written.skipped:
-        problems.append(f"not written, because it has changed since the plan: {_keys(written.skipped.values())}")
+        problems.append(
+            "dqshell did not write these objects, because they have changed since it made the plan: "
+            f"{_keys(written.skipped.values())}"
+        )
     if written.held_back:
-        problems.append(f"not written, because it depends on a changed object: {_keys(written.held_back.values())}")
+        problems.append(
+            "dqshell did not write these objects, because they depend on an object that has changed: "
+            f"{_keys(written.held_back.values())}"
+        )
     if undone:
-        problems.append(f"written, but Kubernetes has undone it: {listed(undone, _MAX_SHOWN_PLAN_LINES)}")
+        problems.append(
+            f"Kubernetes has undone some of the changes that dqshell wrote: {listed(undone, _MAX_SHOWN_PLAN_LINES)}"
+        )
     if not problems:
         return
-    advice = "Run it again for a new plan."
+    advice = "Run the command again, which makes a new plan."
     if undone:
         advice = "A controller has reversed the change. See the warnings above, and the events of these objects."
     kind = PartlyDone if written.done else Refused

@@ -74,7 +74,7 @@ def export(
     """
     namespace = options.chosen_namespace(call, ())
     if (dir is None) == (etcd is None):
-        raise InterfaceError("name a directory, or use --etcd")
+        raise InterfaceError("name either an output directory for the manifests, or an etcd with --etcd")
     if dir is not None:
         with options.chosen_source(call) as source:
             result = _to_manifests(call.console, source, dir, namespace)
@@ -111,7 +111,7 @@ def _to_manifests(console: Console, source: KineSource, path: str, namespace: st
     objects = part.objects() if part else catalog.objects()
     exported = manifests.export(objects, list(catalog.objects(SERVICES)), path, console.progress)
     for reason, count in exported.left_out.most_common():
-        console.notice(f"left out {count:,}: {reason}")
+        console.notice(f"the export leaves out {reason} ({count:,} found)")
     if part:
         _tell_about_the_rest(console, part, exported)
     for is_warning, message in exported.caveats.messages():
@@ -148,14 +148,22 @@ def _tell_about_the_rest(console: Console, part: NamespaceExport, exported: mani
     included = [key for key in exported.cluster_wide if key.path != NAMESPACES.path]
     for resource, keys in groupby(included, lambda key: key.resource.name):
         names = listed([key.name for key in keys], MAX_NAMED_OBJECTS)
-        console.notice(f"included, because the namespace needs them: {resource} {names}")
+        console.notice(f"the export also includes these {resource}, because the namespace needs them: {names}")
     if any(key.path == DEFINITIONS.path for key in included):
-        console.notice("the operators for these custom resources are not included, unless they run in the namespace")
+        console.notice(
+            "the export has custom resources, but includes their operators only if these run in the namespace. "
+            "Install any other operators in the new cluster yourself"
+        )
     for stored in part.referring():
         if not manifests.why_left_out(stored.key, stored.object, set()):
-            console.warning(f"{stored.key} refers to the namespace, but is not included")
+            console.warning(
+                f"the cluster-wide object '{stored.key}' refers to this namespace, but is not exported. Copy it "
+                "separately if the new cluster needs it"
+            )
     for name, key in part.elsewhere.items():
-        console.warning(f"{key} refers to {name}, which is in another namespace and not included")
+        console.warning(
+            f"{key} refers to {name}, which is in another namespace and is not exported. Copy that object separately"
+        )
 
 
 def _to_etcd(console: Console, source: KineSource, etcd: Etcd) -> CommandResult:
@@ -163,7 +171,9 @@ def _to_etcd(console: Console, source: KineSource, etcd: Etcd) -> CommandResult:
     revision = source.kine.revision()
     copied = etcd.copy(source.kine, console.progress)
     if source.is_running and (written := source.kine.revision() - revision):
-        console.warning(f"Kubernetes made {counted(written, 'write')} during the copy, which etcd may lack")
+        console.warning(
+            f"Kubernetes made {counted(written, 'write')} during the copy, so etcd may lack the newest changes"
+        )
     texts = [
         "If an API server has run since the copied state, stop all API servers, and export again into a new etcd",
         f"Start each API server with --etcd-servers={etcd.url}, and with its encryption configuration, if it has one",

@@ -87,9 +87,12 @@ def history(
             selected = _since(selected, begin)
         _show(console, _with_notice_if_empty(console, selected, namespace), source.entries, output, format)
         if revision := source.complete_after():
-            notice = f"compaction has removed most changes up to revision {revision}"
+            notice = (
+                "this history is incomplete, because Kubernetes' compaction has removed most changes up to revision "
+                f"{revision}"
+            )
             if source.is_running:
-                notice += "; --directory reads a node's log, which has more"
+                notice += ". To see older changes, name a node's data directory with --directory"
             console.notice(notice)
         return ExitCode.FAILED if source.is_damaged else ExitCode.OK
 

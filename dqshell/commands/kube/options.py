@@ -25,7 +25,7 @@ from ..framework.call import Call
 from ..framework.parsing import PathKind, ValueKind
 
 DATABASE = "k8s"
-SOURCE = PathKind("FILE", "it is not read from start to end, as a pipe must be")
+SOURCE = PathKind("FILE", "dqshell cannot read a data directory, an archive or a backup from standard input here")
 
 database_option = click.option(
     "--database", type=ValueKind("DATABASE"), help=f"Kubernetes' database  [default: the configured one, or {DATABASE}]"
@@ -98,7 +98,10 @@ def chosen_source(call: Call, past: HistoryLimits | None = None) -> Iterator[Kin
             yield KineSource(kine, is_running=True)
             check_reads(kine.session, call.console)  # detects stale reads
     except NoLeader as error:
-        advice = f"{error.advice} With --directory, it reads a node's data or a backup instead."
+        advice = (
+            f"{error.advice} With --directory, this command reads a node's data directory or a backup, and needs no "
+            "leader."
+        )
         raise error.amended(advice=advice.strip()) from None
 
 

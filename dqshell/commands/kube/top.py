@@ -161,7 +161,9 @@ def _rows(usage: Usage, contents: ValueFindings, verdict: KubeVerdict) -> list[S
 
 def _summary(usage: Usage) -> list[str]:
     total, compaction = usage.total, usage.compaction
-    rate = "the rate of writes is unknown: no lease renewals give the time"
+    rate = (
+        "the rate of writes is unknown, because dqshell takes times from Kubernetes' lease renewals, and found too few"
+    )
     if usage.rate is not None:
         rate = f"{usage.rate:,.1f} writes a second"
     lines = [
@@ -176,7 +178,10 @@ def _summary(usage: Usage) -> list[str]:
 
 def _unreadable(usage: Usage, contents: ValueFindings) -> list[str]:
     lines = []
-    for title, counts in (("encrypted", contents.encrypted), ("with unknown kinds or fields", contents.unknown)):
+    for title, counts in (
+        ("encrypted", contents.encrypted),
+        ("decoded only in part, because dqshell does not know their kind or some of their fields", contents.unknown),
+    ):
         if counts:
             parts = [f"{name} ({count:,} of {usage.resources[name].objects:,})" for name, count in counts.most_common()]
             lines.append(f"{title}: {', '.join(parts)}")
@@ -229,7 +234,7 @@ def _tables(usage: Usage, most: int) -> list[list[tuple[str, str, str, str]]]:
         tables.append([(title, "", "rows", "size"), *rows])
     writers = usage.activity.writers
     rows = [(name, "", f"{count:,}", f"{count / writers.total():.0%}") for name, count in writers.most_common(most)]
-    tables.append([(f"writer, of the last {counted(writers.total(), 'write')}", "", "writes", "share"), *rows])
+    tables.append([(f"who made the last {counted(writers.total(), 'write')}", "", "writes", "share"), *rows])
     return [table for table in tables if len(table) > 1]
 
 

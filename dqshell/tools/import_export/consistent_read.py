@@ -78,7 +78,9 @@ def read_consistently(
             if not (may_begin_again and is_harmless) or hard_limit.has_passed:
                 raise
             attempts.failed(error)
-            console.notice(f"{error.node or 'the leader'}: {error.reason}; reading again")
+            console.notice(
+                f"{error.node or 'the leader'}: {error.reason}. dqshell reads the data again from the beginning"
+            )
 
 
 def _read(
@@ -171,8 +173,8 @@ def _open_copy(stack: ExitStack, session: Session, console: Console, plan: Plan)
     except (DumpUnsafe, UnreadableCopy, MachineError) as error:
         stack.close()
         console.warning(
-            f"{error.message}. So the rows are read from {leader.address}, which may crash if others write 33 MB "
-            "before that has ended"
+            f"{error.message}. So dqshell reads the rows directly from {leader.address}. That node may crash if other "
+            "clients write 33 MB before the reading has ended"
         )
         return None
     except ReadCutOff:

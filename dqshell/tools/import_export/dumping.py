@@ -106,7 +106,10 @@ class SqlDump:
             raise
         if self._markers:
             database = self._session.database
-            self._console.caveat(f"{database} has the tables of an unfinished restore, which are left out")
+            self._console.caveat(
+                f"the database {database!r} has tables that an unfinished restore has left behind. The dump leaves "
+                "these tables out"
+            )
 
     def _plan(self, reader: Queryable) -> list[Subquery]:
         """Note the parts of the dump, and return the queries for its rows."""

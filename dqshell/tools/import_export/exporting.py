@@ -114,8 +114,11 @@ def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Calla
     renderer = open_renderer(settings, write)
     names = whole.names
     if whole.cut and not renderer.keeps_nul:
-        cut = listed([names[place] for place in whole.cut], _MAX_NAMED_COLUMNS)
-        tell(f"texts are cut off at a NUL in {cut}; to keep them whole, export to .sql or .json")
+        cut = listed([repr(names[place]) for place in whole.cut], _MAX_NAMED_COLUMNS)
+        tell(
+            f"the export cuts off some texts in {cut} at a NUL character. To keep the texts whole, export to .sql or "
+            ".json"
+        )
         whole.cut = []
     result = whole.run()
     not_utf_8: set[str] = set()  # the names of the columns with such texts
@@ -140,7 +143,10 @@ def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Calla
         result.close()
     renderer.finish()
     if not_utf_8 and settings.mode != "insert":
-        tell(f"some texts in the {named_columns(not_utf_8)} are not UTF-8; only an export to .sql can be read back")
+        tell(
+            f"some texts in the {named_columns(not_utf_8)} are not UTF-8, so this export cannot be imported again "
+            "exactly. For an exact copy, export to .sql"
+        )
     if settings.mode in ("json", "jsonl") and len(set(columns)) < len(columns):
         tell("some columns have the same name, and readers of JSON keep only the last one; rename them with AS")
     if not is_unambiguous:

@@ -92,11 +92,14 @@ def report(whole: WholeTexts, settings: Settings, console: Console) -> None:
     effects = {
         ColumnFindings.BLOB: "turn the blobs in the {} into texts",
         ColumnFindings.NUMBER: "not keep the type of numbers in the {}",
-        ColumnFindings.TEXT: "take texts in the {} for NULL, numbers or blobs",
+        ColumnFindings.TEXT: "read some texts in the {} as NULL, numbers or blobs",
     }
     if settings.mode in _JSON:  # the other formats cut such texts off, which has a message of its own
-        effects[ColumnFindings.NUL] = "refuse texts with a NUL in the {}"
+        effects[ColumnFindings.NUL] = "refuse the texts that have a NUL character in the {}"
     if parts := [effect.format(named_columns(names[found])) for found, effect in effects.items() if names[found]]:
         tell = console.warning if names[ColumnFindings.BLOB] else console.notice
         all_effects = ". It would also ".join(parts)
-        tell(f"an import of these rows as new ones would {all_effects}. For an exact copy, export to .sql")
+        tell(
+            f"if you later import this export to add its rows to a table, the import would {all_effects}. For an "
+            "exact copy, export to .sql"
+        )

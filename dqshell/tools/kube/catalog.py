@@ -96,7 +96,7 @@ class ObjectCatalog:
             names = " or ".join(resource.name for resource in matches)
             raise InterfaceError(f"{word!r} is ambiguous", advice=f"Use {names}.")
         if not matches:
-            advice = f"`{shell_command('dqshell', 'kube', 'top')}` lists the largest ones."
+            advice = f"`{shell_command('dqshell', 'kube', 'top')}` lists the largest resources."
             near = similar(word.lower(), {resource.plural for resource in known}, most=2)
             raise ProgrammingError(f"there is no resource {word!r}", advice=did_you_mean(near) or advice)
         return matches

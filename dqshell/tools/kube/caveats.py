@@ -29,14 +29,19 @@ _DELETE = '{"spec":{"persistentVolumeReclaimPolicy":"Delete"}}'
 
 # Each is followed by the objects that it concerns.
 _KEPT_ADDRESS = (
-    "these Services keep their addresses, so the new cluster needs the same Service CIDR, and must not "
-    "already have them with other addresses"
+    "some Services keep their addresses, so the new cluster needs the same Service CIDR. It must not already have "
+    "Services of the same names with other addresses. The Services are"
 )
 _NEW_ADDRESS = "these Services get new cluster addresses"
 _BALANCED = "the addresses that a load balancer gave to these Services are not kept"
 _HAS_OLD_ADDRESS = "these objects contain the old address of a Service that gets a new one"
-_VOLUMES = "the data in these volumes are not copied, so the new nodes must reach the same storage"
-_RETAINED = "these volumes get the policy Retain, so that the new cluster never erases their data"
+_VOLUMES = (
+    "the export does not copy the data in volumes, so the nodes of the new cluster must be able to reach the same "
+    "storage. This concerns these volumes"
+)
+_RETAINED = (
+    "so that the new cluster never erases their data, the export sets the reclaim policy Retain on these volumes"
+)
 _NO_VOLUME = "the volumes of these claims are not exported, so the claims will stay Pending"
 _UNFINISHED = "these objects had not finished, and will run again from the beginning"
 _FINISHED = "these objects had finished, but their status is not exported, so their operators may run them again"

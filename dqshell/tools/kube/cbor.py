@@ -42,7 +42,7 @@ class _Reader:
     def take(self, count: int) -> bytes:
         self.offset += count
         if self.offset > len(self.data):
-            raise Undecodable("it is cut off")
+            raise Undecodable("the stored value is truncated")
         return self.data[self.offset - count : self.offset]
 
     def _argument(self, minor: int) -> bytes:

@@ -65,9 +65,15 @@ def load(path: str, connection: sqlite3.Connection) -> None:
     connection.execute("COMMIT")
     [(complete, last)] = connection.execute("SELECT sum(name != '' AND value NOTNULL), max(id) FROM kine")
     if last is None:
-        raise Error(f"{path} has no keys", advice="`microk8s dbctl backup` can fail like that without an error.")
+        raise Error(
+            f"the backup {path} is empty: it has no Kubernetes objects",
+            advice="Use another backup. `microk8s dbctl backup` can write an empty backup without reporting an error.",
+        )
     if complete != last:
-        raise Error(f"{path} is incomplete: {last - (complete or 0):,} of {last:,} keys lack a file")
+        raise Error(
+            f"the backup {path} cannot be used, because it is incomplete: a file is missing for "
+            f"{last - (complete or 0):,} of its {last:,} Kubernetes objects. Use another backup"
+        )
 
 
 def _files(path: str) -> Iterator[tuple[int, str, bytes]]:

@@ -123,13 +123,13 @@ def rescues(claims: Iterable[EndingClaim]) -> list[Rescue]:
 def _of_claim(claim: EndingClaim) -> Rescue:
     namespace, name = claim.key.namespace, claim.key.name
     if not claim.loses_data:
-        fate = f"Retain keeps the data in its volume {claim.volume}, but no new pod can use them."
+        fate = f"The policy Retain keeps the data in its volume {claim.volume!r}, but no new pod can use the claim."
     elif claim.gets_retain:
-        fate = f"This plan keeps its volume {claim.volume} from being erased, but no new pod can use it."
+        fate = f"This plan protects the volume {claim.volume!r} from being erased, but no new pod can use the claim."
     elif claim.policy:
-        fate = f"Kubernetes will erase its volume {claim.volume} when its last pod ends."
+        fate = f"Kubernetes will erase its volume {claim.volume!r} when the last pod that uses the claim ends."
     else:
-        fate = f"Kubernetes may erase its volume {claim.volume}, whose reclaim policy cannot be read."
+        fate = f"Kubernetes may erase its volume {claim.volume!r}, whose reclaim policy dqshell cannot read."
     command = shell_command("dqshell", "kube", "undelete", "pvc", name, "-n", namespace)
     what = f"The claim {namespace}/{name} is being deleted. {fate}"
     return Rescue(what, "To keep the claim:", command, claim.loses_data)

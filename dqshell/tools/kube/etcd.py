@@ -45,7 +45,7 @@ from .values import MAX_VALUE_BYTES, dig, too_large
 _MAX_BATCH_KEYS, _MAX_BATCH_BYTES = 100, 700_000
 _TIMEOUT_SECONDS = 30.0
 _HEALTH = "/registry/health"  # k8s-dqlite's own
-_START_OVER = "Give etcd a new data directory, and run it again."
+_START_OVER = "Give etcd a new, empty data directory, and run the export again."
 _OVERHEAD_BYTES = 100  # bytes of a request beside its key and value, at most
 _TOO_LARGE = ("request is too large", "message larger than max")  # as etcd says it, and as gRPC does
 
@@ -192,7 +192,7 @@ class Etcd:
         if large and large[0].size > MAX_VALUE_BYTES:
             raise Error(
                 f"nothing was copied, because {large[0].name} cannot be read: {too_large(large[0].size)}",
-                advice="The API server cannot have written it. Delete it, and run this again.",
+                advice="The API server cannot have written such a value. Delete that key, and run the export again.",
             )
         if refused := list(takewhile(self._is_too_large, large)):
             names = listed([f"{head.name} ({readable_size(head.size)})" for head in refused], 10)

@@ -43,23 +43,25 @@ _NEW_ROWS = "Kubernetes notices only new rows in kine"
 _WRITERS = ("kube delete", "kube undelete", "kube restore")
 
 DELETES = Danger(
-    f"{_NEW_ROWS}. An object whose rows are deleted stays listed, but is not found, and cannot be deleted",
-    "{} deletes an object. If the table is too large, see {}.",
+    f"{_NEW_ROWS}. If you delete an object's rows with SQL, Kubernetes still lists the object, but can neither find "
+    "nor delete it",
+    "To delete an object, use {}. If the table is too large, see {}.",
     ("kube delete RESOURCE NAME", "kube top"),
 )
 REWRITES = Danger(
-    f"{_NEW_ROWS}. After this, its lists and controllers go on with the old values",
+    f"{_NEW_ROWS}. After this change, Kubernetes' lists and controllers go on using the old values",
     "Use kubectl, or {}, {} or {}.",
     _WRITERS,
 )
 RESTORES = Danger(
-    f"{_NEW_ROWS}. After this, its lists and controllers are frozen until k8s-dqlite and then the API server are "
-    "restarted on each node",
-    "{} needs no restart.",
+    f"{_NEW_ROWS}. After this change, Kubernetes' lists and controllers are frozen until k8s-dqlite and then the API "
+    "server are restarted on each node",
+    "To restore objects while Kubernetes runs, use {} instead.",
     ("kube restore FILE",),
 )
 UNDOES = Danger(
-    f"{_NEW_ROWS}. After an undo, objects are listed but not found, or found but not listed",
+    f"{_NEW_ROWS}. After an undo, Kubernetes would list objects that it cannot find, or find objects that it does not "
+    "list",
     "Use {} for a deleted object, or {}.",
     ("kube undelete RESOURCE NAME", "kube restore DIR --at ENTRY"),
 )

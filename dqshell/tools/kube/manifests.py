@@ -187,9 +187,11 @@ def _write(
         if reason := why_left_out(stored.key, stored.object, selecting):
             exported.left_out[reason] += 1
         elif stored.problem:
-            exported.problems.append(f"{stored.key} is not exported: {stored.problem}")
+            exported.problems.append(
+                f"{stored.key} is not exported, because its value cannot be decoded: {stored.problem}"
+            )
         elif stored.lacks:
-            exported.problems.append(f"{stored.key} is incomplete: {stored.lacks}")
+            exported.problems.append(f"{stored.key} is exported only in part: {stored.lacks}")
         return not (reason or stored.problem)
 
     for name, group in groupby(filter(is_wanted, objects), _file_name):

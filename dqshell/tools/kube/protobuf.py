@@ -52,7 +52,7 @@ def varint(data: bytes, offset: int) -> tuple[int, int]:
         if byte < 128:
             return number, offset + shift + 1
     if offset + 10 > len(data):
-        raise Undecodable("it is cut off")
+        raise Undecodable("the stored value is truncated")
     raise Undecodable("it has a number of more than 64 bits")
 
 
@@ -84,7 +84,7 @@ def fields(data: bytes) -> Iterator[tuple[int, Any]]:
             raise Undecodable(f"it has a field of the unknown wire type {wire}")
         offset += size
         if offset > end:
-            raise Undecodable("it is cut off")
+            raise Undecodable("the stored value is truncated")
         yield tag >> 3, data[offset - size : offset]
 
 
@@ -281,7 +281,7 @@ class Decoder:
         for number, content in fields(data):
             field = known.get(number)
             if field is None:
-                self.unknown[f"{type.rpartition('.')[2]} {number}"] = None
+                self.unknown[f"field number {number} of {type.rpartition('.')[2]}"] = None
             elif field.is_number != isinstance(content, int):
                 numbers = _packed_numbers(field, content)
                 decoded.setdefault(field.name, []).extend(numbers)

@@ -171,7 +171,7 @@ class Soundness:
             elif inner is not None and (part := data[offset - size : offset]) not in inner.sound:
                 self._check(inner, part)
         if offset != end:
-            raise Undecodable("it is cut off")
+            raise Undecodable("the stored value is truncated")
 
     def _check(self, message: _Message, part: bytes) -> None:
         """Check a part that is new, and remember it. Raises as `_walk` does."""

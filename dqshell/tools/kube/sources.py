@@ -134,13 +134,16 @@ def _from_log(stack: ExitStack, path: str, database: str, at: str | None, limits
     warning = ""
     if at is not None:
         index, remark, warning = _entry_at(log, database, at)
-        notices.append(f"{database} as it was after entry {index}{remark}")
+        notices.append(f"this is the database {database!r} as it was after log entry {index}{remark}")
     node = stack.enter_context(open_moment(log, database, index, "file"))
     caveats = log.left_out() + node.damage_caveats()
     source = KineSource(_table(stack, node, database, path), node, notices=notices, caveats=caveats, warning=warning)
     if log.loss and at is None:
         source.is_damaged = True
-        source.notices.append(f"lost because of damage: {log.loss.described(database)}")
+        source.notices.append(
+            "the log is damaged, so the data that dqshell has read lack this part of it: "
+            f"{log.loss.described(database)}"
+        )
     if limits:
         source.has_earlier = isinstance(log.files, PackedFolder) and log.files.has_before(log.first)
         try:
@@ -188,12 +191,16 @@ def _entry_at(log: Log, database: str, at: str) -> tuple[int, str, str]:
         if renewed.time <= wanted:
             before = renewed
         elif before is None:
-            advice = f"Its first lease is from {shown_time(renewed.time)}."
+            advice = f"The first lease renewal in the log is from {shown_time(renewed.time)}. Choose a later time."
             raise InterfaceError(f"the log has nothing from {at}", advice=advice)
         else:
             index = _interpolated(before, renewed, wanted)
             span = f"between {shown_time(before.time)} and {shown_time(renewed.time)}"
-            return index, f", which leases place {span}", warning_if_later(log, database, index, wanted, before.entry)
+            return (
+                index,
+                f", which was written {span}, judging by Kubernetes' leases",
+                warning_if_later(log, database, index, wanted, before.entry),
+            )
     if before is not None:
         index = log.last if wanted > before.time else before.entry
         warning = warning_if_later(log, database, index, wanted, before.entry)

@@ -28,7 +28,10 @@ from .protobuf import Object
 from .resources import BUILT_IN, LEASES, split
 from .values import ValueDecoder, dig, is_being_deleted, peek, records, seconds
 
-NO_MANAGER = "whether Kubernetes' controllers react to changes: the controller manager has no lease"
+NO_MANAGER = (
+    "whether Kubernetes' controllers react to changes. This check needs a recent lease of the controller manager, "
+    "and there is none, which is normal if its leader election is off"
+)
 
 _MAX_RENEWAL_AGE_SECONDS = 300.0  # seconds without any renewal; by our clock, which may differ from those of the nodes
 _MAX_REACTION_SECONDS = 90.0  # a controller manager that has just taken over needs up to 30 to fill its caches
@@ -127,7 +130,7 @@ def _stalled(program: str, waiting: list[Row], waited: float, application: Appli
     names = list(dict.fromkeys(str(split(row.name)) for row in reversed(waiting)))
     what = (
         f"Kubernetes' watch has stalled: {program} renews its lease, but for at least {duration(waited)} it has not "
-        f"reacted to {listed(names, 2)}. Changes do not reach it."
+        f"reacted to {listed(names, 2)}. Changes do not reach {program}."
     )
     cure = "Restart k8s-dqlite and then the API server on each node of the control plane, one node at a time"
     if isinstance(application, Kubernetes):

@@ -83,9 +83,11 @@ def decode(value: bytes, seen: dict[tuple[str, bytes], Any] | None = None) -> De
     if not isinstance(obj.get("metadata"), dict):
         raise Undecodable("it has no metadata")
     if not is_known(type):
-        return DecodedObject(obj, f"the kind {kind} of {version} is unknown, so only its metadata is decoded")
+        return DecodedObject(obj, f"dqshell does not know the kind {kind} of {version}, and decodes only its metadata")
     if decoder.unknown:
-        return DecodedObject(obj, f"unknown fields are not decoded: {', '.join(list(decoder.unknown)[:20])}")
+        return DecodedObject(
+            obj, f"dqshell leaves out the fields that it does not know: {', '.join(list(decoder.unknown)[:20])}"
+        )
     return DecodedObject(obj)
 
 
@@ -125,7 +127,7 @@ def _envelope(value: bytes) -> tuple[str, str, bytes]:
     type, body = parts(value[len(PROTOBUF) :], 1, 2)
     version, kind = (part.decode("utf-8", "replace") for part in parts(type, 1, 2))
     if not (version and kind and body):
-        raise Undecodable("it is cut off")
+        raise Undecodable("the stored value is truncated")
     return version, kind, body
 
 

@@ -105,7 +105,7 @@ def _damage(contents: ValueFindings) -> Iterator[Cause]:
     for key, why in islice(contents.undecodable.items(), MAX_SINGLE_FINDINGS):
         yield Cause(
             f"{key} cannot be decoded: {why}. One damaged value makes every list of {key.resource.name} fail.",
-            "If kubectl cannot read it either:",
+            "If kubectl cannot read this object either, delete it:",
             _kube("delete", *key.words),
         )
     if len(contents.undecodable) > MAX_SINGLE_FINDINGS:
@@ -118,8 +118,9 @@ def _stuck(stuck: StuckNamespaces) -> Iterator[Cause]:
     for name, reason in islice(stuck.others.items(), MAX_SINGLE_FINDINGS):
         yield Cause(
             f"The namespace {name} stays Terminating. {reason or 'Its conditions give no reason'}.",
-            "An object with a finalizer waits for the controller that has set it, so check that this runs. "
-            "Do not remove the namespace by force: kubectl could not change what is left in it. To list that:",
+            "An object with a finalizer waits for the controller that has set the finalizer, so check that this "
+            "controller runs. Do not remove the namespace by force, because kubectl could not change the objects "
+            "that are left in it. To list these objects:",
             _kube("get", "-n", name),
         )
     if len(stuck.others) > MAX_SINGLE_FINDINGS:
@@ -140,32 +141,36 @@ def _unavailable_api(stuck: StuckNamespaces) -> Cause:
         finding += ", so a namespace that is deleted would stay Terminating."
     cure = "Do not remove a namespace by force. Repair the service behind the API."
     if not apis:
-        return Cause(finding, f"{cure} To see which it is:", kubectl("get", "apiservices"))
+        return Cause(finding, f"{cure} To see which APIService is unavailable:", kubectl("get", "apiservices"))
     command = kubectl("delete", "apiservice", "--", *apis)
-    return Cause(finding, f"{cure} If that is gone for good, delete its APIService:", command)
+    return Cause(finding, f"{cure} If that service is gone for good, delete its APIService:", command)
 
 
 def _clear_text(contents: ValueFindings) -> Iterator[Cause]:
-    elsewhere = "Free pages, the raft log, snapshots and backups may keep it longer, so rotate these credentials."
+    elsewhere = (
+        "Rotate these credentials, because the clear text can also remain in free pages, the raft log, snapshots and "
+        "backups."
+    )
     for name, clear in contents.clear_text.items():
         places = []
         if clear.current:
-            places.append(f"{clear.current:,} in the current value")
+            places.append(f"{clear.current:,} in the object's current version")
         if clear.previous:
-            places.append(f"{clear.previous:,} in old_value, where a row keeps the value before it")
+            places.append(f"{clear.previous:,} in the column old_value, which keeps an object's previous version")
         if clear.replaced:
-            places.append(f"{clear.replaced:,} in rows that wait for compaction")
-        finding = f"Encryption is on for {name}, but some can still be read in clear text: {'; '.join(places)}."
+            places.append(f"{clear.replaced:,} in old rows that wait for compaction")
+        finding = f"Encryption is on for {name}, but some values are still stored in clear text: {'; '.join(places)}."
         if clear.current or clear.previous:
             # `kubectl replace`, which Kubernetes' manual advises, writes nothing if the value is encrypted already.
             annotate = ("annotate", name, "--all", "-A", "--overwrite")
             yield Cause(
                 finding,
-                f"{elsewhere} To get it out of the table, write each object twice, and wait for compaction:",
+                f"{elsewhere} To remove the clear text from the table, write each object twice with this command, and "
+                "wait for compaction:",
                 f"{kubectl(*annotate, 'rewritten=yes')} && {kubectl(*annotate, 'rewritten-')}",
             )
         elif clear.replaced:
-            yield Cause(finding, f"Compaction removes it from the table within minutes. {elsewhere}")
+            yield Cause(finding, f"Compaction removes the clear text from the table within minutes. {elsewhere}")
 
 
 def _too_many_objects(usage: Usage, contents: ValueFindings) -> Iterator[Cause]:
@@ -218,7 +223,7 @@ def _compaction(usage: Usage) -> Iterator[Cause]:
         yield Cause(
             f"The {usage.compaction}, so every list reads replaced rows, too.",
             # All releases know --debug. Those of MicroK8s 1.28 to 1.33 do not start with --log-level.
-            "The leader's k8s-dqlite should compact every 5 minutes. Check that it runs there, and "
+            "k8s-dqlite on the leader should compact every 5 minutes. Check that it runs on that node, and check "
             "kine-compact-interval in its tuning.yaml. To see a failure in its log, start it with --debug.",
         )
     if usage.gap_rows >= _NOTABLE_GAP_ROWS:
@@ -235,7 +240,9 @@ def _load(usage: Usage) -> Iterator[Cause]:
         named = [(name, count) for name, count in writers.most_common() if name not in (UNNAMED, DELETIONS)]
         if named and named[0][1] * 3 >= writers.total():  # it makes a third of all writes, or more
             name, count = named[0]
-            yield Cause(f"{finding} {name} makes {count / writers.total():.0%} of them.", "Slow it down, or stop it.")
+            yield Cause(
+                f"{finding} {name} makes {count / writers.total():.0%} of them.", "Slow that program down, or stop it."
+            )
         else:
             yield Cause(finding, "To see what changes:", _kube("history", "--all", "--last", "50"))
     for head in usage.busiest[:3]:
@@ -252,8 +259,11 @@ def _load(usage: Usage) -> Iterator[Cause]:
 def _how_to_shrink(kind: Releases | None) -> str:
     """`kind`: that of the leader; None for a file."""
     if kind is not None and kind.may(CANNOT_SHRINK):
-        return "VACUUM would give them back, but dqshell refuses it on this server. It needs dqlite 1.18.2 or later."
-    cure = "VACUUM gives them back, but blocks Kubernetes' writes while it runs. Stop the API servers first."
+        return (
+            "VACUUM would remove the free pages, but dqshell refuses it on this server. It needs dqlite 1.18.2 or "
+            "later."
+        )
+    cure = "VACUUM removes the free pages, but blocks Kubernetes' writes while it runs. Stop the API servers first."
     return cure if kind is not None else f"{cure} dqshell refuses it on releases before 1.18.2."
 
 

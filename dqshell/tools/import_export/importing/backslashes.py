@@ -67,7 +67,10 @@ def open_delimited(
             form.format = "tsv"
             return EscapedRecords(text, separators.column, is_mysql=True)
         if signs.escapes_its_quotes():
-            listener.caveat("\\\" inside a field is read as a quote; to keep the backslash, use `--quote '\"'`")
+            listener.caveat(
+                "\\\" inside a field is read as a quote. To keep the backslash, use `--quote '\"'`, which turns "
+                "escapes off"
+            )
             file = _Requoted(text, signs.escape_pattern(form.has_nulls))
     records = DelimitedRecords(file, separators)
     records.has_nulls = form.has_nulls
@@ -92,8 +95,10 @@ class _Signs:
         """Raise InterfaceError if the file can be read in two ways. `has_nulls`: an empty field is NULL."""
         if self._has_null and has_nulls and not self._are_escapes:
             raise InterfaceError(
-                r"\N seems to be NULL, but other backslashes are data",
-                advice=r"""To read \N as NULL, use `--null '\N'`; as text, `--quote '"'`.""",
+                "dqshell cannot tell whether \\N means NULL in this file, because its other backslashes are not "
+                "escapes",
+                advice="To read \\N as NULL, use `--null '\\N'`. To read \\N as text, use `--quote '\"'`, which "
+                "turns escapes off.",
             )
         if not self._is_quoted and self._column == b"\t" and self._are_uncertain:
             raise _uncertain()
@@ -121,8 +126,9 @@ class _Signs:
 
 def _uncertain() -> InterfaceError:
     return InterfaceError(
-        r"backslashes may be data, or escapes such as \n for a line end",
-        advice="""To read them as data, use `--quote '"'`; as escapes, `-f tsv`.""",
+        "dqshell cannot tell whether the backslashes in this file are data, or escapes such as \\n for a line end",
+        advice="To read them as data, use `--quote '\"'`, which turns escapes off. To read them as escapes, use "
+        "`-f tsv`.",
     )
 
 

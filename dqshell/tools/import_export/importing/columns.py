@@ -54,8 +54,8 @@ Columns = list[tuple[str, str]]  # names and declared types
 Chosen = tuple[Columns | None, list[Record]]
 
 _IF_IT_IS_A_ROW = (
-    "If it is a row, drop the table and import again with `--columns NAME,...`. "
-    "If it is the header, all is well, and -H avoids this warning."
+    "If that line is a row, drop the table and import again with `--columns NAME,...`. If it is the header, all is "
+    "well, and -H avoids this warning."
 )
 _NAME_THEM = "Create the table first, or name its columns with `--columns NAME,...`."
 _SAMPLE_OBJECTS = 1000  # objects whose keys become the first columns
@@ -190,7 +190,10 @@ class ColumnChoice:
         columns = _describe_columns(names, types)
         is_detected = self._plan.types == DETECTED and not self._plan.named_types
         if is_detected and "TEXT" in types and not source.path:
-            columns += ", all TEXT, because a pipe cannot be read ahead (for numbers, use `--types NAME=numeric`)"
+            columns += (
+                ". All columns are TEXT, because dqshell cannot look ahead in a pipe to detect types. For numbers, "
+                "use `--types NAME=numeric`"
+            )
         self._console.notice(f"the table {self._table.shown} was created, with {columns}")
         if obstacles:
             self._explain_texts({names[place]: value for place, value in sorted(obstacles.items())})
@@ -206,14 +209,18 @@ class ColumnChoice:
             reason = "would change as a number" if is_number(value) else "is not a number"
             if is_number_with_comma(value):
                 reason = "has a comma"
-            sentences.append(f"{name} is TEXT, because {reprlib.repr(value)} {reason}")
+            sentences.append(f"{name!r} is TEXT, because its value {reprlib.repr(value)} {reason}")
         if len(obstacles) > _MAX_EXPLAINED_COLUMNS:
             sentences.append(f"{len(obstacles)} columns in all are TEXT for such reasons")
         notice = f"the column {'; '.join(sentences)}"
         if not all(is_number(value) or is_number_with_comma(value) for value in obstacles.values()):
-            notice += ". If a text stands for NULL, name it with `--null TEXT`"
+            notice += (
+                ". If a value that is not a number stands for NULL, drop the table and import again with `--null VALUE`"
+            )
         if any(map(is_number_with_comma, obstacles.values())):
-            notice += ". To store such a value as a number, write it like 1234.5, drop the table and import again"
+            notice += (
+                ". To store a value with a comma as a number, write it like 1234.5, drop the table and import again"
+            )
         if numeric := {name: "numeric" for name, value in obstacles.items() if is_quantity(value)}:
             types = ",".join(f"{name}={kind}" for name, kind in (self._plan.named_types | numeric).items())
             again = "import again" if self._loader.resuming else "use the import subcommand"

@@ -36,7 +36,7 @@ from .keys import TableKeys, UniqueKey
 from .lookalikes import are_same, is_garbled_to, is_number_text
 from .plan import ImportPlan
 from .records import Record, Records
-from .table import MAX_COLUMNS, TargetTable, ask
+from .table import MAX_COLUMNS, TargetTable, ask, named_columns
 
 _SAMPLE_OBJECTS = 1000  # of JSON, among which one must have a key
 _MAX_MERGED_COLUMNS = MAX_COLUMNS // 2  # each may need a second one for its lookalikes
@@ -55,7 +55,9 @@ def _same_id(column: str, value: str, key: UniqueKey) -> str:
 
     With another id, the record is another thing that merely shares a value such as 'n/a', and would replace the row.
     """
-    reason = text_literal(f"a row with another {column} has the same {' and '.join(key.columns)}")
+    reason = text_literal(
+        f"a row with another {column!r} already has the same value in {' and '.join(map(repr, key.columns))}"
+    )
     old = quoted(column)
     return f"CASE WHEN {old} <> {value} THEN RAISE(ABORT, {reason}) ELSE ifnull({value}, {old}) END"
 
@@ -124,7 +126,7 @@ class Conflicts:
             if self._has_key(record):
                 return sample
         if sample:
-            raise self._no_key("If only later records have one, name all columns with `--columns NAME,...`.")
+            raise self._no_key("If only later records have a key, name all columns with `--columns NAME,...`.")
         return sample
 
     def _has_key(self, record: Record) -> bool:
@@ -139,10 +141,11 @@ class Conflicts:
         return [key for key in self._keys.keys if given.issuperset(map(fold, key.columns))]
 
     def _no_key(self, advice: str = "") -> InterfaceError:
-        keys = dict.fromkeys(" and ".join(key.columns) for key in self._keys.keys)
+        keys = dict.fromkeys(f"the {named_columns(key.columns)}" for key in self._keys.keys)
         return InterfaceError(
-            f"the file covers no key of {self._target.shown}, so nothing was imported",
-            advice=f"To find a row, each record needs {', or '.join(keys)}. {advice}".rstrip(),
+            f"--on-conflict needs a primary or unique key of the table {self._target.shown}, but the file lacks the "
+            "columns of such a key, so nothing was imported",
+            advice=f"Add the key to each record: {', or '.join(keys)}. {advice}".rstrip(),
         )
 
     def merge(self, columns: Sequence[str], number_places: Collection[int]) -> Merge:
@@ -244,7 +247,10 @@ class Conflicts:
         by_others = [f"{self._keys.match(one, record)} AND NOT ({is_empty(one)})" for one in keys if one is not key]
         conditions = [is_empty(key), self._keys.match(key, record), f"NOT {are_same(changes)}"]
         conditions += [f"({is_found}) IS NOT 1" for is_found in by_others]
-        reason = f"its key ({', '.join(key.columns)}) is empty, so it would overwrite the row that has an empty key"
+        reason = (
+            f"the record's key ({', '.join(key.columns)}) is empty, so the record would overwrite the row that has an "
+            "empty key"
+        )
         return f"SELECT RAISE(ABORT, {text_literal(reason)}) FROM {self._target.sql} WHERE {' AND '.join(conditions)}"
 
     def _surprises(self, odd: Collection[int]) -> list[tuple[str, int, str]]:
@@ -348,6 +354,9 @@ class Conflicts:
                 f"{table}.{quoted(parent)} = dqshell_child.{quoted(child)}"
                 for parent, child in zip(key.parent_columns, key.columns, strict=True)
             )
-            reason = f"it would change the {' or '.join(changed)} of a row that {identifier(key.table)} refers to"
+            reason = (
+                f"the record would change the column {' or '.join(map(repr, changed))}, to which a foreign key of the "
+                f"table {key.table!r} refers"
+            )
             yield f"""SELECT RAISE(ABORT, {text_literal(reason)}) FROM {table} WHERE {match} AND CASE WHEN {differs}
                 THEN EXISTS (SELECT 1 FROM {quoted(key.table)} AS dqshell_child WHERE {refers}) END"""

@@ -213,5 +213,5 @@ def _opening_quotes(separators: Separators) -> re.Pattern[str]:
 
 def _reason_of(error: csv.Error | MemoryError) -> str:
     if "limit" in str(error):  # csv.field_size_limit
-        return "a field is too long: is a quote not closed?"
+        return "a field is too long, perhaps because a quote is not closed"
     return str(error) or "a field does not fit into memory"

@@ -114,7 +114,9 @@ def find(
     records = _records(lines, separators, form.skip_lines)
     if not has_blanks and (_have_blanks(lines, delimiter) or _have_quotes(records, quoting)):
         shown = delimiter.replace("\t", "\\t")
-        listener.notice(f"fields begin with a blank; to remove it, use `--delimiter '{shown} '`")
+        listener.notice(
+            f"the fields begin with a blank, which is imported, too. To remove the blank, use `--delimiter '{shown} '`"
+        )
     if names_columns:
         check_header(_without_margins(records, form, listener), form, listener)
     return separators
@@ -127,7 +129,9 @@ def _without_margins(records: list[Numbered], form: FileForm, listener: Listener
     form.skip_lines = records[0][0] - 1
     form.margin = min(next(place for place, field in enumerate(fields) if field) for _, fields in records)
     if form.margin:
-        listener.notice(f"the table begins in column {form.margin + 1}")
+        listener.notice(
+            f"the data in the file begin in column {form.margin + 1}, so the empty columns before it are ignored"
+        )
     return [(line, fields[form.margin :]) for line, fields in records]
 
 
@@ -156,13 +160,20 @@ def _detect_delimiter(lines: Sequence[str], quote: str, width: int, listener: Li
     """The character that separates the fields; a comma unless there is evidence for another one."""
     likely = _likely_delimiters(lines, quote, width)
     if not likely and lines and re.fullmatch(r'"[^"]*"( "[^"]*")+', lines[0]):
-        raise InterfaceError("the fields may be separated by blanks", advice="If they are, use `--delimiter space`.")
+        raise InterfaceError(
+            "dqshell cannot tell how the fields are separated, so nothing was imported",
+            advice="The first line looks as if blanks separate its fields. If so, use `--delimiter space`. "
+            "Otherwise, name the separator with --delimiter.",
+        )
     commas_separate = "," in likely and any(map(_SEPARATING_COMMA.search, lines))
     if not likely or likely == [","] or commas_separate:
         return ","
     if len(likely) > 1:
         names = " or ".join(_NAMES[delimiter] for delimiter in likely)
-        raise InterfaceError(f"the fields may be separated by {names}", advice="Name the separator with --delimiter.")
+        raise InterfaceError(
+            f"dqshell cannot tell whether the fields are separated by {names}, so nothing was imported",
+            advice="Name the separator with --delimiter.",
+        )
     listener.notice(f"the fields are separated by {_NAMES[likely[0]]}; if that is wrong, use --delimiter")
     return likely[0]
 

@@ -104,7 +104,9 @@ class EscapedRecords(RecordsInLines):
 def _unescape(escape: re.Match[str]) -> str:
     code = escape[1]
     if code in "89" or (code.isalpha() and code not in _ESCAPED):
-        raise DataError(f"\\{code} is not an escape: to read backslashes as data, use `--quote '\"'`")
+        raise DataError(
+            f"\\{code} is not a valid escape (if the file's backslashes are data, turn escapes off with `--quote '\"'`)"
+        )
     if code[0] in "01234567":
         return chr(int(code, 8) & 0xFF)
     return _ESCAPED.get(code, code)

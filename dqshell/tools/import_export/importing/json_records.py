@@ -163,7 +163,7 @@ class JsonValues(Records):
             except RecursionError:
                 raise self._malformed("it is nested too deeply") from None
             if not isinstance(value, (dict, list)):
-                raise DataError(f"line {self._line}: neither an object nor an array")
+                raise DataError(f"line {self._line}: the record is neither a JSON object nor an array")
             text = self._buffer[self._offset : end]
             self._line += text.count("\n")
             self._offset = end
@@ -175,7 +175,9 @@ class JsonValues(Records):
             return False
         left = len(self._buffer) - self._offset
         if left > MAX_RECORD_BYTES:
-            raise InterfaceError(f"line {self._line}: a value of more than {MAX_RECORD_BYTES >> 20} MiB")
+            raise InterfaceError(
+                f"line {self._line}: a value of more than {MAX_RECORD_BYTES >> 20} MiB cannot be imported"
+            )
         parts = [self._buffer[self._offset :]]
         self._offset = 0
         size = 0
@@ -294,7 +296,7 @@ def parse(text: str) -> Any:
             return _with_digits(value, text)
     except (ValueError, RecursionError) as error:
         raise DataError(_reason_of(error)) from None
-    raise DataError("neither an object nor an array")
+    raise DataError("the record is neither a JSON object nor an array")
 
 
 class Digits:
@@ -331,7 +333,7 @@ def _refuse(constant: str) -> object:
 def _reason_of(error: ValueError | RecursionError) -> str:
     """Why a text cannot be parsed."""
     if "set_int_max_str_digits" in str(error):  # Python stops at 4300 digits
-        return "an integer of more than 64 bits"
+        return "an integer of more than 64 bits cannot be stored"
     return f"not JSON: {error}"
 
 

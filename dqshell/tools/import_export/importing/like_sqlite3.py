@@ -47,7 +47,10 @@ def _separators_of_mode(settings: Settings) -> Separators:
         if len(separator) != 1 or not separator.isascii():
             raise InterfaceError(f"the {kind} separator must be one character for .import, and is {separator!r}")
     if settings.separator in "\r\n" or settings.separator == settings.row_separator:
-        raise InterfaceError(f"the column separator cannot be {settings.separator!r} for .import")
+        raise InterfaceError(
+            f"the column separator cannot be {settings.separator!r} for .import, because it must differ from the row "
+            "separator and from a line end. Choose another one with .separator"
+        )
     has_quotes = settings.mode != "ascii" and '"' not in (settings.separator, settings.row_separator)
     quote = '"' if has_quotes else ""
     return Separators(settings.separator, settings.row_separator, quote)
@@ -124,7 +127,7 @@ class DotImport:
         else:
             return
         self._tell(f"{self._file} {problem}, as in sqlite3")
-        undo = "drop the new table" if columns is None else "take these rows out again"
+        undo = "drop the new table" if columns is None else "delete the imported rows"
         self._console.tell("hint", f"To have the format detected, {undo}, and use `.import -H`.", shown=True)
 
     def _create(self, fields: list[Field] | None) -> list[str]:
@@ -153,7 +156,10 @@ class DotImport:
         if self._verbose:
             self._console.line(f"Added {inserted} rows with {failed} errors using {loader.last_line} lines of input")
         if failed:
-            raise Error(f"{failed} rows of {self._file} were not inserted, {inserted} were")
+            raise Error(
+                f"{counted(failed, 'row')} of {self._file} could not be inserted, as the warnings above explain. The "
+                f"import inserted {counted(inserted, 'row')}"
+            )
 
     @property
     def _inserted(self) -> int:
@@ -169,9 +175,15 @@ class DotImport:
             return too_late
         # Rows were left out, so it is not a success, however late the interrupt came.
         partial = Partial(
-            done=f"{counted(self._inserted, 'row')} inserted", left=f"{counted(self._failed, 'row')} of {self._file}"
+            done=f"{counted(self._inserted, 'row')} inserted",
+            left=f"{counted(self._failed, 'rejected row')} of {self._file}",
         )
-        return too_late.amended(reason="interrupted", partial=partial, advice="The whole file was read.")
+        return too_late.amended(
+            reason="interrupted",
+            partial=partial,
+            advice="The import had already read the whole file, so do not repeat it. The warnings above name the "
+            "rejected lines.",
+        )
 
     def _with_progress(self, error: AnyError) -> AnyError:
         """The error, with how far the import came if it has committed a part by itself.
@@ -237,7 +249,7 @@ class _TextRowMaker(RowMaker):
         if line > self._line:  # a record may be converted twice
             self._line = line
             if isinstance(fields, OpenFields):
-                self._warn(fields.line, 'unterminated "-quoted field')
+                self._warn(fields.line, 'unterminated "-quoted field - the rest of the file is read into that field')
             if len(fields) != width:
                 rest = "extras ignored"
                 if len(fields) < width:

@@ -30,7 +30,7 @@ from ....manual import man_command
 from ....output.console import Console
 from ....output.progress import ProgressLine
 from ....sqltext.quoting import fold, quoted
-from ....wording import counted
+from ....wording import counted, plural
 from .application import restart_warning
 from .index_pages import IndexPages
 from .json_records import UnknownKeys
@@ -49,7 +49,9 @@ Take = Callable[[int, bool], Chunk | None]
 
 Widen = Callable[[Sequence[str]], None]  # adds columns with these names
 
-ORDER_ADVICE = f"If the order of the rows is the cause, put the parents first, or see `{man_command('dqshell-data')}`."
+ORDER_ADVICE = (
+    f"If the order of the rows is the cause, put the parent rows first, or see `{man_command('dqshell-data')}`."
+)
 
 
 class FileLoader:
@@ -95,7 +97,10 @@ class FileLoader:
                 raise error.amended(reason="interrupted", partial=created, advice=f"To resume, {advice}.") from None
             if error.outcome is Outcome.UNKNOWN:
                 in_doubt = Partial(done="", unknown=f"the creation of the table {table}")
-                advice += f" if there is a table {table}, with `--skip {self.skipped}` if not"
+                advice += (
+                    f" if the table {table} exists (that skips the header), or with `--skip {self.skipped}` if it "
+                    "does not"
+                )
                 raise error.amended(partial=in_doubt, advice=f"{error.advice} Then {advice}.") from None
             raise
         self.skipped += 1
@@ -258,7 +263,7 @@ class FileLoader:
         if self.bulk is not None:
             applied, settled, doubtful = self.imported, self.bulk.settled, self.bulk.doubtful
         advice = self._how_to_resume(error, settled, doubtful)
-        imported = f"{counted(applied, 'row')} certainly imported into {self._table.shown}"
+        imported = f"{counted(applied, 'row')} {plural(applied, 'was', 'were')} imported into {self._table.shown}"
         # Records that were skipped count as progress, too: the first one may have created the table.
         if self.done(settled) + doubtful == 0:
             return error.amended(detail=imported, advice=advice, stays=False)
@@ -272,23 +277,28 @@ class FileLoader:
         advice = error.advice
         if error.outcome is Outcome.UNKNOWN:
             advice += (
-                f" Then run the import with `--skip {self.done(settled + doubtful)}` if those rows were imported, "
-                f"with `--skip {done}` if not."
+                f" Then run the import with `--skip {self.done(settled + doubtful)}` if those rows were imported, or "
+                f"with `--skip {done}` if they were not."
             )
         elif isinstance(error, LoadStopped) and self.resuming:
             advice += f" To resume, run:\n  {self.resuming(done)}"
         elif isinstance(error, LoadStopped):
             advice += f" To resume, run the import with `--skip {done}`."
         elif done:
-            advice = f"To resume, run the import with `--skip {done}`."
+            advice = f"To resume, run the import with `--skip {done}`, which skips the records that are already done."
         if self.bulk is not None and self.bulk.stopped_at is not None:
             line = self.bulk.stopped_at.line
-            first_step = f"Correct line {line} first."
+            first_step = f"Correct line {line} of the file{'' if advice else ', and run the import again'}."
             if self.may_be_out_of_order(error):
-                first_step = f"Line {line} refers to a row that is missing, or comes in a later batch. {ORDER_ADVICE}"
+                first_step = (
+                    f"A foreign key in line {line} refers to a parent row that is missing, or that comes in a later "
+                    f"batch. {ORDER_ADVICE}"
+                )
             advice = f"{first_step} {advice}".rstrip()
             if not self.bulk.fell_short:
-                advice += f" To leave out line {line} instead, use `--skip {done + 1}`."
+                advice += f" To leave out line {line} instead, use `--skip {done + 1}` (it counts records, not lines)."
+            elif done:
+                advice += f" The resumed import also adds the good rows before line {line} that are still missing."
         return advice.lstrip()
 
 

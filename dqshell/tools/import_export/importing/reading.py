@@ -85,8 +85,9 @@ def open_records(
         return JsonRecords(text)
     if _is_drawn(text.head):
         raise InterfaceError(
-            "the table is drawn with lines, as for a terminal",
-            advice="Save it as csv or tsv: `psql --csv`, `mysql --batch`, `sqlite3 -csv`.",
+            f"{source.name} cannot be imported, because it is a table drawn with lines, as for a terminal",
+            advice="Export the data again as csv or tsv, for example with `psql --csv`, `mysql --batch` or "
+            "`sqlite3 -csv`.",
         )
     delimiter = form.delimiter
     if _is_tsv(text.head, form, width):
@@ -146,7 +147,10 @@ def _open_tsv(text: DecodedText, form: FileForm, names_columns: bool, column: st
         listener.notice("quotes around fields are imported as part of the text; to remove them, use `--quote '\"'`")
     # Do not refuse this: `export` writes the same bytes for a text that begins with \section and a line end.
     if path := re.search(rb"(?m)(?:^|\t)(\\\\[\w.-]+\\[bfnrtv])", text.head):
-        listener.caveat(f"{path[1].decode()} is read as escapes; if it begins a network path, use `--quote '\"'`")
+        listener.caveat(
+            f"the backslashes in {path[1].decode()} are read as escapes, which changes the text. If the text is a "
+            "network path, remove the imported rows, and import again with `--quote '\"'`, which turns escapes off"
+        )
     # MySQL escapes a separator or line end by a backslash before it, and a zero byte by `\0` before any character.
     only_mysql = rb"(?<!\\)(?:\\\\)*\\(?:%b|\n|0[0-7]?[^0-7])" % re.escape(column.encode())
     records = EscapedRecords(text, column, is_mysql=re.search(only_mysql, text.head) is not None)

@@ -84,7 +84,10 @@ class BehindMargin(Records):
     def fields(self, record: Record) -> Sequence[Any]:
         fields = self._records.fields(record)
         if any(fields[: self._margin]):
-            raise DataError("it has a value left of the table: give that column a name in the file")
+            raise DataError(
+                "the record has a value in one of the file's first columns, which are empty in the header (give that "
+                "column a name in the header)"
+            )
         return fields[self._margin :]
 
     def at_hand(self) -> int:

@@ -282,7 +282,7 @@ class RowMaker:
         if is_hex_blob(value):  # it becomes a blob, or gets a warning of its own
             return value
         if not self.non_numbers:
-            self.first_non_number = f"{value!r:.60} in {name}"
+            self.first_non_number = f"{value!r:.60} in the column {name!r}"
         self.non_numbers += 1
         return value
 
@@ -343,7 +343,9 @@ def _check_text(text: bytes | str) -> None:
     except (UnicodeDecodeError, UnicodeEncodeError) as error:
         invalid = text[error.start]
         byte = invalid if isinstance(invalid, int) else ord(invalid) & 0xFF  # surrogateescape's encoding
-        raise DataError(f"the byte 0x{byte:02x} is not valid UTF-8: name the file's encoding with --encoding") from None
+        raise DataError(
+            f"the byte 0x{byte:02x} is not valid UTF-8 (if the file has another encoding, add --encoding)"
+        ) from None
 
 
 def _blob_or_text(field: Value) -> Value:

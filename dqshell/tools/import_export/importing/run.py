@@ -22,7 +22,7 @@ from ....errors import Cancelled, DataError, Error, ExitCode, InterfaceError, In
 from ....output.console import Console
 from ....render.literals import identifier
 from ....sqltext.quoting import quoted
-from ....wording import counted, plural
+from ....wording import counted
 from ..marks import HEADERLESS, has_mark
 from .columns import ColumnChoice, Columns
 from .conflicts import BLOB, EMPTY, NUMBER, Conflicts
@@ -149,7 +149,7 @@ class Import:
         plan = self._plan
         if has_header and not plan.header and has_mark(source.path, HEADERLESS):
             raise InterfaceError(
-                f"line 1 is a row: {source.name} was exported without a header",
+                f"{source.name} was exported without a header, so line 1 is a row and cannot name the columns",
                 advice="Name the columns with `--columns NAME,...` or export the file again with -H.",
             )
         width = 0 if has_header else len(plan.columns or known)
@@ -203,7 +203,7 @@ class Import:
         tell = self._console.caveat if self._rejected else self._console.conclude
         tell(summary)
         if self._may_be_out_of_order:
-            cause = "A rejected row refers to one that is missing, or comes in a later batch."
+            cause = "A rejected row has a foreign key whose parent row is missing, or comes in a later batch."
             self._console.tell("hint", f"{cause} {ORDER_ADVICE}", shown=True)
 
     def _report_surprises(self) -> None:
@@ -239,13 +239,20 @@ class Import:
         """Point out what was imported, but may not be what the user wanted."""
         caveat = self._console.caveat
         for line in self._loader.stray_records.suspicious_lines(rows.records):
-            caveat(f"line {line} is unlike its neighbours, but was imported; check that it is not a total or a note")
+            caveat(
+                f"line {line} was imported, but looks different from the other lines. Check that it is not a total or "
+                "a note"
+            )
         if rows.non_numbers:
-            texts = f"{counted(rows.non_numbers, 'text')} {plural(rows.non_numbers, 'is', 'are')}"
-            caveat(f"{texts} in a numeric column, but not a number; the first is {rows.first_non_number}")
+            texts = counted(rows.non_numbers, "text")
+            caveat(
+                f"the file has {texts} where a numeric column expects a number. dqshell does not reject such a value, "
+                f"but passes it on as text. The first is {rows.first_non_number}"
+            )
         if rows.rounded:
             caveat(
-                f"{rows.rounded:,} integers of more than 64 bits were rounded; to keep all digits, use a TEXT column"
+                f"the import has rounded {counted(rows.rounded, 'integer')} of more than 64 bits. To keep all digits, "
+                "use a TEXT column"
             )
         if self._conflicts:
             rows.emptied &= self._conflicts.stored_instead_of(EMPTY)  # only where a NULL was really stored
@@ -273,8 +280,8 @@ class Import:
             if self._loader.may_be_out_of_order(error):
                 error = error.amended(advice=ORDER_ADVICE)
             if bulk is not None and self._session.transaction.is_open:
-                rows = f"{counted(bulk.applied, 'row')} before it {plural(bulk.applied, 'belongs', 'belong')}"
-                return error.amended(detail=f"the {rows} to the open transaction")
+                rows = counted(bulk.applied, "row")
+                return error.amended(detail=f"before that, the import had added {rows} to the uncommitted transaction")
             return error
         is_empty = (bulk is None or not bulk.applied) and error.outcome is not Outcome.UNKNOWN
         if self._choice.has_created_table and is_empty:
@@ -290,7 +297,9 @@ class Import:
             advice = f"To update or keep rows that exist, {how} `--on-conflict update` or `--on-conflict ignore`."
             error = error.amended(advice=f"{error.advice} {advice}".lstrip())
         if line := self._rejects.first_missing:
-            error = error.amended(detail=f"records rejected from line {line} on are missing in {self._plan.reject}")
+            error = error.amended(
+                detail=f"the rejected records from line {line} on could not be saved in {self._plan.reject}"
+            )
         return error
 
     def _without_table(self, error: Error) -> Error:

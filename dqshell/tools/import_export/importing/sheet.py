@@ -139,7 +139,10 @@ def _read(source: ImportSource, name: str, skip_lines: int, width: int, listener
     read_rows = partial(sheet.iter_rows, min_row=skip_lines + 1, values_only=True)
     margin = 0 if is_ours else _margin(read_rows(), width)  # our exports have none, but may begin with NULLs
     if margin:
-        listener.notice(f"the table begins in column {get_column_letter(margin + 1)}")
+        listener.notice(
+            f"the data in the sheet begin in column {get_column_letter(margin + 1)}, so the empty columns before it "
+            "are ignored"
+        )
     yield from _records(enumerate((row[margin:] for row in read_rows()), skip_lines + 1), is_ours, listener)
 
 
@@ -235,7 +238,7 @@ def _records(rows: Iterable[tuple[int, Sequence[object]]], is_ours: bool, listen
             last = number
             yield number, values
     if skipped:
-        listener.caveat(f"skipped {counted(skipped, 'blank row')} inside the table")
+        listener.caveat(f"the import has skipped {counted(skipped, 'blank row')} of the sheet")
 
 
 def _inspect_archive(path: str) -> tuple[int, bool]:

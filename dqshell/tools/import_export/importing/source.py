@@ -67,7 +67,10 @@ class ImportSource:
         assert self._process.stdout is not None
         self._process.stdout.close()  # ends a command that is still writing
         if wait_for_end(self._process) and kind is None:
-            raise Error(f"the command whose output was imported ended with exit code {self._process.returncode}")
+            raise Error(
+                f"the command whose output was imported ended with exit code {self._process.returncode}, so the "
+                "imported data may be incomplete. Check the table"
+            )
 
     def beginning(self) -> bytes:
         """The first bytes of a file, which tell its kind; none of a pipe. `read` still returns them."""

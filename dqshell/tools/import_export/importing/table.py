@@ -57,8 +57,9 @@ def check_column_count(columns: int) -> None:
 
 
 def named_columns(names: Collection[str]) -> str:
-    """Some columns in a message: "columns a and b"."""
-    return f"{plural(len(names), 'column', 'columns')} {listed(sorted(names), _MAX_NAMED_COLUMNS)}"
+    """Some columns in a message: columns 'a' and 'b'."""
+    shown = listed([repr(name) for name in sorted(names)], _MAX_NAMED_COLUMNS)
+    return f"{plural(len(names), 'column', 'columns')} {shown}"
 
 
 def ask(session: Session, sql: str, params: Sequence[Value] = ()) -> list[tuple[Value, ...]]:

@@ -136,13 +136,17 @@ def _only_member(source: ImportSource) -> BufferedIOBase:
         kind = "a zip archive"
         # OpenDocument files, such as .ods, are zip archives with a member of this name.
         if any(member.filename == "mimetype" for member in members):
-            kind = "a document"
+            kind = "an OpenDocument file, which is a zip archive"
         raise InterfaceError(
-            f"{name} is {kind} with {len(members)} files in it",
-            advice="Unpack it, and import one of them. Save a spreadsheet as .xlsx or csv.",
+            f"{name} is {kind} with {len(members)} files in it, so it cannot be imported",
+            advice="Unpack the archive, and import one of its files. If it is a spreadsheet, save it as .xlsx or "
+            "csv instead.",
         )
     if members[0].flag_bits & 1:
-        raise InterfaceError(f"{name} is encrypted", advice="Unpack it, and import the file in it.")
+        raise InterfaceError(
+            f"{name} is an encrypted zip archive, which cannot be imported",
+            advice="Unpack the archive with its password, and import the file that it contains.",
+        )
     try:
         return archive.open(members[0])  # type: ignore[return-value]
     except (RuntimeError, NotImplementedError, BadZipFile) as error:  # for example, an unknown compression

@@ -25,7 +25,10 @@ def deletion(kine: Kine, name: str) -> Draft:
     draft.delete(present)
     key, obj = present.key, present.object
     if encryption(present.value):
-        draft.advise_restart(f"{key} is encrypted. If kubectl cannot read it, then after the deletion")
+        draft.advise_restart(
+            f"{key} is encrypted, and an API server that cannot decrypt it may miss its deletion. Nothing needs doing "
+            "if kubectl can read the object before the deletion. Otherwise, after the deletion"
+        )
     if finalizers := [*dig(obj, "metadata", "finalizers", of=list), *dig(obj, "spec", "finalizers", of=list)]:
         draft.warnings.append(f"these finalizers will not run: {', '.join(map(str, finalizers))}")
     if key.path == VOLUMES.path:
@@ -38,5 +41,8 @@ def deletion(kine: Kine, name: str) -> Draft:
         plural, _, group = key.name.partition(".")
         left = sum(not head.deleted for head in kine.heads(f"{ROOT}{group}/{plural}/"))
     if left:
-        draft.warnings.append(f"this leaves {counted(left, 'object')} behind, which Kubernetes will not delete")
+        draft.warnings.append(
+            f"this deletes only {key} itself. Kubernetes will not delete the {counted(left, 'object')} belonging to "
+            "it, which `dqshell kube get` still lists"
+        )
     return draft

@@ -69,7 +69,8 @@ class Draft:
         """Cancel the deletion of an object, and then edit it."""
         if present.key.path == PODS.path:  # its kubelet stops the containers, and never changes its mind
             self.leave_out(
-                f"{present.key} can come back only after its deletion ends. If it is not created below, run this again"
+                f"{present.key} can come back only after Kubernetes has finished deleting it. If this command does "
+                "not create the pod, run the command again later"
             )
             return
 

@@ -33,7 +33,7 @@ _MAX_NAMED_OBJECTS = 10  # ports or Jobs in a sentence
 def obstacles(draft: Draft) -> Iterator[str]:
     """Yield warnings. Raises Error."""
     if stall := stalled_watch(draft.kine):
-        yield f"{stall.what} So this plan will not take its full effect either. {stall.advice}"
+        yield f"{stall.what} Until that is repaired, this plan will not take its full effect. {stall.advice}"
     for step in draft.steps.values():
         if step.action not in (WriteAction.DELETE, WriteAction.CHANGE):
             yield from _missing_parents(draft, step)
@@ -51,14 +51,14 @@ def _missing_parents(draft: Draft, step: WriteStep) -> Iterator[str]:
     key, owners = step.key, step.references.owners
     if owners and not any(draft.has_owner_afterwards(key.namespace, owner) for owner in owners):
         owner = f"{owners[0].get('kind')} {owners[0].get('name')}"
-        advice = "Undelete that first"
+        advice = "Undelete the owner first"
         name = draft.owner_name(key.namespace, owners[0])
         if draft.present(name) is None and (owner_key := split(name)):
             advice += f":\n  {shell_command('dqshell', 'kube', 'undelete', *owner_key.words)}"
         yield f"Kubernetes will delete {key} again, because its owner {owner} is gone. {advice}"
     lacks_definition = "/" in key.path and not draft.catalog.at(key.path).kind
     if lacks_definition and DEFINITIONS.key("", key.resource.full_name) not in draft.steps:
-        yield f"no API will serve {key} until the definition {key.resource.name} is back"
+        yield f"Kubernetes cannot serve {key} until its CustomResourceDefinition {key.resource.name} is back"
 
 
 def _of_claim(draft: Draft, claim: ObjectState) -> Iterator[str]:
@@ -67,11 +67,14 @@ def _of_claim(draft: Draft, claim: ObjectState) -> Iterator[str]:
         return
     volume, shown = draft.afterwards(name), name.removeprefix(VOLUMES.prefix)
     if volume is None:
-        yield f"the volume {shown} of {claim.key} is deleted, and its data may have been erased"
+        yield (
+            f"{claim.key} comes back without its volume {shown!r}, which has been deleted. Kubernetes may have erased "
+            "the data, so check the storage"
+        )
     elif dig(volume.object, "spec", "claimRef", "uid", of=str) not in (claim.uid, ""):
-        yield f"{claim.key} will be Lost, because its volume {shown} is bound to another claim"
+        yield f"{claim.key} will have the status Lost, because its volume {shown!r} is bound to another claim"
     elif draft.action(name) is not WriteAction.CREATE and _is_being_erased(volume):
-        yield f"the volume {shown} has already been released, so Kubernetes may have erased its data"
+        yield f"the volume {shown!r} has already been released, so Kubernetes may have erased its data"
     replaced = draft.present(claim.name) if draft.action(claim.name) is WriteAction.REPLACE else None
     if replaced and volume_of(replaced) != name:
         yield from pods_with_other_volume(draft, claim)
@@ -100,7 +103,10 @@ def _will_run(job: Object) -> bool:
 def _of_volumes(draft: Draft, volumes: list[ObjectState]) -> Iterator[str]:
     created = [volume for volume in volumes if draft.action(volume.name) is WriteAction.CREATE]
     if names := [volume.key.name for volume in created if policy_of(volume) != RETAIN and claim_of(volume)]:
-        yield f"if Kubernetes has erased the data in {named_volumes(names)}, they do not come back"
+        yield (
+            f"this brings back only the record of {named_volumes(names)}. If Kubernetes has already erased the data "
+            "on the storage, the data do not come back"
+        )
     if names := [volume.key.name for volume in volumes if draft.action(volume.name) is WriteAction.REPLACE]:
         yield f"this replaces {named_volumes(names)}. The current data stay on the storage until you remove them"
 
@@ -120,8 +126,9 @@ def _of_services(draft: Draft, services: list[ObjectState]) -> Iterator[str]:
         ports += [str(port) for port in _node_ports(service.object) if port not in reserved]
     if ports:
         yield (
-            f"Kubernetes does not reserve the node {plural(len(ports), 'port')} {listed(ports, _MAX_NAMED_OBJECTS)} "
-            "again at once. Until its next repair, within some minutes, a new Service may get the same port"
+            f"Kubernetes takes some minutes to reserve the node {plural(len(ports), 'port')} "
+            f"{listed(ports, _MAX_NAMED_OBJECTS)} again. Avoid creating Services with node ports until then, because "
+            "a new Service may get the same port"
         )
 
 

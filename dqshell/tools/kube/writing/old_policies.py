@@ -69,9 +69,15 @@ def _advice(names: list[str], policy: str, use: _Use) -> list[str]:
     if use is _Use.BOUND:
         return [f"{remains} To set {policy} again later, run:", _command(names, policy, "Bound")]
     if use is _Use.ENDING:
-        return [f"{remains} Do not set {policy} again before you have undeleted each claim: that would erase the data."]
+        return [
+            f"{remains} Setting {policy} again now would erase the data, because the claim of such a volume is "
+            f"deleted or is being deleted. Undelete each claim before you set {policy}."
+        ]
     if use is _Use.MOUNTED:
-        return [f"{remains} Pods may still use the data, which the old policy {policy} would erase."]
+        return [
+            f"{remains} Do not set {policy} again yet: Kubernetes would erase the data, and pods may still be using "
+            "the data."
+        ]
     what = f"The data stay in {named_volumes(names)}, without a claim. If you want to erase them, run:"
     return [what, _command(names, policy, "Released")]
 

@@ -50,13 +50,16 @@ def omissions(draft: Draft, source: Kine, names: Iterable[str]) -> Iterator[str]
     for state in omitted[:_MAX_NAMED_OBJECTS]:
         what = f"{state.key} is left out, because it was deleted separately"
         if state.key.path == CLAIMS.path and not draft.present(volume_of(state)):
-            yield f"{what}. It has no volume any more"
+            yield f"{what}. The claim's volume no longer exists"
         else:
             undelete = shell_command("dqshell", "kube", "undelete", *state.key.words)
             yield f"{what}. To bring it back afterwards:\n  {undelete}"
     if len(omitted) > _MAX_NAMED_OBJECTS:
         history = shell_command("dqshell", "kube", "history", "-A")
-        yield f"{len(omitted):,} objects in all are left out for that reason. To find the others:\n  {history}"
+        yield (
+            f"{len(omitted):,} objects in all are left out because they were deleted separately. To find them all:\n  "
+            f"{history}"
+        )
 
 
 def _can_stay(draft: Draft, state: ObjectState) -> bool:

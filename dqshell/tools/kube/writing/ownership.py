@@ -51,8 +51,9 @@ def defer_owners(draft: Draft) -> None:
             draft.steps[name] = replace(step, defers_owners=True)
     if without_history:
         draft.warnings.append(
-            f"the rollout history of {listed(sorted(without_history), _MAX_NAMED_OBJECTS)} is left out. "
-            "With it, Kubernetes may delete a workload again that has an owner"
+            "dqshell does not bring back the rollout history (the old revisions) of "
+            f"{listed(sorted(without_history), _MAX_NAMED_OBJECTS)}, because that history could make Kubernetes "
+            "delete the workload again. Kubernetes creates the current revision by itself"
         )
 
 

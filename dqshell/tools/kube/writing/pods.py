@@ -51,7 +51,10 @@ def stuck_pods(draft: Draft, wanted: ObjectState) -> Iterator[str]:
         return
     own = (pod for pod in _pods(draft, wanted.key.namespace) if pod.controller.get("uid") == wanted.uid)
     if pods := [pod for pod in own if _is_stuck(pod, revision)]:
-        yield f"{wanted.key} does not replace a pod that is not ready. {_deleting(draft, pods)}"
+        yield (
+            f"{wanted.key} will wait for a pod that is not ready, and will not replace that pod by itself. "
+            f"{_deleting(draft, pods)}"
+        )
 
 
 def _is_stuck(pod: ObjectState, wanted_revision: str) -> bool:
@@ -71,6 +74,6 @@ def _deleting(draft: Draft, pods: list[ObjectState]) -> str:
     if held := [claim.key.name for name, claim in draft.ending_claims.items() if name in used and claim.loses_data]:
         return (
             f"Delete the {plural(len(names), 'pod')} {listed(names)} only after the data of the "
-            f"{plural(len(held), 'claim')} {listed(held)} are safe. Now, that would erase them"
+            f"{plural(len(held), 'claim')} {listed(held)} are safe. A deletion now would erase the data"
         )
     return f"Afterwards, run:\n  {kubectl('delete', 'pod', *names, '-n', pods[0].key.namespace)}"

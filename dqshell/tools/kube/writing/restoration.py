@@ -42,9 +42,9 @@ _LABELS, _GENERATION = ("metadata", "labels"), ("metadata", "generation")
 _MAX_NAMED_OBJECTS = 10
 
 # The reasons why an object is not made as it is in the backup.
-_ENDING = "the deletion had already begun when the backup was made"
-_MACHINE = "nodes are neither added nor removed"
-_HOLDS_DATA = "a volume that is not in the backup may hold data"
+_ENDING = "the backup was made after the deletion had already begun. To get an earlier state, use an older backup"
+_MACHINE = "a restore neither adds nor removes Kubernetes nodes"
+_HOLDS_DATA = "dqshell does not delete a volume that may hold data, even if it is not in the backup"
 
 
 @dataclass(frozen=True)
@@ -86,9 +86,12 @@ class _Restoration:
         self._add_revisions()
         ours, theirs = self._present_namespaces.get(_OWN_NAMESPACE), self._wanted_namespaces.get(_OWN_NAMESPACE)
         if ours and theirs and ours.uid != theirs.uid:
-            draft.warnings.append("the backup is from another cluster: its kube-system has another uid")
+            draft.warnings.append(
+                "the backup is from another cluster, because its namespace kube-system has another uid. Check that "
+                "this is the backup that you mean"
+            )
         for reason, names in self._left.items():
-            draft.warnings.append(f"not changed, because {reason}: {listed(names, _MAX_NAMED_OBJECTS)}")
+            draft.warnings.append(f"the restore does not change {listed(names, _MAX_NAMED_OBJECTS)}, because {reason}")
         return draft
 
     def _is_in_scope(self, key: ObjectKey) -> bool:

@@ -88,7 +88,10 @@ def _remark(kine: Kine, done: WrittenStep, present: ObjectState) -> str:
         # The controller may see a claim before its volume. Then it binds them when it looks again.
         volume = ObjectState.of(kine.latest(volume_of(present)))
         if volume is None or dig(volume.object, "spec", "claimRef", "uid") not in (present.uid, None):
-            return "is Lost: it has no volume"
+            return (
+                "was written, but has the status Lost, because Kubernetes finds no volume for it. Pods cannot use "
+                "this claim. Check with kubectl whether its volume still exists"
+            )
     if step.action is not WriteAction.RETAIN and present.fingerprint(step.ignored) != done.fingerprint:
-        return "has been changed again since it was written"
+        return "was written, but another program has changed it since. Check with kubectl that it is as you want it"
     return ""

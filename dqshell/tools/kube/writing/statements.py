@@ -227,15 +227,18 @@ def _error_for_plan(error: Error, written: WriteResult, total: int) -> Error:
     done = f"{len(written.done):,} of {total:,} changes"
     error = error.amended(statement="INSERT INTO kine ...")
     if error.outcome is Outcome.UNKNOWN:
-        advice = "The last write may or may not have been applied. To see what is left, run it with --dry-run."
+        advice = (
+            "The last write may or may not have been applied. To see which changes are left, run the command with "
+            "--dry-run."
+        )
         known = Partial(done) if written.done else None
         return error.amended(partial=known, advice=advice)
-    run_again = "Run it again to write the remaining changes."
+    run_again = "Run the command again to write the remaining changes."
     if error.outcome is Outcome.APPLIED:  # an interrupt came between the statement and our reading of its answer
-        partial = Partial(f"{done}, and those of one more statement")
+        partial = Partial(f"{done}, and probably the next few changes as well")
         return Interrupted("interrupted", advice=run_again).amended(partial=partial)
     if not written.done:
         return error
     # The plan is partly written, so the class of the statement's error no longer fits.
     kind = Interrupted if isinstance(error, Interrupted) else PartlyDone
-    return kind(error.message, advice=run_again).amended(partial=Partial(done, left="the others"))
+    return kind(error.message, advice=run_again).amended(partial=Partial(done, left="the remaining changes"))

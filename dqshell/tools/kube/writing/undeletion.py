@@ -38,7 +38,7 @@ from .plans import CONTAINERS
 from .references import stem_of, volume_of
 from .steps import WriteAction
 
-_FURTHER_BACK = "A node's log, an archive or a backup reaches further back: name it with --directory."
+_FURTHER_BACK = "To read older data, use --directory with a node's data directory, an archive or a backup."
 _EARLIER = "Try an earlier time with --at, or an older backup."
 _MAX_NAMED_OBJECTS = 20
 # Finalizers that only wait, and so have done nothing yet.
@@ -89,7 +89,10 @@ def undeletion(
     if key.path in CONTAINERS and (former.since or name in compacted):
         _check_readable(former.state)
         if former.since <= complete_after() or former.state.is_terminating:  # the source lacks its beginning
-            what = f"compaction has removed a part of what was in {key}"
+            what = (
+                f"Kubernetes' compaction has removed a part of the history of {key}, so dqshell cannot bring back all "
+                "of its objects"
+            )
             if not (is_last and _is_useful_in_part(key, present)):
                 raise PartlyInSource(what, advice=advice)
             draft.leave_out(f"{what}. {advice}")
@@ -117,7 +120,10 @@ def _check_present(key: ObjectKey, present: ObjectState | None) -> None:
     if not present.is_terminating and key.path not in CONTAINERS:
         words = ["-n", key.namespace] if key.namespace else []
         restore = shell_command("dqshell", "kube", "restore", "FILE", *words, "--dry-run")
-        raise Refused(f"{key} exists", advice=f"To get an earlier state of it from a backup:\n  {restore}")
+        raise Refused(
+            f"{key} exists, so there is nothing to undelete",
+            advice=f"To get an earlier state of it from a backup:\n  {restore}",
+        )
 
 
 def _is_useful_in_part(container: ObjectKey, present: ObjectState | None) -> bool:
@@ -141,8 +147,11 @@ def _check_namespace(draft: Draft, source: Kine, namespace: str) -> None:
         return
     if draft.kine.latest(name) or source.latest(name):
         undelete = shell_command("dqshell", "kube", "undelete", "namespace", namespace)
-        raise Refused(f"its namespace {namespace} is deleted", advice=f"To bring back all of it:\n  {undelete}")
-    draft.warnings.append(f"its namespace {namespace} does not exist: create it with kubectl")
+        raise Refused(
+            f"the object cannot be undeleted, because its namespace {namespace!r} is deleted",
+            advice=f"To bring back the whole namespace:\n  {undelete}",
+        )
+    draft.warnings.append(f"the object's namespace {namespace!r} does not exist. Create the namespace with kubectl")
 
 
 # The history.
@@ -178,11 +187,17 @@ def _missing_tombstone_warnings(draft: Draft, name: str, vanished: Mapping[str, 
     """Yield warnings about what comes back without a tombstone, unless one DELETE took it with the object `name`."""
     own = vanished.get(name)
     if own and own.is_compaction:
-        yield f"the log lacks the deletion of {split(name)}, so it may also lack its last changes"
+        yield (
+            f"{split(name)} may come back without its last changes, because its deletion is not recorded in the log "
+            "that dqshell has read. Check the object afterwards"
+        )
         own = None
     others = [step for step in draft.returning() if step.name != name and step.name in vanished]
     if keys := [str(step.key) for step in others if vanished[step.name] != own]:
-        yield f"this also brings back what may have been deleted separately: {listed(keys, _MAX_NAMED_OBJECTS)}"
+        yield (
+            "this also brings back objects that somebody may have deleted separately, so check that you want them: "
+            f"{listed(keys, _MAX_NAMED_OBJECTS)}"
+        )
 
 
 def _before_deletion(source: Kine, name: str) -> _Former | None:
@@ -298,7 +313,10 @@ def _bring_back(draft: Draft, former: ObjectState) -> None:
     if present is None:
         if former.is_terminating:
             former = replace(former, value=without_deletion(former.value))
-            warning = f"{former.key} was found only as it was during its deletion, so it may lack finalizers"
+            warning = (
+                f"{former.key} may come back without some of its finalizers, because dqshell has found only a version "
+                "from after its deletion began. Check the finalizers afterwards"
+            )
             draft.warnings.append(warning)
         draft.create(former)
     elif present.uid != former.uid:
@@ -315,7 +333,10 @@ def _cancel(draft: Draft, present: ObjectState, former: ObjectState) -> None:
         draft.cancel(present, partial(with_field_of, path=FINALIZERS, other=former.value))
     finalizers = [str(name) for name in dig(former.object, *FINALIZERS, of=list) if name not in _PROTECTION_FINALIZERS]
     if finalizers and draft.action(present.name) is WriteAction.CANCEL:
-        draft.warnings.append(f"the finalizers of {present.key} may have begun their work: {', '.join(finalizers)}")
+        draft.warnings.append(
+            f"these finalizers of {present.key} may already have begun their clean-up: {', '.join(finalizers)}. "
+            "dqshell cannot undo that, so check the resources that they manage"
+        )
 
 
 def _cancel_all(draft: Draft, present: ObjectState) -> None:

@@ -191,10 +191,12 @@ def _refuse_encrypted(draft: Draft, present: dict[str, ObjectState], written: di
     if at_risk:
         names = named_volumes([volume.key.name for volume in at_risk.values()])
         raise Refused(
-            f"the policy of {names} is encrypted, so dqshell cannot keep Kubernetes from erasing the data",
-            advice="If the policy is Retain, or the data may be erased, use --erase-volumes.",
+            f"dqshell cannot keep Kubernetes from erasing the data of {names}, because it can neither read nor set "
+            "the reclaim policy of an encrypted volume",
+            advice="Check the policy with kubectl. --erase-volumes goes on without dqshell's protection. Use it "
+            "only if the policy is already Retain, which keeps the data, or if you do not need the data.",
         )
 
 
 def named_volumes(names: list[str]) -> str:
-    return f"the {plural(len(names), 'volume')} {listed(names, _MAX_NAMED_VOLUMES)}"
+    return f"the {plural(len(names), 'volume')} {listed([repr(name) for name in names], _MAX_NAMED_VOLUMES)}"
