@@ -282,9 +282,9 @@ def test_what_is_not_kept_of_the_way_to_a_cluster_has_to_be_typed(tmp_path: Path
     (row,) = json.loads(run.stdout)
     typed = f"dqshell -s {NOBODY},{NOBODY_ELSE} --cert {tmp_path} --key FILE --insecure settle"
     assert (run.code, row["outcome"]) == (5, "unknown")
-    assert row["error"] == Facts("are not stored", f"type: {typed}")
+    assert row["error"] == Facts("has not stored", f"Give them again: {typed}")
     (row,) = json.loads(dqshell("settle", "-f", "json", DQSHELL_KEY=pem, DQSHELL_INSECURE="on", **state).stdout)
-    assert "type:" in row["error"]
+    assert "Give them again:" in row["error"]
 
 
 @pytest.mark.timing

@@ -43,7 +43,7 @@ def servers(cluster: Sandbox, database: str) -> str:
 def test_a_table_is_what_it_is_whatever_its_columns_are_declared(servers: str, database: str, tmp_path: Path) -> None:
     path = tmp_path / "t.csv"
     done = within("-s", servers, "export", database, "t", "-o", str(path), "-H")
-    assert (done.code, done.stdout, done.stderr) == (0, "", Facts("column at", "column flag", ".sql"))
+    assert (done.code, done.stdout, done.stderr) == (0, "", Facts("column 'at'", "column 'flag'", ".sql"))
     assert done.stderr.endswith(f"\nnotice: {path}: {len(path.read_bytes())} bytes\n")
     assert path.read_bytes() == 'a,"b c",at,flag\r\n1,"x,y",,\r\n2,"é",2024,5\r\n3,,1.5,yes\r\n'.encode()
     assert sorted(other.name for other in tmp_path.iterdir()) == ["t.csv"]
@@ -113,7 +113,7 @@ def test_a_text_with_a_nul_is_whole_or_said_to_be_cut(servers: str, database: st
     assert written("-f", "insert t") == ("INSERT INTO t VALUES(NULL);\nINSERT INTO t VALUES('x'||char(0)||'y');\n", "")
     text, said = written("-f", "csv")
     assert text == "\r\nx\r\n"
-    assert said == Facts("notice", "cut off at a NUL in b c")
+    assert said == Facts("notice", "cuts off some texts in 'b c' at a NUL")
 
 
 def test_a_text_that_is_not_utf_8_is_whole_or_reported(servers: str, database: str) -> None:
@@ -215,7 +215,7 @@ def test_it_comes_back_by_import(servers: str, database: str, tmp_path: Path) ->
         (["--query", "DELETE FROM t"], 2, "error: only a query"),
         (["--query", "SELECT nope FROM t"], 1, "error: no such column: nope"),
         ([], 2, "error: name a table"),
-        (["t", "--query", "SELECT 1"], 2, "error: name a table"),
+        (["t", "--query", "SELECT 1"], 2, "error: export was given too many arguments"),
     ],
 )
 def test_a_failure_leaves_the_file_as_it_was(

@@ -171,7 +171,7 @@ def test_it_stops_at_a_bad_record_and_says_where_to_go_on(data: str, name: str, 
     assert done.code == 1
     assert done.first.startswith("error: line 3: ")
     assert reason in done.first
-    assert done.first == Facts("2 rows", "certainly")
+    assert done.first == Facts("2 rows", "were imported")
     assert done.stderr == Facts("hint: Correct line 3", "--skip 2")
     assert into.sql("SELECT count(*), max(a) FROM t") == "2,2\n"
     if data.endswith("4,w\n"):
@@ -272,7 +272,7 @@ def test_rejects_that_cannot_be_written_are_an_error(into: Into) -> None:
     done = into.run("1,x\n1,y\n2,z\n", "--reject", "/dev/full")
     assert done.code == 1
     full = "cannot write /dev/full: no space left on device"
-    assert done.first == Facts(full, "2 rows", "certainly", "from line 2 on are missing")
+    assert done.first == Facts(full, "2 rows", "were imported", "from line 2 on could not be saved")
 
 
 def test_a_reject_that_fits_only_in_part_is_not_left_in_half(into: Into, tmp_path: Path) -> None:
@@ -287,7 +287,7 @@ def test_a_reject_that_fits_only_in_part_is_not_left_in_half(into: Into, tmp_pat
         done = within(*words)
     finally:
         resource.setrlimit(resource.RLIMIT_FSIZE, (soft, hard))
-    assert "records rejected from line " in done.first
+    assert "rejected records from line " in done.first
     rejected = [json.loads(line)["line"] for line in path.read_text().splitlines()]
     assert rejected == list(range(2, 2 + len(rejected)))
     assert 0 < len(rejected) < 19
@@ -472,7 +472,7 @@ def test_an_interrupt_waits_a_moment_for_the_answer_to_a_commit(
         importer = Import(session, console(), ImportPlan("rows.csv", "t", batch=100))
         with ImportSource.open(str(tmp_path / "rows.csv")) as source, pytest.raises(Interrupted) as caught:
             importer.run(source)
-    assert caught.value.partial == Partial("100 rows certainly imported into t")
+    assert caught.value.partial == Partial("100 rows were imported into t")
     assert caught.value.advice == Facts("To resume", "--skip 100")
 
 
@@ -549,9 +549,9 @@ def test_what_would_end_nodes_is_refused_with_its_line(into: Into) -> None:
 def test_the_value_that_makes_numbers_text_is_named(into: Into, values: str, obstacle: str, advice: list[str]) -> None:
     data = "id,name,price\n" + "".join(f"1,Ada,{value}\n" for value in values.split())
     said = into.run(data, "-H").stderr
-    assert said == Facts("column price", obstacle, advice[0])
-    assert "column name" not in said
+    assert said == Facts("column 'price'", obstacle, advice[0])
+    assert "'name' is TEXT" not in said
     assert "--types text" not in said
     assert into.sql("SELECT DISTINCT typeof(price) FROM t; DROP TABLE t") == "'text'\n"
-    assert "column price" not in into.run(data, "-H", *advice).stderr
+    assert "column 'price'" not in into.run(data, "-H", *advice).stderr
     assert into.sql("SELECT max(price) FROM t") == "120.5\n"

@@ -130,7 +130,7 @@ def test_nothing_cascades(sql, load, action):
 def test_a_record_with_another_id_does_not_replace_a_row(sql, load):
     sql(PEOPLE.format(""))
     done = load("id,mail,name 3,b,Cy")
-    assert (done.code, done.stderr, sql()) == (1, Facts("line 2", "another id", "same mail"), [ADA, BOB])
+    assert (done.code, done.stderr, sql()) == (1, Facts("line 2", "another 'id'", "same value in 'mail'"), [ADA, BOB])
 
 
 def test_a_row_that_a_trigger_ignores_is_not_new(sql, load):
@@ -146,7 +146,7 @@ def test_each_refusal_leads_on(sql, load):
     sql(load("a,b 1,2").stderr.splitlines()[-1].replace("COLUMN", "a"))
     for lines in "b 2", '{"b":2}':
         done = load(lines)
-        assert (done.code, done.stderr) == (2, Facts("covers no key", "needs a"))
+        assert (done.code, done.stderr) == (2, Facts("lacks the columns of such a key", "the column 'a'"))
     assert "--on-conflict update" in load("a,b 2,2 1,3", "").stderr
     assert (load("a,b 2,2 1,3", "update", "--skip", "1").code, sql()) == (0, ["1|3", "2|2"])
     sql("CREATE TRIGGER broken AFTER UPDATE ON t BEGIN DELETE FROM gone; END")

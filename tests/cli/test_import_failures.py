@@ -26,7 +26,7 @@ def has_table(sim: SimulatedCluster, name: str) -> bool:
 
 @pytest.mark.parametrize(
     ("line", "fact"),
-    [("5", "neither an object nor an array"), ('{"a": NaN}', "NaN is not"), ("[1, 2]", "1 value but found 2")],
+    [("5", "neither a JSON object nor an array"), ('{"a": NaN}', "NaN is not"), ("[1, 2]", "1 value but found 2")],
 )
 def test_a_bad_line_of_json_is_named_and_can_be_left_out(on_sim: Program, sim, line: str, fact: str) -> None:
     Path("t.jsonl").write_text(f'{{"a": 1}}\n{line}\n{{"a": 3}}\n')
@@ -42,8 +42,8 @@ def test_a_bad_line_of_json_is_named_and_can_be_left_out(on_sim: Program, sim, l
         (b'{"x": [{"a": 1}], "y": [{"a": 1}]}', "-f json --sheet z", "x, y"),
         (b"a\n1\n", "-f csv --quote ab", "expected one character"),
         (ZIP[:-9], "-f csv", "damaged zip archive"),
-        (ZIP[:FLAGS] + b"\1" + ZIP[FLAGS + 1 :], "-f csv", "file is encrypted"),
-        (zipped(mimetype="", content=""), "-f csv", "a document"),
+        (ZIP[:FLAGS] + b"\1" + ZIP[FLAGS + 1 :], "-f csv", "file is an encrypted zip archive"),
+        (zipped(mimetype="", content=""), "-f csv", "an OpenDocument file"),
     ],
     ids=["no comma", "no such key", "long quote", "cut zip", "encrypted zip", "ods"],
 )
@@ -68,7 +68,7 @@ def test_dot_import_tells_both_ways_to_resume_if_the_table_may_exist(on_sim: Pro
     Path("new.csv").write_text("a\n1\n")
     sim.fail("CREATE TABLE", LEADERSHIP_LOST.but(runs=runs))
     done = on_sim("db", ".import --csv new.csv new")
-    assert (done.code, done.stderr) == (5, Facts("`--skip 1` if there is a table new", "`--skip 0` if not"))
+    assert (done.code, done.stderr) == (5, Facts("`--skip 1` if the table new exists", "`--skip 0` if it does not"))
     assert on_sim("db", f".import --csv --skip {int(has_table(sim, 'new'))} new.csv new").code == 0
     assert sim.sqlite.execute("SELECT a FROM new").fetchall() == [("1",)]
 

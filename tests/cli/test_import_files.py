@@ -111,7 +111,7 @@ def test_what_was_found_out_is_said(into: Into) -> None:
         (b"SQLite format 3\0" + bytes(100), "a.csv", "is an SQLite database", "dqshell restore"),
         (b"PAR1....", "a.csv", "is a Parquet file", "csv"),
         (b"<!DOCTYPE html><table>", "a.csv", "is a web page", "csv"),
-        (zipped(a="1", b="2"), "a.csv", "a zip archive with 2 files", "Unpack it"),
+        (zipped(a="1", b="2"), "a.csv", "a zip archive with 2 files", "Unpack the archive"),
         (gzip.compress(PLAIN.encode() * 9)[:-9], "a.csv", "cannot be unpacked", ""),
         (b"CREATE TABLE t (a);", "a.sql", "must be run, not imported", "--read FILE"),
         (b"a", "a.csv", "--encoding", "utf-8, utf-16"),
@@ -133,7 +133,7 @@ def test_a_byte_of_another_encoding_far_down_is_rejected_with_its_line(into: Int
     done = into.run(data, "-H")
     assert done.code == 1
     assert "error: line 100002: the byte 0xe9 is not valid UTF-8" in done.stderr
-    assert "To leave out line 100002 instead, use `--skip 100001`." in done.stderr
+    assert "To leave out line 100002 instead, use `--skip 100001`" in done.stderr
     assert into.sql("SELECT count(*) FROM t") == "100000\n"
     assert into.run(data, "-H", "--skip", "100001").code == 0
     assert into.sql("SELECT b FROM t WHERE a > 1") == "'y'\n"
@@ -171,7 +171,7 @@ def test_values_go_into_typed_columns_as_they_are_meant(into: Into) -> None:
     into.sql("CREATE TABLE t (id INTEGER, price REAL, born DATE, active BOOLEAN, note TEXT NOT NULL, any)")
     done = into.run('id,price,born,active,note,any\n1,,31.12.2024,yes,,\n,"1.234,50",,f,x,y\n3,2.5,,,z,""\n', "-H")
     assert done.code == 0
-    assert done.stderr == Facts("1 text", "not a number; the first is '1.234,50' in price")
+    assert done.stderr == Facts("1 text", "expects a number", "The first is '1.234,50' in the column 'price'")
     assert into.sql("SELECT * FROM t") == (
         "1,NULL,'31.12.2024',1,'',NULL\nNULL,'1.234,50',NULL,0,'x','y'\n3,2.5,NULL,NULL,'z',''\n"
     )
@@ -217,8 +217,8 @@ def test_a_table_that_was_created_for_nothing_is_gone_again(into: Into) -> None:
 def test_a_row_that_is_none_of_the_table_is_mentioned(into: Into) -> None:
     done = into.run("a,b,c,d\n,,EUR,\n1,2,3,4\n5,6,7,8\nTotal,,10,\n", "-H")
     assert done.code == 0
-    assert "line 2 is unlike its neighbours" in done.stderr
-    assert "line 5 is unlike its neighbours" in done.stderr
+    assert "line 2 was imported, but looks different" in done.stderr
+    assert "line 5 was imported, but looks different" in done.stderr
 
 
 def test_spreadsheets_are_read(into: Into) -> None:
@@ -279,7 +279,7 @@ def test_a_pipe_with_a_name_loses_nothing(into: Into) -> None:
     done = within(*into.words("-H", file="pipe"))
     writer.join()
     assert done.code == 0, done
-    assert done.stderr == Facts("with the columns id, name, city, all TEXT", "--types")
+    assert done.stderr == Facts("with the columns id, name, city", "All columns are TEXT", "--types")
     assert into.sql("SELECT * FROM t") == ROWS.replace("1,", "'1',").replace("2,", "'2',")
 
 
@@ -534,7 +534,7 @@ def test_titles_and_totals_as_wide_as_the_table_are_noticed(into: Into) -> None:
     done = into.run(f"Report;2024;draft\n{table}", "-H", "--table", "u")
     assert "line 2 looks like a header, too" in done.stderr
     done = into.run(f"{table}Total;;8,0\n", "-H")
-    assert "line 4 is unlike its neighbours" in done.stderr
+    assert "line 4 was imported, but looks different" in done.stderr
 
 
 def test_quotes_behind_blanks_are_noticed(into: Into) -> None:
@@ -591,7 +591,7 @@ def test_a_file_that_shrinks_is_an_error_with_the_count(cluster: Sandbox, databa
         with pytest.raises(InterfaceError, match="became shorter while it was read") as caught:
             Import(session, console(), ImportPlan(str(path), "t")).run(source)
         [(count, longest)] = session.run("SELECT count(*), min(length(b)) FROM t").fetchall()
-    assert caught.value.message == Facts(f"{count:,} rows", "certainly")
+    assert caught.value.message == Facts(f"{count:,} rows", "were imported")
     assert 0 < count <= path.read_bytes().count(b"\n")  # the last batch was not complete
     assert longest == 90
 
@@ -599,7 +599,7 @@ def test_a_file_that_shrinks_is_an_error_with_the_count(cluster: Sandbox, databa
 def test_integers_that_are_rounded_are_counted(into: Into) -> None:
     into.sql("CREATE TABLE t (a INTEGER, b TEXT)")
     done = into.run("9223372036854775807,1\n12345678901234567890,12345678901234567890\n-5,2\n")
-    assert done.stderr == Facts("notice: 1 integers", "64 bits", "were rounded", "TEXT")
+    assert done.stderr == Facts("notice", "has rounded 1 integer", "64 bits", "TEXT")
     assert into.sql("SELECT a, b FROM t WHERE a > 0") == (
         "9223372036854775807,'1'\n1.2345678901234567e+19,'12345678901234567890'\n"
     )

@@ -109,7 +109,9 @@ def test_another_notation_of_a_number_is_another_key_without_a_type(tables):
     rows = [[2.5, "old"], [1000, "old"], [7, "old"]]
     fill(tables, "(id PRIMARY KEY, note)", rows)
     records = [["2.50", "new"], ["1e3", "new"], ["007", "new"]]
-    assert load(tables, "commas", [["id", "note"], *records], "--on-conflict", "update") == Facts("column id", "texts")
+    assert load(tables, "commas", [["id", "note"], *records], "--on-conflict", "update") == Facts(
+        "column 'id'", "texts"
+    )
     assert content(tables) == shown(rows + records)
 
 
@@ -124,7 +126,7 @@ def test_an_unedited_export_changes_nothing_and_gets_no_notice(tables, format, a
     before = content(tables)
     tables.export(format)
     done = tables.load(format, "t", "--on-conflict", action, "-q", *(["--delimiter", "|"] if format == "list" else []))
-    said = [line for line in done.stderr.splitlines() if "unlike its neighbours" not in line]
+    said = [line for line in done.stderr.splitlines() if "looks different from the other lines" not in line]
     assert (done.code, said, content(tables)) == (0, [], before)
 
 
@@ -167,7 +169,7 @@ def test_a_number_that_replaces_a_number_stays_a_number(tables, separator, defin
 def test_a_field_that_no_number_can_hold_stays_a_text_and_a_notice_says_so(tables, field):
     fill(tables, "(id INTEGER PRIMARY KEY, n)", [[1, 7]])
     said = load(tables, "semicolons", [["id", "n"], [1, field]], "--on-conflict", "update", "-q")
-    assert (said, content(tables)) == (Facts("texts", "column n"), shown([[1, field]]))
+    assert (said, content(tables)) == (Facts("texts", "column 'n'"), shown([[1, field]]))
 
 
 @each_separator
@@ -182,7 +184,7 @@ def test_one_notice_names_the_columns_in_which_numbers_became_texts_and_its_sql_
     rows = [[id, field, random.choice(["a", "1.2.3", "2027-01-04"]), "6"] for id, field in enumerate(fields, 1)]
     said = load(tables, separator, [["id", "my qty", "words", "texts"], *rows], "-q", "--batch", "4", *options)
     notice, repair = said.splitlines()
-    assert (notice, content(tables)) == (Facts("texts", "column my qty"), shown([first, *rows]))
+    assert (notice, content(tables)) == (Facts("texts", "column 'my qty'"), shown([first, *rows]))
     tables.sql(repair)
     assert content(tables) == shown([first, *([id, NUMBERS[field], *rest] for id, field, *rest in rows)])
 
@@ -196,15 +198,15 @@ def test_the_sql_of_that_notice_leaves_codes_alone(tables):
 
 def test_a_number_that_replaces_null_gets_the_notice_and_so_does_one_at_the_prompt(tables):
     fill(tables, "(id INTEGER PRIMARY KEY, n)", [[1, 7], [2, None]])
-    assert load(tables, "commas", [["id", "n"], [2, 8]], "--on-conflict", "update") == Facts("texts", "column n")
+    assert load(tables, "commas", [["id", "n"], [2, 8]], "--on-conflict", "update") == Facts("texts", "column 'n'")
     Path("t.csv").write_text("id,n\n3,9\n")
-    assert tables.dqshell("sql", ".import -H t.csv t").stderr == Facts("texts", "column n")
+    assert tables.dqshell("sql", ".import -H t.csv t").stderr == Facts("texts", "column 'n'")
 
 
 @pytest.mark.parametrize("price", ["1,5", "-1.234,50", "1 234,50", "1,234.50"])
 def test_a_notice_names_a_new_column_that_commas_make_text(tables, price):
     said = load(tables, "semicolons", [["name", "price"], ["Doe, Jane", price], ["Roe, Jo", "2,25"]])
-    assert (said, said.count("is TEXT"), "--null" in said) == (Facts("price is TEXT", price, "1234.5"), 1, False)
+    assert (said, said.count("is TEXT"), "--null" in said) == (Facts("'price' is TEXT", price, "1234.5"), 1, False)
     tables.sql("DROP TABLE t")
     assert load(tables, "semicolons", [["name", "price"], ["Doe, Jane", "1234.5"]]) == Facts("price REAL")
 

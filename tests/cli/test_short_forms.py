@@ -175,7 +175,7 @@ def test_import_adds_only_to_a_table_that_is_named(run):
     assert run(line).code == 0
     assert run("export people").stdout == "1|Ada\nBob|2\n"
     assert run("import people.csv People.csv.gz").first == "error: only one file can be imported at a time"
-    assert run("import -", stdin="a\n1\n").first == "error: --table is missing"
+    assert run("import -", stdin="a\n1\n").first.startswith("error: name the table with --table")
 
 
 # Corrected commands.

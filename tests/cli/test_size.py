@@ -89,7 +89,7 @@ def test_sizes_are_those_that_sqlite_finds(run, cluster, database, tmp_path, mon
         monkeypatch.setattr(dump, "sends_pages", lambda _: False)
         assert run(database, "CREATE TABLE gone (a); DROP TABLE gone").code == 0
         done = run("size", database, "-f", "json")
-        assert (by_name(done)["(total)"]["pages"], done.stderr) == (total, Facts("a VACUUM would leave"))
+        assert (by_name(done)["(total)"]["pages"], done.stderr) == (total, Facts("would have after a VACUUM"))
         assert by_name(done)["(VACUUM frees)"]["pages"] == pytest.approx(gain, rel=0.05)
 
 

@@ -190,7 +190,7 @@ def test_only_an_edited_record_fires_triggers(tables):
 def test_only_blobs_are_worth_a_line_under_quiet(tables):
     fill(tables, [("", "1"), ("TEXT", "''"), ("BLOB", "x'41'"), ("REAL", "1.0"), ("DATE", "NULL"), ("", "'a'")])
     assert tables.export("json").count("\n") == 1
-    assert tables.export("csv") == Facts("notice", "column c0", ".sql")
+    assert tables.export("csv") == Facts("notice", "column 'c0'", ".sql")
     assert tables.export("csv", "-q") == ""
     tables.sql("UPDATE t SET c1 = x'41'")
-    assert tables.export("json", "-q") == Facts("warning", "column c1", ".sql")
+    assert tables.export("json", "-q") == Facts("warning", "column 'c1'", ".sql")

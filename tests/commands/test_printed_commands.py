@@ -32,9 +32,9 @@ ALLOWED: dict[str, str | tuple[str, ...]] = {
     "commands/framework/help.py": "",  # examples
     "commands/kube/history.py": "a backup of `microk8s dbctl`",
     "cluster/maintenance/rolling/unfinished.py": "sudo ",  # adds an option to the sudo that is there
-    "tools/kube/dbctl.py": "`microk8s dbctl backup` can fail",
+    "tools/kube/dbctl.py": "Use another backup. `microk8s dbctl backup` can",
     "tools/backups/companions.py": "Copy both files",
-    "tools/import_export/importing/reading.py": "Save it as",
+    "tools/import_export/importing/reading.py": "Export the data again",
     "sandbox/forming.py": "",  # a sandbox needs no sudo
     "sandbox/starting.py": "Install it",
     "commands/program/doctor.py": ("Only the sandbox", "Try sudo"),

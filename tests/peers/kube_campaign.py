@@ -124,7 +124,7 @@ class Trial:
         workload = self.workload
         code = self._dqshell(*words, "--yes")
         self.cluster.node.slow_to_end.discard(workload.namespace)
-        if code == 1 and re.search(f"{workload.namespace}/tool .*run this again", self.output):
+        if code == 1 and re.search(f"{workload.namespace}/tool .*run the command again", self.output):
             # A kubelet that has begun to end a pod does not turn back, and no controller makes this one anew.
             workload("wait", "--for=delete", "pod/tool")
             code = self._dqshell(*words, "--yes")

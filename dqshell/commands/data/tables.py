@@ -484,7 +484,7 @@ def _check_last_word(
         command = shell_command("dqshell", "export", *options, "--table", last, "--", *others)
         raise InterfaceError(
             problem,
-            advice=f"dqshell took {table!r} as a table of the configured database {session.database!r}, and {last!r} "
+            advice=f"{table!r} was read as a table of the configured database {session.database!r}, and {last!r} "
             f"as the output file. If you meant the table {last!r} of the database {table!r}, run:\n  {command}",
         )
 

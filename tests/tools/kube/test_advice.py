@@ -107,7 +107,7 @@ def test_no_command_erases_a_volume_that_a_pod_may_have_mounted(pod):
     table.write(key_of(POD), pod)
     plan = table.plan(delete=[DATA])
     table.carry_out(plan)
-    assert policy_advice(table.kine, plan.retained) == [Facts("disk", "Pods may still use")]
+    assert policy_advice(table.kine, plan.retained) == [Facts("disk", "pods may still be using")]
 
 
 def test_no_command_sets_the_old_policy_if_the_claim_is_deleted_again():
@@ -115,7 +115,7 @@ def test_no_command_sets_the_old_policy_if_the_claim_is_deleted_again():
     plan = table.plan(cancel=[DATA])
     table.carry_out(plan)
     table.put(terminating(DATA))
-    assert policy_advice(table.kine, plan.retained) == [Facts("disk", "Do not set Delete")]
+    assert policy_advice(table.kine, plan.retained) == [Facts("disk", "Do not set Delete", "Undelete the claim")]
 
 
 @pytest.mark.parametrize("is_gone", [False, True])
@@ -215,4 +215,4 @@ def test_what_was_deleted_just_before_its_namespace_is_named_with_claims_first()
     table.delete(SHOP)
     names = "persistentvolumeclaims data-db-0", "serviceaccounts robot", "configmaps a"
     commands = [Facts(f"dqshell kube undelete {name} -n shop") for name in names]
-    assert undeleting(table, SHOP).warnings == [Facts("shop/erased", "no volume"), *commands]
+    assert undeleting(table, SHOP).warnings == [Facts("shop/erased", "volume no longer exists"), *commands]

@@ -133,7 +133,7 @@ def test_only_its_own_option_lets_data_be_erased(live, file):
     file.put(SHOP, old, volume(old))
     live.put(SHOP, claim(), volume(claim()))
     assert "erase the data of 1 volume" in live.kube("restore", file.path, "--erase-volumes", code=7).stderr
-    assert "erase the data of the volume disk" in live.kube("restore", file.path, "--erase-volumes", "-y").stderr
+    assert "erase the data of the volume 'disk'" in live.kube("restore", file.path, "--erase-volumes", "-y").stderr
     assert (policy(live, volume(claim())), policy(live, volume(old))) == ("Delete", "Retain")
 
 
@@ -147,7 +147,9 @@ def test_a_policy_that_is_set_while_the_user_reads_the_plan_is_noticed(live, aft
 def test_no_claim_is_deleted_if_its_volume_could_not_be_protected(live, after_the_plan):
     live.put(SHOP, claim(), volume(claim()))
     after_the_plan(lambda: live.write(key_of(volume(claim())), ENCRYPTED))
-    assert "depends on a changed object" in live.kube("delete", "pvc", "data-db-0", "-n", "shop", code=7).stderr
+    assert (
+        "depend on an object that has changed" in live.kube("delete", "pvc", "data-db-0", "-n", "shop", code=7).stderr
+    )
     assert "--erase-volumes" in live.kube("delete", "pvc", "data-db-0", "-n", "shop", "-y", code=7).stderr
     assert stored(live, claim())
 
@@ -268,7 +270,7 @@ def test_a_stateful_set_comes_back_in_one_statement_with_its_claim_and_volume(li
     data = claim(**owned_by(DB))
     live.put(SHOP, DB, data, volume(data))
     begun = live.delete(DB, data, volume(data))
-    assert "they do not come back" in live.kube("undelete", "sts", "db", "-n", "shop", "-y").stderr
+    assert "the data do not come back" in live.kube("undelete", "sts", "db", "-n", "shop", "-y").stderr
     assert sent == [[key_of(one) for one in (DB, data, volume(data))]]
     assert lost_on_the_way(live, begun) == set()
 
@@ -340,7 +342,7 @@ def test_a_stateful_set_does_not_come_back_without_its_claim(live, file, after_t
     file.put(SHOP, DB, claim(), volume(claim()))
     after_the_plan(lambda: live.put(claim(uid="theirs", disk="theirs")))
     done = live.kube("restore", file.path, code=1)
-    assert "depends on a changed object: persistentvolumes disk and statefulsets shop/db" in " ".join(
+    assert "depend on an object that has changed: persistentvolumes disk and statefulsets shop/db" in " ".join(
         done.stderr.split()
     )
     assert (stored(live, DB), stored(live, volume(claim()))) == (None, None)
@@ -443,7 +445,7 @@ def test_a_claim_is_called_lost_only_without_its_volume(live, file, while_it_wai
     file.put(SHOP, claim(), volume(claim()), alone)
     while_it_waits(lambda: live.put(*[one | {"status": {"phase": "Lost"}} for one in (claim(), alone)]))
     told = live.kube("restore", file.path, "-y").stderr.splitlines()
-    assert [line.split()[2] for line in told if "is Lost" in line] == ["shop/alone"]
+    assert [line.split()[2] for line in told if "has the status Lost" in line] == ["shop/alone"]
 
 
 def test_a_write_between_our_reading_and_our_statement_makes_us_read_again(live, file, monkeypatch):
@@ -465,7 +467,10 @@ def test_a_node_port_is_said_not_to_be_reserved(live):
     service = thing("Service", "shop/web", spec={"ports": [{"port": 80, "nodePort": 30080}]})
     live.put(SHOP, service)
     live.delete(service)
-    assert "does not reserve the node port 30080" in live.kube("undelete", "svc", "web", "-n", "shop", "-y").stderr
+    assert (
+        "takes some minutes to reserve the node port 30080"
+        in live.kube("undelete", "svc", "web", "-n", "shop", "-y").stderr
+    )
 
 
 def test_the_plan_warns_of_a_stalled_watch(live):
@@ -489,7 +494,7 @@ def test_only_what_still_stands_is_called_done(live, file, while_it_waits):
     done = live.kube("restore", file.path, "-y", code=1)
     assert done.stdout.endswith("\ncreated 2 objects\n")
     said = " ".join(done.stderr.split())
-    for words in ("shop/removed is deleted", "shop/fought is changed back", "shop/edited has been changed again"):
+    for words in ("shop/removed is deleted", "shop/fought is changed back", "shop/edited was written, but another"):
         assert words in said
     assert "shop/kept" not in said
 

@@ -101,7 +101,7 @@ def test_a_namespace_comes_with_what_it_needs(file: File, tmp_path: Path) -> Non
     manifests, told = exported(file, tmp_path, "-n", "shop")
     needed = {"disk", "released", "fast", "widgets.example.com", "reader"}
     assert manifests.keys() == {"shop", "data", "big", "reads"} | needed
-    assert all(Facts("included", name) in told for name in needed)
+    assert all(Facts("also includes", name) in told for name in needed)
     assert Facts("warning", "clusterrolebindings everywhere") in told
     assert Facts("warning", "shop/big", "other/token") in told
 

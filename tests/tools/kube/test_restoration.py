@@ -84,8 +84,8 @@ def test_ten_objects_that_stay_are_named_and_the_others_counted():
 @pytest.mark.parametrize(
     ("present", "wanted", "reason"),
     [
-        ([thing("Node", "one")], [], "nodes are"),
-        ([], [thing("Node", "one")], "nodes are"),
+        ([thing("Node", "one")], [], "neither adds nor removes Kubernetes nodes"),
+        ([], [thing("Node", "one")], "neither adds nor removes Kubernetes nodes"),
         ([DISK], [], "may hold data"),
         ([], [terminating(TOM)], "deletion had already begun"),
         ([], [terminating(SHOP), TOM], "deletion had already begun"),

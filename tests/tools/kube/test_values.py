@@ -47,10 +47,10 @@ def test_cbor() -> None:
 def test_unknown_fields_and_kinds_are_reported_each_time() -> None:
     reader = values.ValueDecoder()
     for _ in range(2):
-        assert "Pod 99" in reader.decode(encode(POD, encode_field(99, b"new"))).lacks
+        assert "field number 99 of Pod" in reader.decode(encode(POD, encode_field(99, b"new"))).lacks
     found = decode(envelope("new.k8s.io/v1", "Thing", encode_field(1, encode_field(1, b"a")) + encode_field(2, b"")))
     assert found.object["metadata"] == {"name": "a"}
-    assert "Thing of new.k8s.io/v1 is unknown" in found.lacks
+    assert "does not know the kind Thing of new.k8s.io/v1" in found.lacks
 
 
 @pytest.mark.parametrize("value", [encode(POD)[:-4], encode(WIDGET), CBOR], ids=["protobuf", "json", "cbor"])
@@ -72,7 +72,7 @@ def test_a_value_that_is_cut_anywhere_is_refused(value: bytes) -> None:
         (HEAD + b"NaN}", "malformed"),
         (HEAD + b"1e999}", "malformed"),
         (b"\xd9\xd9\xf7" + b"\x81" * 100_000, "nested"),
-        (b"\xd9\xd9\xf7\x9b" + b"\xff" * 8, "cut off"),
+        (b"\xd9\xd9\xf7\x9b" + b"\xff" * 8, "truncated"),
         (b"k8s\0" + bytes(9_000_000), "limit is 8.0 MB"),
         (envelope("v1", "Pod", encode_field(2, encode_field(2, b"") * 300_000)), "more than 200,000 parts"),
         (envelope("v1", "Pod", encode_field(1, 7)), "wrong type"),
@@ -111,7 +111,7 @@ def test_any_damage_is_an_error_of_ours_or_an_object_that_can_be_shown() -> None
 def test_labels() -> None:
     assert label(encode(POD)) == f"<Pod shop/web-1, {len(encode(POD))} B>"
     assert label(ENCRYPTED) == "<encrypted (aescbc, key1), 71 B>"
-    assert label(encode(POD)[:50]) == "<undecodable: it is cut off, 50 B>"
+    assert label(encode(POD)[:50]) == "<undecodable: the stored value is truncated, 50 B>"
     assert label(b"\1\2") is None
     with pytest.raises(Encrypted):
         decode(ENCRYPTED)

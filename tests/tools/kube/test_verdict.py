@@ -48,7 +48,7 @@ def test_a_quiet_verdict_says_what_was_checked_and_what_was_not(file: File) -> N
     found = file.json("top")
     assert found["verdict"] == [{"finding": Facts("No problems were found", *found["checked"]), "advice": None}]
     assert "the encoding of 2 values" in found["checked"]
-    assert found["unchecked"] == [Facts("controller manager has no lease"), Facts("1 encrypted value")]
+    assert found["unchecked"] == [Facts("needs a recent lease of the controller manager"), Facts("1 encrypted value")]
     assert file.kube("top").stdout.count("\nnot checked: ") == 2
 
 
@@ -118,14 +118,16 @@ def test_clear_text_after_encryption_was_switched_on(live: Running, monkeypatch:
         live.write(name, encode(SECRET))
     assert _is_quiet(live)
     live.write(first, ENCRYPTED)
-    assert _texts(live) == [Facts("1 in the current value", "1 in old_value", "kubectl annotate secrets")]
+    assert _texts(live) == [
+        Facts("1 in the object's current version", "1 in the column old_value", "kubectl annotate secrets")
+    ]
     live.write(second, ENCRYPTED)
     live.compact()
-    assert _texts(live) == [Facts("2 in old_value")]
+    assert _texts(live) == [Facts("2 in the column old_value")]
     live.write(first, ENCRYPTED)
     live.write(second, None)
     [text] = _texts(live)
-    assert text == Facts("2 in rows that wait for compaction", "backups")
+    assert text == Facts("2 in old rows that wait for compaction", "backups")
     assert "kubectl" not in text
     live.compact()
     assert _is_quiet(live)

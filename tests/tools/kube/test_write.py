@@ -268,7 +268,7 @@ def test_a_backup_that_lacks_something_would_delete_it_and_is_refused(
     live.put(SHOP, POD)
     before, path = live.rows(), tmp_path / "backup-1.tar.gz"
     assert "no objects" in live.kube("restore", file.path, "-y", code=7).first
-    assert "no keys" in live.kube("restore", _dbctl(path, {}), "-y", code=1).first
+    assert "is empty" in live.kube("restore", _dbctl(path, {}), "-y", code=1).first
     for name in ("1.key", "2.data"):
         assert "incomplete" in live.kube("restore", _dbctl(path, live.current(), name), "-y", code=1).first
     whole = Path(_dbctl(path, live.current())).read_bytes()
@@ -324,7 +324,7 @@ def test_a_statement_that_was_applied_before_an_interrupt_is_not_called_undone(l
 
     monkeypatch.setattr(statements, "_insert", interrupt_behind_it)
     done = live.kube("restore", file.path, "-y", code=130)
-    assert "those of one more statement" in done.first
+    assert "the next few changes as well" in done.first
     assert "not done" not in done.first
 
 

@@ -249,7 +249,7 @@ class _TextRowMaker(RowMaker):
         if line > self._line:  # a record may be converted twice
             self._line = line
             if isinstance(fields, OpenFields):
-                self._warn(fields.line, 'unterminated "-quoted field - the rest of the file is read into that field')
+                self._warn(fields.line, 'unterminated "-quoted field')
             if len(fields) != width:
                 rest = "extras ignored"
                 if len(fields) < width:

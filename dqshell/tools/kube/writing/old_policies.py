@@ -70,8 +70,8 @@ def _advice(names: list[str], policy: str, use: _Use) -> list[str]:
         return [f"{remains} To set {policy} again later, run:", _command(names, policy, "Bound")]
     if use is _Use.ENDING:
         return [
-            f"{remains} Setting {policy} again now would erase the data, because the claim of such a volume is "
-            f"deleted or is being deleted. Undelete each claim before you set {policy}."
+            f"{remains} Do not set {policy} again yet: Kubernetes would erase the data, because the claim is "
+            "deleted or is being deleted. Undelete the claim of each such volume first."
         ]
     if use is _Use.MOUNTED:
         return [

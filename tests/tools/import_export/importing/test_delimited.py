@@ -132,7 +132,7 @@ def test_ascii_has_no_quotes(data: bytes, tmp_path: Path) -> None:
 
 def test_a_field_that_is_never_closed_does_not_fill_the_memory(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(reader, "MAX_RECORD_BYTES", 1000)
-    with pytest.raises(InterfaceError, match="line 2: a field is too long: is a quote not closed"):
+    with pytest.raises(InterfaceError, match="line 2: a field is too long, perhaps because a quote is not closed"):
         list(DelimitedRecords(BytesIO(b'a,b\n"open,' + b"x,y\n" * 1000), CSV))
     with pytest.raises(InterfaceError, match="record of more than"):
         list(DelimitedRecords(BytesIO(b"x" * 10_000_000), CSV))

@@ -92,7 +92,8 @@ def test_rows_that_are_left_out_are_counted_and_fail_the_command(shell: Shell, h
     assert shell.errors == (
         "warning: twice.csv:3: INSERT failed: UNIQUE constraint failed: t.a\n"
         "warning: twice.csv:5: INSERT failed: UNIQUE constraint failed: t.a\n"
-        "error: line 2: 2 rows of twice.csv were not inserted, 3 were\n"
+        "error: line 2: 2 rows of twice.csv could not be inserted, as the warnings above explain. "
+        "The import inserted 3 rows\n"
     )
 
 
@@ -154,7 +155,7 @@ def test_what_is_there_is_not_made_again_by_the_advice(
         patch.setattr(session, "run", losing)
         shell.run("SELECT 1;\n.import --csv long.csv t\n")
     assert shell.errors.splitlines() == [
-        Facts("error: line 2: no leader", f"{10_000 * batches:,} rows", "certainly"),
+        Facts("error: line 2: no leader", f"{10_000 * batches:,} rows", "were imported"),
         Facts("hint", f"--skip {10_000 * batches + 1}"),
         Facts("--resume-from 3"),
     ]
