@@ -278,11 +278,14 @@ def _is_readable(path: str) -> bool:
 
 
 def _may_be_two_files(call: Call, words: Sequence[str], lacks_table: bool) -> bool:
-    """Whether DATABASE FILE may come from a pattern such as part-*. Such a database is never created."""
+    """Whether DATABASE FILE may come from a pattern such as part-*. Such a database is never created.
+
+    With --table, the two words count as files only if their endings are equal, or the first one is txt.
+    """
     if len(words) != 2 or words[0] == call.database or not all(map(os.path.isfile, words)):
         return False
-    first, second = (kind_of(word)[0] if "." in word else "" for word in words)
-    return lacks_table or first in (second, "txt")
+    first_ending, second_ending = (kind_of(word)[0] if "." in word else "" for word in words)
+    return lacks_table or first_ending in (second_ending, "txt")
 
 
 def _two_files(call: Call, first: str, table: str | None, options: Sequence[str]) -> InterfaceError:
@@ -420,6 +423,7 @@ def export(
         settings.table = table
     with call.session(database, is_asked_for=named is not None) as session:
         export: Callable[[Write], None]
+        # A word `is_to_be_run` if it looks like SQL or a dot-command.
         if table in words and is_to_be_run(table) and TargetTable(session, table).ordinary_columns() is None:
             command = shell_command("dqshell", "export", "--query", table, *options, "--", database)
             raise InterfaceError(f"there is no table {table}", advice=f"Type:\n  {command}")
@@ -441,7 +445,16 @@ def export(
 
 
 def _ends_with_file(call: Call, words: Sequence[str], has_source: bool) -> bool:
-    """Whether the last argument of an export is its file. `has_source`: an option names the table or the query."""
+    """Whether the last argument of an export is its file. `has_source`: an option names the table or the query.
+
+    With "shop" as the configured database:
+
+        library books x.csv   yes: there are more words than a database and a table need
+        books -               yes
+        shop x.csv            no: it is a table of shop
+        books x.csv           yes
+        library x.csv         if library is a known database: yes only if shop has a table "library"
+    """
     if not words or not (words[-1] == "-" or exporting.is_file_name(words[-1])):
         return False
     without_database = 1 if has_source else 2
@@ -475,12 +488,12 @@ def _check_last_word(
     problem = f"there is no database {session.database!r}"
     if table is not None and not is_empty:
         problem = f"there is no table {identifier(table)}"
-    if last in (table, session.database):
+    if last in (table, session.database):  # it was read as the table or database, as in `export library sales.dat`
         arguments = [call.database or "DATABASE", *others] if is_empty else [*others, "TABLE"]
         command = shell_command("dqshell", "export", *options, "-o", last, "--", *arguments)
         names = f"\n{call.which_databases(session.database)}" if is_empty else ""
         raise InterfaceError(problem, advice=f"If {last!r} is the output file, put -o before it:\n  {command}{names}")
-    if others == [table]:
+    if others == [table]:  # it was read as the file, as in `export library sales.csv` with "shop" configured
         command = shell_command("dqshell", "export", *options, "--table", last, "--", *others)
         raise InterfaceError(
             problem,

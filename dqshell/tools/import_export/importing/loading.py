@@ -137,7 +137,7 @@ class FileLoader:
             with load.running(source.total - source.size):
                 for chunk in chunks:
                     if size := index_pages.size_for(chunk.count):
-                        load.add(size)
+                        load.add(size)  # counts towards the size above which a load gets a warning
                     self._add(chunk, rows, widen)
                     progress.update(chunk.size, self.read - self.skipped)
                 self._has_read_all = True
@@ -206,7 +206,7 @@ class FileLoader:
                 if len(self._waiting) >= MAX_BATCH_ROWS:
                     bulk.flush()
                 self.settle()
-            elif row.lookalikes:  # only a pack keeps them
+            elif row.lookalikes:  # second values of some columns, for a Merge; only a Pack can carry them
                 bulk.extend(row)
             else:
                 bulk.add(row.values, record)
@@ -219,7 +219,7 @@ class FileLoader:
             # A row whose parent may come after the bad record is not to blame, so that record is reported instead.
             if not self.may_be_out_of_order(error):
                 raise
-            bulk.fell_short = True
+            bulk.fell_short = True  # good rows before the bad one are not applied
         bulk.stopped_at = bad
         raise bad.error
 
