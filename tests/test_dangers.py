@@ -19,7 +19,7 @@ HARM = re.compile(r"\b(crash(es)?|aborts?|die|needs a restart|must be restarted)
 # -q, --yes, --errors json, or a program without a listener hides what these say.
 HIDDEN = {"notice", "detail", "confirm", "waiting", "progress", "greet", "stuck", "tell"}
 HARMLESS = (
-    "may crash when a node that lags makes one",  # the reason why no copy is made
+    "which may crash a lagging node",  # the reason why no copy is made
     "Whether it must be restarted.",  # this and the next ones are help texts, found through a name with two meanings
     "known to crash servers",
     "as a crash would",

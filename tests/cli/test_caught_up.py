@@ -168,7 +168,7 @@ def test_a_rolling_restart_says_once_what_it_could_not_check(scene, monkeypatch,
         lambda self, *_: restart(scene.cluster, self._turn.address),
     )
     done = scene.run("rolling-restart", "--yes", "--exec", "true", "--stable", "0", *words)
-    assert (done.code, done.stderr.count("caught up"), "needs --database" in done.stderr) == (0, 1, False), done
+    assert (done.code, done.stderr.count("caught up"), "With --database" in done.stderr) == (0, 1, False), done
     assert done.stderr == Facts("not checked: whether", "health --prove")
     assert "catching up" not in done.stderr
 

@@ -218,7 +218,7 @@ def test_the_leadership_does_not_stay_on_a_node_that_serves_nobody(
         client.execute("INSERT INTO t VALUES (2)")
     dsn = f"dqlite://{leader}/?preferred_leaders={stuck}"
     done = within("-s", dsn, "--timeout", "2", "--yes", *words, leader)
-    assert done.stderr == Facts(f"{stuck} served no client", f"Restart {stuck}"), done
+    assert done.stderr == Facts(f"{stuck} became the leader, but served no client", f"Restart {stuck}"), done
     assert (done.code, by_role(three)[0]) == (7 if words == ["drain"] else 0, other), done
     assert run(three, "shop", "INSERT INTO t VALUES (3)").code == 0
     assert run(three, "health").stdout == Facts(f"{stuck} must be restarted")

@@ -138,7 +138,7 @@ def test_a_transfer_can_be_tied_to_who_leads_and_only_be_shown(cluster: Sandbox)
     assert shown.stdout.startswith(f"leadership would move from {here} to {there}; ")
     assert within(*servers, "plan", "transfer", there).stdout == shown.stdout
     other = within(*servers, "transfer", "--yes", "--expect-leader", there, there)
-    assert (other.code, other.first) == (7, f"error: {here} leads, not {there}")
+    assert (other.code, other.first) == (7, f"error: {here} leads, not {there}, so the leadership was not moved")
     idle = within(*servers, "transfer", "--away-from", there)
     assert (idle.code, idle.stdout) == (0, f"{here} leads already\n"), "nothing to confirm where nothing is done"
     assert leader_of(cluster) == leader, "nothing has happened so far"

@@ -165,7 +165,7 @@ def test_where_nobody_can_take_the_vote_that_is_said(fresh_cluster: ClusterFacto
     assert both.stderr == Facts(node, "drained", "quorum is lost")
     back = run(cluster, "undrain", node)
     assert (back.code, back.stdout) == (0, f"{node} is a voter and follows the leader; {THREE}\n")
-    assert f"{node} stayed a voter. Cannot tell whether it has caught up" in back.stderr
+    assert f"{node} stayed a voter, and dqshell cannot tell whether it has caught up" in back.stderr
     leading = leader_of(cluster)
     cluster.kill(leading % 3 + 1)
     refused = run(cluster, "drain", "--yes", cluster.addresses[leading - 1])

@@ -112,7 +112,7 @@ def test_what_would_lose_the_quorum_is_refused_and_force_is_not_yes(fresh_cluste
         assert refused.code == 7
         assert refused.stderr == Facts("error: not done", "would be lost", "does not answer")
     grown = run(cluster, "assign", "--yes", cluster.addresses[3], "voter")
-    assert (grown.code, f"{dead} does not answer: no voter can be added" in grown.stderr) == (7, True)
+    assert (grown.code, f"another voter is missing ({dead} does not answer)" in grown.stderr) == (7, True)
     assert list(roles(cluster).values()) == ["voter", "voter", "voter", "spare"], "nothing was done"
 
     assert run(cluster, "assign", cluster.addresses[3], "voter", "--force").code == 7, "--force is not --yes"
@@ -313,7 +313,7 @@ def test_a_long_transaction_survives_the_removal_of_a_stopped_voter(shop: Sandbo
         writer.run("BEGIN")
         writer.run("INSERT INTO t VALUES (1)")
         done = remove_the_third(shop)
-        assert (done.code, done.stderr) == (0, Facts("not checked", "'shop' stays locked"))
+        assert (done.code, done.stderr) == (0, Facts("not checked", "the write lock of 'shop'"))
         writer.run("COMMIT")
 
 

@@ -53,7 +53,7 @@ def test_a_check_waits_for_a_database_and_for_the_end_of_a_transaction(three):
         done = run(cluster, *drain)
         assert (done.code, done.stderr) == (7, Facts("not proven", "DQSHELL_DATABASE"))
         done = run(cluster, *drain, DQSHELL_DATABASE="app")
-        assert (done.code, done.stderr) == (7, Facts("not proven", "possible when"))
+        assert (done.code, done.stderr) == (7, Facts("not proven", "when that transaction has ended"))
         connection.exec("COMMIT")
         done = run(cluster, *drain, DQSHELL_DATABASE="app")
         assert (done.stdout, done.stderr) == (Facts("can go down"), "")

@@ -280,7 +280,7 @@ def test_while_it_waits_nobody_else_takes_a_node_down_or_fools_it(site: Site, tm
 
     site.reboot = reboot
     done = site.roll(node, "--no-proof")
-    assert (done.code, done.stderr, site.asked) == (0, Facts("warning", "lost its drain marker"), [node]), done
+    assert (done.code, done.stderr, site.asked) == (0, Facts("warning", "no longer marked as drained"), [node]), done
     assert [(one.code, one.stderr) for one in others] == [(7, Facts("rolling restart", "Wait"))] * 4
 
 
@@ -415,5 +415,5 @@ def test_a_change_of_roles_that_an_application_has_disturbed_is_planned_again(
     rebooting.start()
     done = site.run("rolling-restart", "--yes", "--stable", "0", "--exec", site.command, node)
     rebooting.join()
-    assert (done.code, done.stderr.count("planning this again"), site.asked) == (0, 2, [node]), done
+    assert (done.code, done.stderr.count("planning this step again"), site.asked) == (0, 2, [node]), done
     assert site.roles_and_weights() == before

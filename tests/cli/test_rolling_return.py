@@ -70,7 +70,7 @@ def test_a_check_that_hangs_is_killed_and_undrain_gives_the_run_up(site, tmp_pat
     changed = site.run("rolling-restart", "-q", "--dry-run", "--no-proof", "--exec", "another")
     assert changed.stderr == Facts("warning", site.asked[0], "another command", "--start-over", "had --ready"), changed
     done = site.run("undrain", "--yes", site.asked[1])
-    assert (done.code, "gives up" in done.stderr, "has not restarted" in done.stderr) == (0, True, False), done
+    assert (done.code, "cancels" in done.stderr, "has not restarted" in done.stderr) == (0, True, False), done
     done = site.roll("--no-proof")
     assert (done.code, done.stderr, sorted(site.asked[2:])) == (0, Facts("was given up"), site.cluster.addresses), done
 
@@ -267,7 +267,7 @@ def test_a_member_that_waits_for_the_upgrade_of_the_others_is_not_waited_for(lxd
     beat(lxd, node, "-1 hour")
     assert lxd.run("db.bin", f"UPDATE nodes SET schema = 61 WHERE address = '{node}'").code == 0
     done = lxd.run(*LXD, "undrain", "--yes", node)
-    assert (done.code, done.stderr) == (0, Facts("not checked", "until all are upgraded")), done
+    assert (done.code, done.stderr) == (0, Facts("not checked", "until all members are upgraded")), done
 
 
 def set_schema(lxd, address, schema):

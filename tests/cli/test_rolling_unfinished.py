@@ -49,7 +49,7 @@ def test_it_says_that_the_node_still_runs_and_a_slow_shutdown_succeeds(site, mon
         stop_at(site, node)
     done = roll_until_warned(site, node, monkeypatch, "--yes")
     assert (done.code, site.asked) == (0, [node]), done
-    assert done.stderr == Facts(f"{node} still runs", "restart it yourself", "--start-over")
+    assert done.stderr == Facts(f"{node} still runs", "restart the node yourself", "--start-over")
 
 
 @pytest.mark.parametrize(("answer", "commands"), [("yes", 2), ("no", 1), ("yes, after the restart", 1)])

@@ -141,7 +141,7 @@ def test_an_answer_that_was_lost_is_looked_for_in_the_cluster_and_found(fresh_cl
     carry_out(plan, target_of(cluster, Sabotage(cut_off)), notices)
     assert roles(cluster)[3] == "stand-by"
     assert notices.heard[0] == Facts("lost the leadership", "checking whether")
-    assert notices.heard[1] == f"it took effect: make {cluster.addresses[3]} a stand-by"
+    assert notices.heard[1] == f"the request to make {cluster.addresses[3]} a stand-by took effect after all"
 
 
 @pytest.mark.timing
@@ -206,7 +206,7 @@ def test_a_step_that_has_become_dangerous_is_not_done(fresh_cluster: ClusterFact
     with pytest.raises(Refused) as caught:
         carry_out(plan, target_of(cluster), Notices())
     assert caught.value.message == Facts(
-        f"not done: make {cluster.addresses[3]} a voter", f"{cluster.addresses[victim - 1]} does not answer"
+        f"not done: the plan to make {cluster.addresses[3]} a voter", f"{cluster.addresses[victim - 1]} does not answer"
     )
     assert roles(cluster)[3] == "spare"
     carry_out(plan, target_of(cluster), Notices(), force=True)
@@ -253,7 +253,7 @@ def test_a_later_answer_does_not_settle_what_an_earlier_one_left_open(
         carry_out(spare_becomes(cluster, STANDBY), target_of(cluster, wait=4), Notices())
     assert len(sent) == 1 + (first == "lost")
     assert caught.value.exit_code is ExitCode.UNKNOWN
-    assert {"lost": "it may still happen", "accepted": "had accepted it"}[first] in caught.value.message
+    assert {"lost": "no clear result", "accepted": "had accepted the request"}[first] in caught.value.message
 
 
 def test_what_somebody_else_did_a_moment_ago_is_seen_before_the_order_is_given(fresh_cluster: ClusterFactory) -> None:
@@ -270,7 +270,7 @@ def test_what_somebody_else_did_a_moment_ago_is_seen_before_the_order_is_given(f
     plan = plans.assign(members(cluster), first, SPARE)
     with pytest.raises(Refused) as caught:
         carry_out(plan, target_of(cluster, Sabotage(somebody_else, early=True)), Notices())
-    assert caught.value.message == Facts(f"{second.address} is a spare now")
+    assert caught.value.message == Facts(f"{second.address} was changed from a voter to a spare")
     assert roles(cluster).count("voter") == 3
 
 
@@ -367,7 +367,7 @@ def test_a_voter_that_hangs_is_given_up_in_time_and_may_still_catch_up(fresh_clu
         assert f" s: {step}; " in caught.value.message
         assert caught.value.message.endswith("may still happen")
     else:  # the leader was the first to give up
-        assert (caught.value.exit_code, f"did not {step}" in caught.value.message) == (ExitCode.FAILED, True)
+        assert (caught.value.exit_code, f"refused to {step}" in caught.value.message) == (ExitCode.FAILED, True)
     assert roles(cluster)[3] == "spare"
 
 
@@ -517,7 +517,7 @@ def test_a_leader_that_lacks_a_change_gets_no_other_one(fresh_cluster: ClusterFa
     """It would undo the first for all nodes."""
     cluster = fresh_cluster(spares=2, latency_ms=UNHURRIED_MS)
     led_by_one_that_lacks_a_voter(cluster)
-    with pytest.raises(TimedOut, match="not sent, because most voters list other members than"):
+    with pytest.raises(TimedOut, match="not sent, because most voters disagree with the leader"):
         carry_out(spare_becomes(cluster, STANDBY), target_of(cluster, wait=1.0), Notices())
     once_more = plans.assign(members(cluster), as_member(cluster, cluster.nodes[3]), VOTER)
     carry_out(once_more, target_of(cluster), Notices())

@@ -43,7 +43,7 @@ def test_a_blank_node_at_a_member_s_address_is_no_voter(
         for command in "drain", "remove":
             done = within("-s", servers, command, "--yes", other)
             assert done.code == 7
-            assert f"hint: Remove {address} (another node runs there) first." in done.stderr
+            assert done.stderr == Facts(f"hint: Remove the old member {address}", "taken its address) first.")
         assert within("-s", servers, "remove", "--yes", address).code == 0
         done = within("-s", servers, "add", "--yes", "--id", "4242", "--role", "voter", address)
         assert (done.code, "3 voters, 3 online" in done.stdout) == (0, True), done

@@ -247,7 +247,7 @@ def marked(members: list[Member], *ids: int) -> list[Member]:
         (remove(three(dead=3), three()[1]), [Facts("quorum", "lost", "n3.invalid:1 does not answer")]),
         (
             assign(three(dead=3, spares=1), three(spares=1)[3], VOTER),
-            [Facts("n3.invalid:1 does not answer", "no voter can be added")],
+            [Facts("n3.invalid:1 does not answer", "unsafe to add a voter")],
         ),
         (
             remove(three()[:1], three()[0]),

@@ -103,7 +103,7 @@ def test_the_plan_tells_what_the_server_does_with_open_transactions(
     monkeypatch.setattr(transfer_guards, "identify", lambda _: kind)
     told = consequence(cluster.addresses[0], Network())
     assert ("rolled back" in told) != kind.may(KEEPS_TRANSACTIONS)
-    assert ("restart it before it leads again" in told) == kind.may(MIXES_PAGES)
+    assert (f"restart {cluster.addresses[0]} before it leads again" in told) == kind.may(MIXES_PAGES)
 
 
 def test_without_a_name_it_moves_to_a_voter_that_answers(fresh_cluster: ClusterFactory) -> None:
@@ -291,7 +291,8 @@ def test_an_interrupt_behind_the_order_leaves_it_unknown(
         carry_out(planned)
     assert caught.value.exit_code is ExitCode.UNKNOWN
     assert caught.value.message == Facts(
-        f"interrupted: {planned.leader.address} was asked", f"the leadership to {planned.next_leader.address}"
+        f"interrupted after dqshell had asked {planned.leader.address}",
+        f"the leadership to {planned.next_leader.address}",
     )
     wait_until(lambda: leads(planned.next_leader.address), "it did not take the leadership")
 
@@ -352,7 +353,9 @@ def test_leadership_that_goes_elsewhere_is_noticed_at_once(fresh_cluster: Cluste
     assert monotonic() - begun < AT_ONCE
     assert leads(caught.value.leader)
     assert caught.value.message == Facts(
-        f"{planned.leader.address} gave up", f"{caught.value.leader} took it", f"not {planned.next_leader.address}"
+        f"{planned.leader.address} gave up",
+        f"{caught.value.leader} was elected",
+        f"instead of {planned.next_leader.address}",
     )
 
 
@@ -462,7 +465,7 @@ def test_who_leads_may_be_expected(cluster: Sandbox) -> None:
     assert plan(probe_nodes(cluster.addresses), there, expected=here).leader.address == here
     with pytest.raises(Refused) as caught:
         plan(probe_nodes(cluster.addresses), here, expected=there)
-    assert caught.value.message == f"{here} leads, not {there}"
+    assert caught.value.message == f"{here} leads, not {there}, so the leadership was not moved"
 
 
 def test_away_from_a_node_that_leads_is_anywhere_else_and_otherwise_there_is_nothing_to_do(cluster: Sandbox) -> None:

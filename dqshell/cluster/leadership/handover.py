@@ -31,6 +31,7 @@ from ...errors import (
     Refused,
     TimedOut,
 )
+from ...shell_command import shell_command
 from ...system import clock
 from ...system.deadline import Deadline
 from ...system.log import Logger
@@ -128,8 +129,9 @@ def hand_over(
         except Cancelled:
             may_have_moved = True
             raise Abandoned(
-                f"interrupted: {old} was asked to hand the leadership to {new}",
-                advice="It may still do so: check the nodes.",
+                f"interrupted after dqshell had asked {old} to hand the leadership to {new}",
+                advice="The leadership may still move. To see which node leads, run "
+                f"`{shell_command('dqshell', 'nodes')}`.",
             ) from None
         finally:
             if may_have_moved and is_harmed_by_transfers(release):
@@ -216,9 +218,10 @@ def _wait_until_it_leads(
 
 
 def _went_elsewhere(plan: TransferPlan, leader: str, gap: float) -> LeaderElsewhere:
-    message = f"{plan.leader.address} gave up the leadership, and {leader} took it"
-    if leader != plan.leader.address:
-        message += f", not {plan.next_leader.address}"
+    old, wanted = plan.leader.address, plan.next_leader.address
+    message = f"{old} gave up the leadership, but {leader} was elected instead of {wanted}"
+    if leader == old:
+        message = f"the handover to {wanted} failed, and the old leader {old} was elected again"
     return LeaderElsewhere(message, leader, gap)
 
 
@@ -227,10 +230,12 @@ def _did_not_arrive(plan: TransferPlan, view: View, wait: float, refusal: Outcom
     if refusal is None:
         silent = [node.address for node in view.voters if node.named_leader != wanted]
         return TimedOut(
-            f"after {wait:g} s these voters have not confirmed that {wanted} leads: {', '.join(silent)}",
-            advice=f"The request was sent. Check the nodes to see which one leads. {CHECK_THE_NETWORK}",
+            f"it is unknown whether the leadership has moved to {wanted}. After {wait:g} s, these voters have not "
+            f"confirmed the new leader: {', '.join(silent)}",
+            advice=f"The request was sent. To see which node leads, run `{shell_command('dqshell', 'nodes')}`. "
+            f"{CHECK_THE_NETWORK}",
         )
-    did_not = "did not" if isinstance(refusal, AdministrationFailed) else "did not say that it would"
+    did_not = "did not" if isinstance(refusal, AdministrationFailed) else "did not confirm that it would"
     return AdministrationFailed(
         f"{old} {did_not} transfer the leadership: {refusal.message}",
         node=old,

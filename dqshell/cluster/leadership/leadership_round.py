@@ -101,7 +101,7 @@ class LeadershipRound:
             # A node needs another try only if somebody moves the leadership away before we have seen it lead.
             if next_leader in tried and deadline.has_passed:
                 findings.failed[next_leader] = Error(
-                    f"for {self._target.wait:g} s, somebody else has kept moving the leadership away from it",
+                    f"for {self._target.wait:g} s, somebody else has kept moving the leadership away from that node",
                     advice="Find out which program or person transfers the leadership.",
                 )
                 continue
@@ -157,9 +157,14 @@ class LeadershipRound:
         if best is not None:
             self._move_to(best.address)
             if self.withheld is not None:
-                self._listener.notice(f"the leadership stays on {self.findings.leader}: {self.withheld.message}")
+                self._listener.notice(
+                    f"the leadership stays on {self.findings.leader}, because {self.withheld.message}"
+                )
         elif better:
-            self._listener.notice(f"the leadership stays on {leader.address}: {better[0].address} {better[0].avoided}")
+            self._listener.notice(
+                f"the leadership stays on {leader.address}, because the better choice, {better[0].address}, "
+                f"{better[0].avoided}"
+            )
 
     def note_dead_voters(self, relied_on: Collection[str]) -> None:
         """Record as NotAnswering each voter in `relied_on` that has failed the check and no longer answers.
@@ -242,11 +247,17 @@ class LeadershipRound:
             if must_not_return and delay < _SLOW_TRANSFER_MS:
                 return  # it gets no second chance, so a busy machine must not be enough to fail it
             if must_not_return:
-                reason = "it did not hand over promptly, and must not lead again so soon, because it runs dqlite 1.18.2"
+                reason = (
+                    "its handover was too slow to count, and it must not lead again so soon, because it runs "
+                    "dqlite 1.18.2"
+                )
                 self.findings.failed[first] = Error(reason)
         _log.info("quorum check: %s took %.0f ms to hand over, which is too long", first, delay)
         del self.findings.heard[first]
-        self._listener.notice(f"{first} did not hand over promptly, so it passes the check only if it leads again")
+        self._listener.notice(
+            f"{first} was slow to hand over the leadership, so the quorum check does not count that node unless it "
+            "leads once more. You need not do anything"
+        )
 
     def _delay_of_last_transfer(self) -> float:
         """The milliseconds that the leader took to hand over, less the time on the network."""

@@ -43,7 +43,8 @@ from .transfer_guards import (
     must_not_lead_again,
 )
 
-_TRY_LATER = "The check is possible when that has ended."
+_AFTER_TRANSACTION = "To get the check, run the command when that transaction has ended."
+_AFTER_QUERY = "To get the check, run the command when that query has ended."
 
 
 class TransferWithheld(Refused):
@@ -100,12 +101,12 @@ def preparing(
             yield _shut_writers_out(view, network, policy, connections)
         return
     with between_writes(leader, databases_to_await(view, network, policy), network, listener) as blocked:
-        danger = f"{leader} stops answering if it hands over during a statement"
+        danger = f"a handover could make {leader} stop answering"
         # The transaction may only be idle, and a guess must not make a command refuse.
         if release.may(WAITS_FOR_STATEMENTS) and blocked and not policy.needs_proof:
-            yield HandoverRisk(f"{danger}, and a long write in {blocked!r} may still be running", _TRY_LATER)
+            yield HandoverRisk(f"{danger} while a long write transaction is open in {blocked!r}", _AFTER_TRANSACTION)
         elif release.may(WAITS_FOR_STATEMENTS) and is_discarding():
-            yield HandoverRisk(f"{danger}, and the interrupted query is still running", _TRY_LATER)
+            yield HandoverRisk(f"{danger} while the query that you interrupted is still running", _AFTER_QUERY)
         else:
             yield HandoverRisk()
 
@@ -115,9 +116,11 @@ def _shut_writers_out(view: View, network: Network, policy: Policy, connections:
     leader = view.leader.address
     # A new connection may be what ends a leader that has an old reader (see releases.DIES_OF_READERS).
     if view.leader.restart_reason:
-        return HandoverRisk(_unlocked(leader, "it is marked for a restart"), f"Restart {leader} to allow the check.")
+        return HandoverRisk(
+            _risk_of_handover(leader, "that node is marked for a restart"), f"Restart {leader} to allow the check."
+        )
     if is_discarding():
-        return HandoverRisk(_unlocked(leader, "the interrupted query is still running"), _TRY_LATER)
+        return HandoverRisk(_risk_of_handover(leader, "the query that you interrupted is still running"), _AFTER_QUERY)
     databases = all_known_databases(view, network, policy)
     if not databases:
         return _no_database(leader)
@@ -131,8 +134,8 @@ def _shut_writers_out(view: View, network: Network, policy: Policy, connections:
         if isinstance(error, NotLeader):
             raise
         return HandoverRisk(
-            _unlocked(leader, f"the request for that has failed: {error.message}"),
-            "The check is possible when that succeeds.",
+            _risk_of_handover(leader, f"dqshell cannot pause the writes ({error.message})"),
+            f"To allow the check, fix the cause of that error on {leader}.",
         )
 
 
@@ -147,15 +150,19 @@ def _lock_all(leader: str, opened: dict[str, Connection]) -> HandoverRisk:
     for database, connection in opened.items():
         if ask_for_lock(connection, deadline.left) is not LockAttempt.TAKEN:
             _release(locked)
-            return HandoverRisk(_unlocked(leader, f"a transaction in {database!r} holds that"), _TRY_LATER, True)
+            return HandoverRisk(
+                _risk_of_handover(leader, f"a write transaction is open in {database!r}"), _AFTER_TRANSACTION, True
+            )
         locked.append(connection)
     in_use = [database for database, version in versions.items() if data_version(opened[database]) != version]
     kept = opened[in_use[0]] if in_use else locked[0]
     _release([connection for connection in locked if connection is not kept])
     if len(in_use) > 1:
-        why = f"that covers only one of {listed([repr(database) for database in in_use])}, which are in use"
+        why = f"the databases {listed([repr(database) for database in in_use])} get writes at the same time"
         return HandoverRisk(
-            _unlocked(leader, why), "The check is possible when only one database gets writes.", lock=kept
+            _risk_of_handover(leader, why),
+            "To get the check, run the command when only one database gets writes.",
+            lock=kept,
         )
     return HandoverRisk(lock=kept)
 
@@ -165,13 +172,14 @@ def _release(locked: Sequence[Connection]) -> None:
         connection.exec("ROLLBACK")
 
 
-def _unlocked(leader: str, why: str) -> str:
-    return f"{leader} runs dqlite 1.18.2, so it hands over safely only under the write lock, and {why}"
+def _risk_of_handover(leader: str, why: str) -> str:
+    return f"a handover could harm {leader} (dqlite 1.18.2) while {why}"
 
 
 def _no_database(leader: str) -> HandoverRisk:
     return HandoverRisk(
-        _unlocked(leader, "no database is known"), "To allow the check, name the database in DQSHELL_DATABASE."
+        _risk_of_handover(leader, "no database is known in which dqshell could pause the writes"),
+        "To allow the check, name the database in DQSHELL_DATABASE.",
     )
 
 
@@ -180,17 +188,20 @@ def report_kept_writes(old: str, handover: HandoverRisk, network: Network, liste
     if handover.has_transaction:
         listener.warning(
             f"a write transaction stays open on {old}, which runs dqlite 1.18.2. That node may crash when the "
-            f"transaction ends, and hides or damages data if it leads again. Restart {old} now"
+            f"transaction ends. If it leads again, it hides or damages data. Restart {old} now"
         )
         try:
             with network.connect(old) as connection:
                 set_mark(connection, RestartMark.CUT_RESULT)
         except DatabaseError as error:
-            listener.warning(f"{old} could not be marked for a restart: {error.message}")
+            listener.warning(
+                f"dqshell could not note on {old} that the node needs a restart, so later commands will not remind "
+                f"you: {error.message}"
+            )
     elif handover.risk:
         listener.warning(
-            f"{handover.risk}. If a write was running, that node may crash, or damage data. Restart it before it leads "
-            "again"
+            f"restart {old} before it leads again. It was asked to hand over, although {handover.risk}. Without a "
+            "restart, the node may crash, or damage data"
         )
 
 
@@ -201,6 +212,7 @@ def report_silence(old: str, network: Network, listener: Listener) -> None:
             connection.leader()
     except DatabaseError:
         listener.warning(
-            f"{old} has not answered since it was asked to hand over, so the cluster lacks its vote. It is probably "
-            "busy with a long statement. Wait until that ends, or restart the node, which may need `kill -9`"
+            f"{old} has not answered since it was asked to hand over, so the cluster lacks its vote. The node is "
+            "probably busy with a long statement. Wait until the statement ends, or restart the node, which may "
+            "need `kill -9`"
         )

@@ -171,12 +171,25 @@ def why_impossible(members: Members, node: Member) -> str:
     others = [one for one in members if one.role == VOTER and one.id != node.id and not one.leads]
     avoided = [f"{one.address} {one.avoided}" for one in others if one.avoided]
     if avoided:
-        return f"the check makes the other voters lead in turn, but {listed(avoided)}"
-    return "too many voters are offline, drained, or in need of a restart"
+        return f"the check must make other voters the leader, and {listed(avoided)}"
+    unfit = [_why_unfit(one) for one in members if one.role == VOTER and one.id != node.id]
+    return ", and ".join(["the check needs more voters", *filter(None, unfit)])
+
+
+def _why_unfit(voter: Member) -> str:
+    """Why this voter cannot take part in a check; "" if it can."""
+    if not voter.online:
+        return voter.absence
+    if voter.drained:
+        return f"{voter.address} is drained"
+    return f"{voter.address} is marked for a restart" if voter.needs_restart and not voter.leads else ""
 
 
 def not_proven(node: Member, why: str) -> str:
-    return f"no quorum check ({why}), so it is not proven that the others can commit without {node.address}"
+    return (
+        f"the quorum check is skipped, because {why}. So it is not proven that the other voters can commit without "
+        f"{node.address}"
+    )
 
 
 def _loses_vote(plan: Plan, node: Member) -> int:
@@ -225,9 +238,9 @@ def check_without(step: QuorumCheckStep, target: Target, listener: Listener, pol
     except NoLeader as error:
         if step.node.answers or not step.findings.leaders:
             raise
-        way_on = error.advice or f"Start {step.node.address} if it is down."
+        way_on = error.advice or f"Start {step.node.address} if it is down, because the cluster may need its vote."
         raise error.amended(
-            detail=f"the quorum check has failed, so {step.node.address} keeps its vote",
+            detail=f"the quorum check has failed, so dqshell has stopped, and {step.node.address} is still a voter",
             advice=f"Another voter may have a full disk, or be running a long query. {way_on}",
         ) from None
 
@@ -265,12 +278,12 @@ def _check_without(step: QuorumCheckStep, target: Target, listener: Listener, po
     if not leadership.is_given_up:
         leadership.end_on_best(findings.heard)
     step.failure = (
-        f"it is not proven that the other voters can commit without {step.node.address}; "
-        f"the quorum check failed: {problems or 'somebody else moved the leadership'}"
+        f"it is not proven that the other voters can commit without {step.node.address}. The quorum check failed, "
+        f"because {problems or 'somebody else moved the leadership'}"
     )
-    meanwhile = f"Keep {step.node.address} running until that is fixed"
+    meanwhile = f"Keep {step.node.address} running until the check passes"
     if not step.node.answers:
-        meanwhile = f"Start {step.node.address} if it is down"
+        meanwhile = f"Start {step.node.address} if it is down, because the cluster may need its vote"
     error = Refused(f"not done: {step.failure}", advice=f"{_advice(findings)} {meanwhile}. --force does it anyway.")
     raise _with_leader(error, findings)
 
@@ -332,7 +345,10 @@ def check_all(
     leadership = LeadershipRound(QuorumCheckResult(), target, listener, policy or Policy())
     leadership.pass_around(lambda: voters)
     if withheld := leadership.withheld:
-        listener.caveat(f"it is not proven that all voters can commit: {withheld.message}. {withheld.advice}")
+        listener.caveat(
+            "it is not proven that all voters can commit. dqshell has left the quorum check unfinished, because "
+            f"{withheld.message}. {withheld.advice}"
+        )
     if not leadership.is_given_up:
         leadership.end_on_best(voters)
     leadership.note_dead_voters(voters)

@@ -75,7 +75,9 @@ def plan(
         message = "no node leads the cluster, so the leadership cannot be transferred"
         raise view.out_of_reach() or NoLeader(message, view.answers())
     if expected is not None and view.find_abbreviated(expected) is not leader:
-        raise Refused(f"{leader.address} leads, not {view.find_abbreviated(expected).address}")
+        raise Refused(
+            f"{leader.address} leads, not {view.find_abbreviated(expected).address}, so the leadership was not moved"
+        )
     unwanted = leader if away_from is None else view.find_abbreviated(away_from)
     if wanted is not None:
         next_leader = view.find_abbreviated(wanted)
@@ -116,15 +118,23 @@ def _check_that_it_can_lead(node: Node, view: View) -> None:
         role = f"a {node.role_name}" if node.role_name else "not a member"
         advice = "Make it a voter first."
         if view.application is not None:
-            advice = f"{view.application.title} chooses the voters. Name one of them, or no node."
-        raise Refused(f"{node.address} is {role}: only a voter can lead", advice=advice)
+            advice = (
+                f"{view.application.title} chooses the voters. Name one of the present voters, or name no node to "
+                "let dqshell choose."
+            )
+        raise Refused(f"{node.address} is {role}, and only a voter can lead", advice=advice)
     if node.is_replaced:
-        raise Refused(f"{node.address} cannot lead: {node.said}", advice="Name no node, to choose the best voter.")
+        raise Refused(
+            f"{node.address} cannot lead: {node.said}",
+            advice="Run the command without a node, so that dqshell chooses the best voter.",
+        )
     if not node.is_online:
         silence = view.absent([node]).about_those_not_down()
         raise Refused(
             f"{node.address} {node.absence} ({node.error}), so it cannot lead",
-            advice=silence or f"Start {node.address} first, or name no node to choose the best voter.",
+            advice=silence
+            or f"Start {node.address} first. Or run the command without a node, so that dqshell chooses the best "
+            "voter.",
         )
     if node in view.cut_off:
         raise Refused(f"{node.address} answers, but {node.said}, so it cannot lead", advice=IF_CUT_OFF)
@@ -144,8 +154,8 @@ def consequence(leader: str, network: Network, is_dry_run: bool = False) -> str:
     stay, are = ("would stay", "would be") if is_dry_run else ("stay", "are")
     if must_not_lead_again(leader, network):
         return (
-            f"transactions that are open on {leader} {stay} open (dqlite 1.18.2). If a write transaction stays on that "
-            "node, restart it before it leads again"
+            f"transactions that are open on {leader} {stay} open (dqlite 1.18.2). If one of them is a write, "
+            f"restart {leader} before it leads again. dqshell warns you if it sees such a write"
         )
     return f"transactions that are open on {leader} {are} rolled back"
 
@@ -158,8 +168,8 @@ def consequences(leaders: Sequence[str], network: Network) -> str:
         sentences.append("Open transactions may be rolled back.")
     if keeping:
         sentences.append(
-            f"Transactions that are open on {listed(keeping)} stay open (dqlite 1.18.2). If a write transaction stays "
-            "on a node, restart it before it leads again."
+            f"Transactions that are open on {listed(keeping)} stay open (dqlite 1.18.2). If one of them is a write, "
+            "restart its node before that node leads again. dqshell warns you if it sees such a write."
         )
     return " ".join(sentences)
 
@@ -171,7 +181,10 @@ def risk_to_quorum(change: Plan, network: Network) -> str:
             leader = next(member.address for member in members if member.leads)
             release = release_of(leader, network)
             if release is not None and release.may(WAITS_FOR_STATEMENTS):
-                return f"No voter may fail, so if {leader} is running a long query, the cluster stops until that ends."
+                return (
+                    f"If {leader} is running a long query during the handover, the cluster stops until the query "
+                    "ends, because the quorum needs that node."
+                )
     return ""
 
 
@@ -310,9 +323,9 @@ class _Move:
         """Take the leadership from a node that serves nobody. Returns the new leader, if any one is good enough."""
         _log.info("the new leader %s serves no client, so the leadership moves on", stuck)
         problem = Refused(
-            f"as the leader, {stuck} served no client",
-            advice=f"Restart {stuck}; it may need `kill -9`. A client has probably died in the middle of a result "
-            "there.",
+            f"{stuck} became the leader, but served no client",
+            advice=f"Restart {stuck}, with `kill -9` if necessary. The likely cause is a client that died while it "
+            "read a result from that node.",
         )
         self._listener.warning(f"{problem.message}, so another voter takes over. {problem.advice}")
         view = self._probe_again()

@@ -81,13 +81,17 @@ def report_choice_of_database(view: View, network: Network, policy: Policy, list
     assert view.leader is not None
     if policy.database:
         if not known_databases(view, network, policy) and all_known_databases(view, network, policy):
-            listener.notice(f"no write gets time to finish, because the database {policy.database!r} was not found")
+            listener.notice(
+                "dqshell will not wait for running writes before the handover, because the configured database "
+                f"{policy.database!r} was not found. Check that name in your settings"
+            )
         return
     databases = databases_to_await(view, network, policy)
     if len(databases) > 1 and not must_not_lead_again(view.leader.address, network):
         listener.notice(
-            f"of the databases {listed([repr(one) for one in databases])}, the one that is in use gets time to finish "
-            "its writes; if several are in use, set DQSHELL_DATABASE to choose one"
+            "dqshell can protect the writes of only one database during the handover. It takes the first of "
+            f"{listed([repr(one) for one in databases])} that is in use. To choose the database yourself, set "
+            "DQSHELL_DATABASE"
         )
 
 
@@ -145,7 +149,10 @@ def _watch_writers(leader: str, databases: Sequence[str], network: Network) -> t
 
 
 def _may_be_lost(database: str) -> str:
-    return f"a write transaction in {database!r} has not ended within {WRITERS_WAIT_SECONDS:g} s, and may be lost"
+    return (
+        f"a client's write transaction in {database!r} has not ended within {WRITERS_WAIT_SECONDS:g} s. dqshell "
+        "waits no longer, so a handover may roll that transaction back"
+    )
 
 
 def ask_for_lock(connection: Connection, seconds: float) -> LockAttempt:

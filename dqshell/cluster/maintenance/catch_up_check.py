@@ -67,15 +67,18 @@ class CatchUpCheck:
         except (Interrupted, Abandoned):
             raise
         except Error as error:
-            listener.warning(f"not checked: whether {self.address} has caught up; {error.message}")
+            listener.warning(f"not checked: whether {self.address} has caught up, because {error.message}")
             return None
         except OSError as error:
-            listener.warning(f"not checked: whether {self.address} has caught up; {self.directory}: {reason_of(error)}")
+            listener.warning(
+                f"not checked: whether {self.address} has caught up, because dqshell cannot read {self.directory}: "
+                f"{reason_of(error)}"
+            )
             return None
         again = shell_command("dqshell", "health", "--write", "--directory", self.directory, "--", self.database)
         listener.warning(
-            f"{not_caught_up(self.address, target, _NOT_IN_LOG).message}. Take no other node down until it has. "
-            f"To check again, run:\n  {again}"
+            f"{not_caught_up(self.address, target, _NOT_IN_LOG).message}. Take no other node down until "
+            f"{self.address} has caught up. To check again, run:\n  {again}"
         )
         return False
 
@@ -86,7 +89,7 @@ def choose_check(
     """The node's check; None if there is no way. `directory`: its data directory, or "". Raises DatabaseError."""
     danger = why_unsafe(address, database, target, listener)
     if danger and not directory:
-        listener.detail(f"{address} cannot be checked without its log: {danger}")
+        listener.detail(f"dqshell cannot check whether {address} has caught up without reading its log: {danger}")
         return None
     return CatchUpCheck(address, database, directory, is_required=not danger)
 

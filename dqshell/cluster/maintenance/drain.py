@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from time import time
 
 from ...errors import NOTHING_CHANGED, Cancelled, Error, NoLeader, Refused
+from ...shell_command import shell_command
 from ...system.log import Logger
 from ...wording import ago
 from ..membership.cluster_admin import ClusterAdmin
@@ -85,7 +86,8 @@ def drain(
             take_back()
         else:
             admin.listener.notice(
-                f"{node.address} stays marked as drained: drain it again, or undrain it, on this machine"
+                f"the drain did not succeed, but {node.address} stays marked as drained. On this machine, either "
+                f"repeat the drain, or cancel it with `{shell_command('dqshell', 'undrain', node.address)}`"
             )
         raise
     drain_records.forget_early_undrain(node, plan.before)
@@ -130,7 +132,7 @@ def _judge(admin: ClusterAdmin, plan: Plan, node: Member) -> DrainResult:
         _, members = admin.members()
     except (NoLeader, Refused) as error:
         message = f"{node.address} is drained, but must not go down: {error.message}"
-        raise Error(message, advice="Check the nodes.") from None
+        raise Error(message, advice=_keep_running(node)) from None
     drained_before = {one.id for one in plan.before if one.drained and one.id != plan.leaves}
     dangers = Plan([one.changed(drained=one.id in drained_before) for one in members], [], node.id).dangers
     dangers += _changes_since_last_step(admin, plan)
@@ -138,11 +140,16 @@ def _judge(admin: ClusterAdmin, plan: Plan, node: Member) -> DrainResult:
         were_online = {one.id for one in plan.before if one.online and one.id != node.id}
         dangers[:0] = [one.absence for one in members if one.id in were_online and not one.online]
         raise Error(
-            f"{node.address} is drained, but must not go down: the cluster has changed in the meantime: "
+            f"{node.address} is drained, but must not go down, because the cluster has changed during the drain: "
             f"{'; '.join(dangers)}",
-            advice="Check the nodes.",
+            advice=_keep_running(node),
         )
     return DrainResult(admin.is_proven and not dangers, QuorumState(members))
+
+
+def _keep_running(node: Member) -> str:
+    health = shell_command("dqshell", "health")
+    return f"Keep {node.address} running. When `{health}` shows that the other nodes are in order, drain it again."
 
 
 def _changes_since_last_step(admin: ClusterAdmin, plan: Plan) -> list[str]:

@@ -37,8 +37,8 @@ def check_the_others(admin: ClusterAdmin, node: Member) -> None:
 def check_that_it_is_proven(admin: ClusterAdmin, node: Member) -> None:
     """Raise Refused if the plan lacks a quorum check that it needs."""
     if not admin.is_proven:
-        advice = "A notice says why there is no quorum check. --no-proof goes on without one."
-        raise _refusal(node, "it is not proven that the others can commit without it", advice)
+        advice = "The notice above says why the quorum check is skipped. To go on without the check, use --no-proof."
+        raise _refusal(node, "it is not proven that the other voters can commit without it", advice)
 
 
 def check_once_marked(admin: ClusterAdmin, node: Member) -> None:
@@ -49,10 +49,15 @@ def check_once_marked(admin: ClusterAdmin, node: Member) -> None:
     check_the_others(admin, node)
     # Even a node that is down needs the marker: it may be back before its machine goes down, and be counted on.
     if still_present(admin.known_members(), node.id, node.address).marker is None:
-        advice = "Start it, and try again. If it does not start, drain it without --strict."
+        advice = f"Start {node.address}, and try again. If the node does not start, drain it without --strict."
         if node.silent:  # it does not answer, but may be running: busy or frozen
             advice = f"{node.how_to_get_back} Or drain it without --strict."
-        raise _refusal(node, "it has not taken the drain marker, so other machines would not wait for it", advice)
+        raise _refusal(
+            node,
+            "dqshell could not mark the node as drained. So other machines would not know of this maintenance, and "
+            "might reboot at the same time",
+            advice,
+        )
     if not any(one.application_state and one.application_state.heartbeat for one in admin.view.nodes):
         return
     _wait_for_heartbeats(admin, node)
@@ -87,7 +92,7 @@ def _objections(admin: ClusterAdmin, node: Member) -> Iterator[str]:
     states = {one.address: one.application_state for one in admin.view.nodes}
     application = admin.view.application
     if application is not None and application.has_member_states and not any(states.values()):
-        yield f"the members' states in {application.title} cannot be read"
+        yield f"dqshell cannot read the members' states in {application.title}"
     for other in members:
         if other.id == node.id:
             continue
@@ -105,4 +110,4 @@ def _objections(admin: ClusterAdmin, node: Member) -> Iterator[str]:
 
 
 def _refusal(node: Member, why: str, advice: str) -> Refused:
-    return Refused(f"not done: {node.address} must not go down now: {why}", advice=advice)
+    return Refused(f"not done: {node.address} must not go down now, because {why}", advice=advice)

@@ -188,4 +188,7 @@ class Undrain:
             except DatabaseError as error:
                 _log.info("%s may have kept its drain marker: %s", self.node.address, error.for_log)
                 wait_until_back(admin, self.node)
-        raise Error(f"{self.node.address} answers only now and then, so it may stay drained", advice="Look at its log.")
+        raise Error(
+            f"{self.node.address} answers only now and then, so it may stay drained",
+            advice="Look for the cause in that node's system log, and then undrain the node again.",
+        )

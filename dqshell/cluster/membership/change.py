@@ -126,7 +126,7 @@ class _StepRunner:
             leader = self._move_leadership(step)
             if leader == step.address:
                 return str(step)
-            self._listener.notice(f"{leader} leads, not {step.address} as planned")
+            self._listener.notice(f"{leader} leads, not {step.address} as planned; dqshell goes on with that leader")
             return f"{leader} leads"
         if isinstance(step, AssignStep) and step.role != VOTER:
             self._free_from_leadership(step)
@@ -142,7 +142,10 @@ class _StepRunner:
         self._approval.check(view)
         assert view.leader is not None
         if isinstance(step, AssignStep) and step.role != VOTER and view.leader.id == step.id and not self._force:
-            raise ApprovalLapsed(f"not done: {step}: {joined(*step.dangers(view.members()))}", advice=TRY_AGAIN)
+            raise ApprovalLapsed(
+                f"not done: the plan to {step} was cancelled, because {joined(*step.dangers(view.members()))}",
+                advice=TRY_AGAIN,
+            )
 
     def _check_quorum(self, step: QuorumCheckStep) -> str:
         """Run a quorum check, and return what was done.
@@ -156,9 +159,9 @@ class _StepRunner:
             raise
         except TransferWithheld as error:
             if self._policy.needs_proof:
-                raise error.amended(advice=f"{error.advice} --no-proof goes on without the check.") from None
+                raise error.amended(advice=f"{error.advice} To go on without the check, use --no-proof.") from None
             self._check_writes_without(step.node)
-            self._listener.caveat(f"{step.failure}. {error.advice}")
+            self._listener.caveat(f"{step.failure}. dqshell goes on anyway. {error.advice}")
         except Refused as error:
             if not self._force:
                 raise
@@ -184,7 +187,7 @@ class _StepRunner:
         if view.leader is not None and view.leader.id == step.id and next_leader is not None:
             first = TransferStep(next_leader.id, next_leader.address, step.id)
             what_then = transfer.consequence(step.address, self._target.network)
-            self._listener.notice(f"{step.address} leads now, so first: {first}; {what_then}")
+            self._listener.notice(f"{step.address} leads now, so dqshell will first {first}; {what_then}")
             self._move_leadership(first)
             self._approval.end_transfers()
 
@@ -205,14 +208,14 @@ class _StepRunner:
                 planned, self._target, self._listener, anywhere=True, policy=self._policy, few_elections=True
             )
         except TransferWithheld as error:  # the step is optional
-            self._listener.warning(f"the leadership was not moved: {error.message}")
+            self._listener.warning(f"the leadership was not moved, because {error.message}")
             return view.leader.address
         except LeaderElsewhere as error:
             if error.leader != view.leader.address:
                 raise
             raise Refused(
                 f"not done: {planned.next_leader.address} did not get enough votes, so {error.leader} leads again",
-                advice=f"{IF_NOT_ELECTED} If they do, choose a time with fewer writes.",
+                advice=f"{IF_NOT_ELECTED} A handover is also more likely to succeed at a time with fewer writes.",
             ) from None
         if not self._force:
             self._check_that_it_is_heard(leader, view)

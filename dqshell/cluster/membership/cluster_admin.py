@@ -196,7 +196,10 @@ class ClusterAdmin:
                 set_weight(connection, weight)
         except Error as error:
             kept = "may have kept" if error.outcome is Outcome.UNKNOWN else "has kept"
-            self.listener.notice(f"{node.address} {kept} its old weight: {error.message}")
+            self.listener.notice(
+                f"dqshell could not set the weight or the drained state of {node.address}, so the node {kept} its "
+                f"old weight: {error.message}"
+            )
 
     @contextmanager
     def reporting_changes(self) -> Iterator[None]:

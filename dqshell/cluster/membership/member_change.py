@@ -42,7 +42,10 @@ from ..status.waiting import roles_of
 
 _log = Logger(__name__)
 
-_WAIT = "While the leader waits for a spare to catch up, for up to a minute, it accepts no other change. Use --wait 90"
+_WAIT = (
+    "The leader accepts no other change while it waits for a spare to catch up, which can take a minute. Try again "
+    "with --wait 90"
+)
 
 _PROMOTION_WAIT_SECONDS = 90.0  # more than the minute for which a leader waits for a spare
 
@@ -111,10 +114,11 @@ class MemberChange:
                     raise self._timed_out(view)
         except Cancelled:
             kind = Abandoned if self._may_happen else Interrupted
-            raise kind(f"interrupted: {self._step}; {self._progress()}", advice="Check the nodes.") from None
+            message = f"interrupted while dqshell tried to {self._step}; {self._progress()}"
+            raise kind(message, advice=_how_to_find_out()) from None
         self._listener.waiting("")
         if self._unknown_outcome:
-            self._listener.notice(f"it took effect: {self._step}")
+            self._listener.notice(f"the request to {self._step} took effect after all")
 
     def _request_if_needed(self, view: View) -> None:
         assert view.leader is not None
@@ -138,8 +142,8 @@ class MemberChange:
             return self._poller.probe_with_leader()
         except NoLeader as error:
             if self._may_happen:
-                advice = "Check the nodes when there is a leader again."
-                raise self._unknown(f"and there is {error.message}", advice) from None
+                advice = f"Wait until there is a leader again. {_how_to_find_out()}"
+                raise self._unknown(f"dqshell cannot look up the result: {error.message}", advice) from None
             raise
 
     def _is_applied(self, view: View) -> bool:
@@ -157,7 +161,8 @@ class MemberChange:
         except Refused as error:
             if not self._may_happen:
                 raise
-            raise self._unknown("not retried", error.advice).amended(detail=error.reason) from None
+            why = f"The request was not retried: {error.reason.removeprefix('not done: ')}"
+            raise self._unknown(why, error.advice) from None
 
     def _request(self, view: View) -> None:
         """Send the request to the leader, and note the answer."""
@@ -165,7 +170,7 @@ class MemberChange:
         address = view.leader.address
         if self._unknown_outcome and not self._has_retried:
             self._has_retried = True
-            self._listener.notice(f"no effect so far, retrying: {self._step}")
+            self._listener.notice(f"the request to {self._step} has had no effect so far; retrying")
         try:
             with borrow(self._target.network, address, Connection.cluster) as (connection, members):
                 if roles_of(members) != roles_of(view.leader.members):
@@ -185,8 +190,8 @@ class MemberChange:
         try:
             _send(connection, self._step, timeout)
         except Cancelled:
-            message = f"interrupted while {connection.address} was about to {self._step}"
-            raise Abandoned(message, advice="Check the nodes: it may have.") from None
+            message = f"interrupted after dqshell had asked {connection.address} to {self._step}"
+            raise Abandoned(message, advice=_how_to_find_out()) from None
         _log.info("%s has accepted the change", connection.address)
         self._accepted = True
         self._unknown_outcome = self._cause = None
@@ -203,9 +208,11 @@ class MemberChange:
         if self._is_applied(self._probe_with_leader()):
             return  # an earlier request, or somebody else, has done it
         if self._may_happen:
-            raise self._unknown(f"another attempt failed: {leader.address}: {error.message}") from None
+            raise self._unknown(f"Another attempt failed on {leader.address}: {error.message}") from None
         advice = self._about_the_data() if error.reason == _NO_CONNECTION else None
-        message = f"{leader.address} did not {self._step}: {error.message}; it did not take effect"
+        message = (
+            f"the leader {leader.address} refused to {self._step} ({error.message}), so the change did not take effect"
+        )
         raise OperationalError(message, code=error.code, advice=advice) from None
 
     def _is_refusal(self, error: DatabaseError, leader: Node) -> bool:
@@ -216,10 +223,14 @@ class MemberChange:
     def _timed_out(self, view: View) -> Error:
         assert view.leader is not None
         after = f"after {self._poller.countdown.elapsed:.0f} s"
-        what = f"not done {after}: {self._step}" if self._is_first else f"a step has timed out {after}"
+        what = f"not done {after}: {self._step}"
+        if not self._is_first:
+            what = f"a step has timed out {after}"
+        elif self._may_happen:
+            what = f"the request to {self._step} is still unconfirmed {after}"
         kind = type(self._unknown_outcome) if self._unknown_outcome else TimedOut
         is_only_late = isinstance(self._unknown_outcome, NoAnswer) and not self._accepted
-        progress = "it may still happen" if is_only_late else self._progress()
+        progress = "the change may still happen" if is_only_late else self._progress()
         return kind(f"{what}; {progress}", advice=self._advice_after_timeout(view.leader.address, len(view.voters)))
 
     def _advice_after_timeout(self, leader: str, voters: int) -> str:
@@ -233,22 +244,24 @@ class MemberChange:
             depose = "transfer the leadership to another voter"
         if self._outdated_leader:
             nodes = shell_command("dqshell", "nodes")
-            return f"If `{nodes}` keeps showing different lists, {depose}. Then try again."
+            return f"If `{nodes}` keeps showing that the nodes list different members, {depose}. Then try again."
         if self._may_happen and isinstance(self._step, AssignStep) and self._step.role == VOTER:
             longer = max(_PROMOTION_WAIT_SECONDS, 2 * self._target.patience)
             # The rarer causes are named when the leader gives up. Until then, a removal has to wait, too.
             remove = shell_command("dqshell", "remove", "--wait", f"{_PROMOTION_WAIT_SECONDS:.0f}", self._step.address)
             return (
-                f"The node may still be catching up, so try again with --wait {longer:.0f}. "
-                f"But if it was added with a wrong id, remove it with `{remove}`."
+                f"The node may still be catching up, so try again with --wait {longer:.0f}. If that fails, too, "
+                f"check the node's id. If it was added with a wrong id, remove the node with `{remove}`."
             )
         if isinstance(self._cause, MembershipChanging):
             return wait
-        return "Check the nodes before you try again; --wait allows more time."
+        return f"{_how_to_find_out()} If it was not, try again with a longer --wait."
 
     def _about_the_data(self) -> str:
         """Why a node may never get its data."""
-        text = "The leader must be able to reach the node. If it was added with a wrong id, remove it."
+        text = (
+            f"Check that the leader can reach {self._step.address}. If that node was added with a wrong id, remove it."
+        )
         try:
             with self._target.network.connect(self._step.address, 1.0) as connection:
                 may_refuse = identify(connection).may(REFUSES_LARGE_MESSAGES)
@@ -258,23 +271,31 @@ class MemberChange:
             text += " With dqlite 1.18.7 or later, a node refuses more than 500 MiB of data."
         return text
 
-    def _unknown(self, why: str, advice: str = "Check the nodes.") -> OutcomeUnknown:
+    def _unknown(self, why: str, advice: str = "") -> OutcomeUnknown:
         """The error if we give up although the step may still happen."""
         kind = type(self._unknown_outcome) if self._unknown_outcome else OutcomeUnknown
-        return kind(f"{self._step}: {self._progress()}; {why}", advice=self._if_it_hangs or advice)
+        message = f"dqshell tried to {self._step}, and {self._progress()}. {why}"
+        return kind(message, advice=self._if_it_hangs or advice or _how_to_find_out())
 
     def _progress(self) -> str:
         if self._accepted:
-            return "the leader had accepted it"
+            return "the leader had accepted the request, so the change may still happen"
         if self._unknown_outcome:
-            return f"{self._unknown_outcome.message}, and it may still happen"
+            return f"the request got no clear result ({self._unknown_outcome.message}), so the change may still happen"
         if isinstance(self._cause, MembershipChanging):
             return "another change is under way, and this one has not begun"
         if self._cause is not None:
-            return f"it was not done: {self._cause.message}"
+            return f"the change was not done: {self._cause.message}"
         if self._outdated_leader:
-            return f"it was not sent, because most voters list other members than {self._outdated_leader}, which leads"
-        return "it was not sent"
+            return (
+                f"the request was not sent, because most voters disagree with the leader {self._outdated_leader} "
+                "about the members"
+            )
+        return "the request was not sent"
+
+
+def _how_to_find_out() -> str:
+    return f"To see whether the change was made, run `{shell_command('dqshell', 'nodes')}`."
 
 
 def _about_the_disks(step: AssignStep | AddStep, view: View) -> str:
@@ -282,7 +303,10 @@ def _about_the_disks(step: AssignStep | AddStep, view: View) -> str:
     if not any(node.id == step.id and not node.is_online for node in view.voters):
         return ""
     others = [node.address for node in view.voters if node.is_online]
-    return f"Check the disks of {listed(others)}. If one is full, free some space, and restart its node."
+    return (
+        f"Check the disks of {listed(others)}. If a disk is full, free some space, and restart its node. "
+        f"{_how_to_find_out()}"
+    )
 
 
 def _send(connection: Connection, step: AssignStep | AddStep, timeout: float) -> None:

@@ -118,7 +118,10 @@ class Approval:
             mattering = [one for one in found if one.change is not DifferenceKind.LEADS]
         if mattering:
             self.lapsed_by = mattering
-            raise ApprovalLapsed(f"not done: {self._task}{joined(*map(str, mattering), *dangers)}", advice=TRY_AGAIN)
+            message = f"not done: {self._task} was cancelled, because {', and '.join(map(str, mattering))}"
+            if dangers:
+                message += f". Going on would be dangerous: {joined(*dangers)}"
+            raise ApprovalLapsed(message, advice=TRY_AGAIN)
 
     def meets_another_drain(self, view: View) -> bool:
         """Whether this is a drain, and another node has got a drain marker since it was planned."""
@@ -157,9 +160,9 @@ class Approval:
     @property
     def _task(self) -> str:
         if self._leaving is not None:
-            return f"drain {self._leaving.address}: "
+            return f"the plan to drain {self._leaving.address}"
         changes = [str(step) for step in self._steps_left.steps if not isinstance(step, TransferStep)]
-        return f"{listed(changes)}: " if changes else ""
+        return f"the plan to {listed(changes)}" if changes else "the plan"
 
     @property
     def _subjects(self) -> set[str]:

@@ -64,8 +64,8 @@ class MemberDifference:
         if self.change is DifferenceKind.DOWN and (self.now.replaced or self.now.unusable):
             return f"{self.now.absence} now"
         what = {
-            DifferenceKind.REPLACED: f"is another member now, with the id {self.now.id:x} instead of {self.then.id:x}",
-            DifferenceKind.ROLE: f"is a {role_name(self.now.role)} now, and was a {role_name(self.then.role)}",
+            DifferenceKind.REPLACED: f"was replaced by another node (id {self.now.id:x} instead of {self.then.id:x})",
+            DifferenceKind.ROLE: f"was changed from a {role_name(self.then.role)} to a {role_name(self.now.role)}",
             DifferenceKind.DOWN: "does not answer any more",
             DifferenceKind.CUT_OFF: "no longer follows the leader",
             DifferenceKind.BACK: "answers again",

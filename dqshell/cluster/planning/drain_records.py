@@ -89,7 +89,9 @@ class DrainRecord:
         try:
             state_file.save(self.path, facts)
         except Error as error:
-            message = f"{error}; undrain needs this file to reverse the drain"
+            message = (
+                f"{error}. dqshell does not go on without this file, because `undrain` needs it to reverse the drain"
+            )
             raise ConfigurationError(message, advice=error.advice) from None
 
     def replace_with(self, earlier: DrainRecord | None) -> None:
@@ -145,10 +147,13 @@ def warnings() -> list[str]:
         if _records():
             state_file.check_writable(_directory())
     except ConfigurationError as error:
-        return [f"{error}, so drains from this machine are not known. {error.advice}".rstrip()]
+        return [f"{error}, so dqshell cannot tell which nodes were drained from this machine. {error.advice}".rstrip()]
     except OSError as error:
         advice = directories.how_to_mend(error) or ""
-        return [f"cannot write {_directory()}, so a node stays on record after undrain. {advice}".rstrip()]
+        return [
+            f"cannot write {_directory()}, so this machine will count a node as drained even after `undrain`. "
+            f"{advice}".rstrip()
+        ]
     return []
 
 

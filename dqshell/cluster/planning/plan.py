@@ -65,7 +65,7 @@ class AssignStep:
             return []
         if best_leader(members, {self.id}) is None:
             return [f"{self.address} leads, and no other voter can take over"]
-        return [f"{self.address} leads: the leadership has to move first"]
+        return [f"{self.address} is the leader, and has to hand over first"]
 
     def _dangers_to_quorum(self, members: Members) -> list[str]:
         after = self.applied(members)
@@ -82,7 +82,7 @@ class AssignStep:
         found = [f"{one.absence}, so it cannot catch up" for one in members if one.id == self.id and not one.online]
         down = [member.absence for member in members if member.role == VOTER and not member.online]
         if down:
-            found.append(f"{', '.join(down)}: no voter can be added while another one is down")
+            found.append(f"it is unsafe to add a voter while another voter is missing ({', and '.join(down)})")
         return found
 
 

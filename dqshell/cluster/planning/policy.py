@@ -75,7 +75,10 @@ class Policy:
         for setting, names in ("preferred_leaders", self.preferred), ("never_lead", self.never):
             for name in names:
                 if not self._address(name, view):
-                    listener.notice(f"the setting {setting} has {name!r}, which does not match exactly one member")
+                    listener.notice(
+                        f"the setting {setting} has {name!r}, which does not match exactly one member, so dqshell "
+                        "ignores that name"
+                    )
 
     def _why_avoided(self, node: Node, view: View) -> str:
         if node.address in self.former_leaders:

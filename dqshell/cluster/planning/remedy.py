@@ -57,7 +57,7 @@ _CURES = (
     _Cure(
         "wait for or restart {} (perhaps busy or frozen)", lambda one: one.silent, lambda one: one.changed(online=True)
     ),
-    _Cure("find out why {} cannot be asked", lambda one: one.unusable, lambda one: one.changed(online=True)),
+    _Cure("find out why dqshell cannot talk to {}", lambda one: one.unusable, lambda one: one.changed(online=True)),
     _Cure(
         "fix the network between the leader and {}",
         lambda one: one.cut_off,
@@ -70,7 +70,9 @@ _CURES = (
         "restart and undrain {}", lambda one: one.marker is not None and one.drained_here, _undrained, takes_down=True
     ),
     _Cure("undrain {}", lambda one: one.drained and one.marker is None, _undrained),
-    _Cure("remove {} (another node runs there)", lambda one: one.replaced, lambda _: None),
+    _Cure(
+        "remove the old member {} (a different node has taken its address)", lambda one: one.replaced, lambda _: None
+    ),
 )
 _ANOTHER_VOTER = _Action("add another voter", lambda members: [*members, Member(0, "", VOTER)])
 

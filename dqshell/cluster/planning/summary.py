@@ -11,7 +11,7 @@ from __future__ import annotations
 from ...driver import VOTER
 from ...wording import counted, listed, plural
 from ..status.quorum import QuorumState
-from .plan import AssignStep, Plan, TransferStep
+from .plan import AddStep, AssignStep, Plan, TransferStep
 
 
 def about_steps(plan: Plan, subject: str = "") -> list[str]:
@@ -24,6 +24,8 @@ def about_steps(plan: Plan, subject: str = "") -> list[str]:
         else:
             is_removal = isinstance(step, AssignStep) and step.role is None
             clause = f"remove {step.address} permanently" if is_removal else str(step)
+            if isinstance(step, AddStep) and step.id > 9:  # the user may have typed it in decimal
+                clause += " (hexadecimal)"
             sentences[-1].append(clause.replace(subject, "it") if step.address == subject else clause)
         subject = step.address
     texts = [", then ".join(clauses) for clauses in sentences if clauses]

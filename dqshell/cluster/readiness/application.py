@@ -81,7 +81,7 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
         members = [member for member in found.members if member.address in addresses]
         serving = [member for member in members if not must_wait(member, found.members, application)]
         if members and not serving:
-            problem = "after a restart, it serves no requests until all are upgraded"
+            problem = "a restarted member serves no requests until all members are upgraded"
         elif offline := _offline_names(serving):
             what = f"{application.title} counts {listed(offline)} as offline"
             if not _keep_waiting(poller, what):
@@ -90,7 +90,7 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
             continue
         else:
             unheard = must_be_new and _longest_silence(members) > waited
-            problem = "it has answered no heartbeat since its restart" if unheard else found.unchecked
+            problem = "the member has answered no heartbeat since its restart" if unheard else found.unchecked
             is_temporary = unheard or not found.tables  # without tables, the leader has not answered
             what = f"waiting for a heartbeat of {application.title}"
             if is_temporary and waited < APPLICATION_WAIT_SECONDS and _keep_waiting(poller, what):
@@ -120,7 +120,11 @@ def wait_for_voters(target: Target, listener: Listener) -> None:
     poller = ClusterPoller(target, listener, wait=APPLICATION_WAIT_SECONDS)
     while _lacks_voters(poller.probe_with_leader()):
         if not _keep_waiting(poller, f"waiting for {application.title} to choose another voter"):
-            listener.warning(f"{application.title} has not chosen another voter within {APPLICATION_WAIT_SECONDS:g} s")
+            listener.warning(
+                f"{application.title} has not chosen another voter within {APPLICATION_WAIT_SECONDS:g} s, so the "
+                f"cluster has fewer than {_USUAL_VOTERS} voters. Take no other node down until it has "
+                f"{_USUAL_VOTERS} again"
+            )
             return
 
 

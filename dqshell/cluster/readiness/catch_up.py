@@ -59,7 +59,7 @@ class NoTestWrite(TimedOut):
 
 
 def about_test_write(database: str) -> str:
-    return f"the schema version of {database!r} is counted up; no row and no table changes"
+    return f"dqshell makes a test write in {database!r}. The write only raises the schema version, and changes no data"
 
 
 def may_crash_on_copy(address: str, target: Target) -> bool:
@@ -83,7 +83,9 @@ def why_unsafe(address: str, database: str, target: Target, listener: Listener) 
         shape = Shape.from_row(session.run(SHAPE).fetchall()[0])
     if shape.has_never_shrunk:
         return ""
-    return f"that needs its copy of {database!r}, and dqlite 1.18.3 and later may crash when a node that lags makes one"
+    return (
+        f"the node would have to send a copy of {database!r}, which may crash a lagging node on dqlite 1.18.3 and later"
+    )
 
 
 def wait_until_caught_up(
@@ -145,7 +147,7 @@ def has_stored_test_write(
 def not_caught_up(address: str, target: Target, why: str) -> TimedOut:
     return TimedOut(
         f"after {target.patience:g} s {address} has not caught up: {why}",
-        advice="The node keeps catching up by itself; --wait allows more time.",
+        advice="The node keeps catching up by itself. Run the command again later, or with a longer --wait.",
     )
 
 
@@ -183,7 +185,7 @@ def _make_test_write(
 
 def _no_test_write(database: str, error: DatabaseError) -> NoTestWrite:
     why = error.message
-    advice = "So it is not known whether the node has caught up."
+    advice = "Without a test write, it is not known whether the node has caught up."
     if isinstance(error, OutcomeUnknown):
         why = f"{error.reason}, so the cluster may be unable to commit"
         advice += f" {IF_IT_HANGS} Then run this command again."
@@ -204,7 +206,11 @@ def _first_page(address: str, database: str, shape: Shape, target: Target, deadl
     """The header of the node's copy; b"" if it has none. Opens and stores nothing."""
     with target.network.connect(address) as connection:
         if identify(connection).may(CRASHES_ON_DUMP) and not shape.has_never_shrunk:
-            raise Refused(f"{address} was upgraded meanwhile, or {database!r} may have shrunk", advice="Run it again.")
+            raise Refused(
+                f"dqshell has stopped checking {address}, because asking it for a copy is no longer safe. The node "
+                f"was upgraded meanwhile, or {database!r} may have shrunk",
+                advice="Run the command again.",
+            )
         # A node that is far away or busy gets at least --timeout, even at the end of --wait.
         connection.timeout = max(min(deadline.left, FIRST_BYTE_WAIT_SECONDS), target.network.timeout)
         try:

@@ -27,7 +27,7 @@ from ...errors import Error, OutcomeUnknown, ProgrammingError
 from ...system import directories, state_file
 from ..planning.drain_records import digest
 
-IF_IT_HANGS = "If writes hang, start each voter that is down, and check the disks of the others."
+IF_IT_HANGS = "If writes hang, start each voter that is down, and check the disks of the other voters."
 
 _VERSION = 1
 _MAX_AGE_SECONDS = 24 * 3600.0

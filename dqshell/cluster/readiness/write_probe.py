@@ -52,7 +52,7 @@ def prove_write(
             release = identify(connection)
         if view.leader and not is_there(database, view, target.network, Policy(databases=known)):
             others = which_databases(known.names(view.leader.members), database)
-            advice = f"On {leader}, which leads, it is missing or empty. {others}"
+            advice = f"On the leader {leader}, the database is missing or empty. {others}"
             if caveat := next(about_lone_first_node(view), None):
                 advice = str(caveat)
             raise Refused(f"there is no database {database!r}", advice=advice)
@@ -86,18 +86,21 @@ def check_writes_without(stopped: str, database: str, target: Target, listener: 
                 return ""
             except Busy:  # somebody else's commit that hangs looks the same, but a long transaction is far more common
                 if not PendingWrite.of(session).hangs():
-                    return f"{database!r} stays locked, by a transaction or a commit that hangs"
-        problem = f"an earlier test write got no answer, and {database!r} is still locked"
+                    return f"another transaction is holding the write lock of {database!r}"
+        problem = (
+            f"The test write of an earlier dqshell command got no answer, and {database!r} is still locked, so its "
+            "commit probably hangs"
+        )
     except Refused as error:  # the database may have been deleted since it was found
         return error.reason
     except (Interrupted, Abandoned, NoLeader):
         raise
     except DatabaseError as error:
-        problem = f"the test write has failed: {error.reason}"
+        problem = f"The test write has failed: {error.reason}"
     raise Refused(
-        f"not done: it is not proven that the others can commit without {stopped}: {problem}",
-        advice=f"Start {stopped} if it is down, and check the disks of the others. "
-        "--force goes on anyway, which may stop all writes.",
+        f"not done: it is not proven that the other voters can commit without {stopped}. {problem}",
+        advice=f"Start {stopped} if it is down, and check the disks of the other voters. --force goes on anyway, which "
+        "may stop all writes.",
     )
 
 
@@ -111,15 +114,15 @@ def _write_nothing(session: Session, target: Target) -> None:
 def _about_the_lock(database: str, seconds: float, leader: str, release: Releases, view: View) -> str:
     problem = f"a transaction has blocked all writes to {database!r} for {seconds:.0f} s"
     if len(view.voters) == 1:
-        return f"{problem}. End it. If its client is gone, restart {leader}"
+        return f"{problem}. End the transaction in the program that began it. If that program is gone, restart {leader}"
     followers = [node.address for node in view.voters if node.is_online and node.address != leader]
     if len(followers) >= view.quorum or not followers:
         return problem + _how_to_end_it(leader, release, may_restart=True)
     # Each of them is needed for a commit, and a restart of the leader would stop the cluster.
     return (
-        f"{problem}. Its client may be keeping it open, or its commit may be waiting for a voter that cannot store it. "
-        f"First {run_health_on(followers)}, and mend what it finds. The rest applies only if it finds no fault there"
-        f"{_how_to_end_it(leader, release, may_restart=False)}"
+        f"{problem}. Either a client keeps the transaction open, or its commit waits for a voter that cannot store "
+        f"it. First {run_health_on(followers)}, and fix any problem that it reports. Go on with the following only "
+        f"if it reports none{_how_to_end_it(leader, release, may_restart=False)}"
     )
 
 
@@ -128,12 +131,16 @@ def _how_to_end_it(leader: str, release: Releases, may_restart: bool) -> str:
     if release.may(KEEPS_TRANSACTIONS):
         when = "" if may_restart else " once the cluster tolerates a failure"
         return (
-            f". It may hide rows that are committed. End it, or restart {leader}{when}. Do not transfer the "
-            "leadership: that may crash this node, which runs dqlite 1.18.2"
+            ". The transaction may also hide committed rows. End it in the program that began it, or restart "
+            f"{leader}{when}. Do not transfer the leadership, because that may crash {leader}, which runs dqlite "
+            "1.18.2"
         )
     transfer = shell_command("dqshell", "transfer", "--away-from", leader)  # harmless if it is run a second time
-    advice = f". End it, or transfer the leadership: that rolls it back. For that, run `{transfer}`"
+    advice = (
+        ". End the transaction in the program that began it, or transfer the leadership, which rolls the "
+        f"transaction back. For the transfer, run `{transfer}`"
+    )
     if release.may(HANGS_ON_CUT_RESULTS):
         when = "" if may_restart else "once the cluster tolerates a failure, and "
-        advice += f". If its client is gone, restart {leader} {when}before it leads again"
+        advice += f". If that program has crashed or was killed, also restart {leader} {when}before it leads again"
     return advice

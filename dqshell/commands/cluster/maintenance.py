@@ -167,14 +167,16 @@ def _show_drain(admin: InteractiveAdmin, plan: Plan, node: Member, no_proof: boo
     """Add the quorum check to the plan, show it, and return it. Raises Refused if it is dangerous."""
     declined = ""
     if no_proof:
-        declined = "--no-proof"
+        declined = "you gave --no-proof"
     elif not (plan.steps or admin.dry_run or admin.console.can_confirm):
-        declined = "to get one, run this again with --yes"  # a drain without steps asks nothing in a script
+        # A drain without steps asks nothing in a script.
+        declined = "it would move the leadership, which you must allow with --yes"
     plan = admin.with_quorum_check(plan, node, declined)
     admin.show_plan(plan)
     if node.role == VOTER and admin.is_proven and not (plan.has_check or admin.relies_on_test_write):
         admin.explain(
-            f"no separate quorum check is needed: these steps show that the others can commit without {node.address}"
+            "no separate quorum check is needed: these steps show that the other voters can commit without "
+            f"{node.address}"
         )
     _report_lost_tolerance(admin, plan, node)
     return plan
@@ -222,15 +224,21 @@ def _warn_of_uncertain_voters(admin: InteractiveAdmin, plan: Plan) -> list[str]:
     if QuorumState(without_them).works:
         return []
     for address in uncertain:
-        admin.console.warning(f"{doubts[address]}. If so, wait until it is back, or the quorum is lost")
+        admin.console.warning(
+            f"{doubts[address]}. If its machine is rebooting, wait until the node is back, or the cluster will lose "
+            "its quorum"
+        )
     return uncertain
 
 
 def _verdict(result: draining.DrainResult, uncertain: Sequence[str]) -> str:
     if not result.is_proven:
-        return "but it is not proven that the others can commit without it"
+        return "but it is not proven that the others can commit without it, so stopping the node might stop the cluster"
     if uncertain:
-        return f"and can go down only if {' or '.join(uncertain)} is not about to restart"
+        return (
+            f"and can go down only if {' or '.join(uncertain)} is not about to restart (that voter was undrained "
+            "recently, and may still be shutting down)"
+        )
     return "and can go down"
 
 
@@ -268,7 +276,10 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> CommandResu
     check = _choose_check(admin, undraining, database, directory)
     _show_undrain(admin, undraining, check)
     if stopped is not None:
-        admin.tell("this gives up the rolling restart that has stopped here; the next one starts over")
+        admin.tell(
+            f"this undrain cancels the rolling restart that has stopped at {node.address}. The next rolling restart "
+            "starts over"
+        )
     was_drained = undraining.marker is not None or undraining.record is not None or stopped is not None
     unmarking = [f"take {node.address} back into service"] if was_drained else []
     if admin.dry_run:
@@ -330,9 +341,10 @@ def _decide_undrain(
         _refuse_during_rolling_restart(node, members, record)
     if record is None and node.role != VOTER and not node.is_managed and stopped is None:
         raise Error(
-            f"this user has no record of a drain of {node.address} on this machine; it is a {ROLE_NAMES[node.role]}",
-            advice="Undrain it on the machine where it was drained, as the same user, and with sudo if the drain had "
-            f"it. {_how_to_undrain_by_hand(node, members)}",
+            f"this user has no record of a drain of {node.address} on this machine, so its former role is unknown. "
+            f"The node is a {ROLE_NAMES[node.role]} now",
+            advice="Run `undrain` on the machine where you ran `drain`, as the same user, and with sudo if you used "
+            f"sudo then. {_how_to_undrain_by_hand(node, members)}",
         )
     if admin.dry_run and node.role != VOTER:  # it may get its role back
         node, members = admin.wait_for_answer(node)
@@ -359,15 +371,20 @@ def _how_to_undrain_by_hand(node: Member, members: Sequence[Member]) -> str:
     if node.marker is not None:
         commands.append(shell_command("dqshell", "weight", node.address, "0"))
     if voters % 2 == 0:
-        why = f"The cluster has {voters} voters, and one more would let it tolerate another failure"
+        role = (
+            f"a voter, because the cluster has {counted(voters, 'voter')}, and tolerates another failure with one more"
+        )
         commands.append(shell_command("dqshell", "assign", node.address, "voter"))
     else:
-        why = f"The cluster has {counted(voters, 'voter')} without it, and one more would not make it safer"
+        role = f"a stand-by, which is enough, because the cluster has {counted(voters, 'voter')} already"
         if node.role == SPARE:
             commands.append(shell_command("dqshell", "assign", node.address, "standby"))
     if not commands:
-        return f"{why}."
-    return f"{why}. To take it back into service from here, run `{'`, and then `'.join(commands)}`."
+        return f"The node can stay {role}."
+    return (
+        f"To take the node back into service from here, run `{'`, and then `'.join(commands)}`. The node is then "
+        f"{role}."
+    )
 
 
 def _refuse_during_rolling_restart(node: Member, members: Sequence[Member], record: DrainRecord | None) -> None:
@@ -378,8 +395,8 @@ def _refuse_during_rolling_restart(node: Member, members: Sequence[Member], reco
     if record is None or is_running(members):
         raise Refused(
             f"not done: {node.maintenance}",
-            advice="Wait: the rolling restart undrains it. If that has stopped, run it again on the machine where "
-            "it was started. --force does it anyway.",
+            advice="Wait until the rolling restart undrains the node. If the rolling restart has stopped, run it "
+            "again on the machine where it was started. --force does it anyway.",
         )
 
 
@@ -390,11 +407,14 @@ def _show_undrain(admin: InteractiveAdmin, undraining: Undrain, check: CatchUpCh
     if undraining.plan.steps or admin.dry_run:
         admin.show_plan(undraining.plan)
     if undraining.plan.steps and not plans.may_lend_vote(undraining.node, undraining.members):
-        admin.tell("the application has not learned of the drain's changes, so it chooses the next voter itself")
+        admin.tell(
+            "the application does not know of the roles that the drain has changed, so dqshell lets the "
+            "application choose the next voter"
+        )
     for address in undraining.unaware:
         admin.warn_of_unknown_vote(address)
     if check is not None:
-        admin.explain(f"test write, to see that {check.address} has caught up: {about_test_write(check.database)}")
+        admin.explain(f"to see that {check.address} has caught up, {about_test_write(check.database)}")
         if check.is_required:
             admin.conditions.append("the test write succeeds")
     if undraining.is_early:
@@ -425,11 +445,11 @@ def _report_changed_roles(admin: InteractiveAdmin, record: DrainRecord, plan: Pl
     for found in plan.after:
         if found.id != record.id and found.role not in record.roles.get(found.id, (found.role,)):
             admin.console.notice(
-                f"{found.address} stays a {ROLE_NAMES[found.role]}: its role was changed after the drain"
+                f"{found.address} stays a {ROLE_NAMES[found.role]}, because its role was changed after the drain"
             )
         elif found.role != roles.get(found.id, found.role):
             admin.console.notice(
-                f"{found.address} stays a voter: the cluster was changed after the drain, and needs its vote"
+                f"{found.address} stays a voter, because the cluster was changed after the drain, and needs its vote"
             )
 
 
@@ -442,7 +462,7 @@ def _about_untested(admin: InteractiveAdmin, undraining: Undrain, database: str 
         return not_checked([node], database)
     if record is None or node.role != VOTER or record.roles.get(node.id) not in (None, (VOTER, VOTER)):
         return ""
-    text = f"{node.address} stayed a voter. Cannot tell whether it has caught up"
+    text = f"{node.address} stayed a voter, and dqshell cannot tell whether it has caught up"
     if needs_only_database(node.address, directory, admin.target):
         text += ", because no database is named for a test write"
     return f"{text}. {how_to_check([node], '')}"
@@ -455,4 +475,6 @@ def _report_lost_vote(admin: InteractiveAdmin, record: DrainRecord, undraining: 
     # After a long time, another machine may have drained it, too.
     if role != VOTER and not node.is_managed and (before is None or time() - record.when > _OLD_RECORD_SECONDS):
         by_hand = _how_to_undrain_by_hand(node, undraining.plan.after)
-        admin.console.notice(f"{node.address} stays a {ROLE_NAMES[role]}, but may have voted before. {by_hand}")
+        admin.console.notice(
+            f"{node.address} stays a {ROLE_NAMES[role]}, but may have been a voter before it was drained. {by_hand}"
+        )

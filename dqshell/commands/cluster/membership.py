@@ -54,7 +54,7 @@ def identity(text: str) -> int:
     except ValueError:
         number = 0
     if not 0 < number < 1 << 64 or not digits.isascii() or not digits.isalnum():
-        raise InterfaceError(f"{text!r} is not an id", advice="It is a number, as `nodes` or info.yaml shows it.")
+        raise InterfaceError(f"{text!r} is not an id", advice="An id is a number, as `nodes` or info.yaml shows it.")
     return number
 
 
@@ -89,7 +89,7 @@ def _assign(
     if not plan.steps:
         return admin.planned(plan, f"{node.address} is a {ROLE_NAMES[new]} already", node=node.address)
     admin.check_new_role(node, new)
-    plan = admin.with_quorum_check(plan, node, "--no-proof" if no_proof else "")
+    plan = admin.with_quorum_check(plan, node, "you gave --no-proof" if no_proof else "")
     question = f"Make {node.address} a {ROLE_NAMES[new]} (it is a {ROLE_NAMES[node.role]} now)"
     if not admin.carry_out(plan, question, node, no_proof):
         return admin.planned(plan, node=node.address)
@@ -180,12 +180,14 @@ def _identity_before_move(newcomer: Node, admin: InteractiveAdmin) -> int:
         raise _unknown_id(newcomer, "it has data of this cluster, but all members that it lists answer elsewhere")
     if len(candidates) > 1:
         which = " or ".join(f"{one.address} (id {one.id})" for one in candidates)
-        raise _unknown_id(newcomer, f"it may be {which} with a new address")
+        raise _unknown_id(newcomer, f"the node may be {which} with a new address")
     [old] = candidates
     if any(id == old.id for id, _ in members):
         raise InterfaceError(
-            f"{newcomer.address} may be {old.address} (id {old.id}) with a new address, which is still a member",
-            advice=f"If so, run this first, and then try again:\n  {shell_command('dqshell', 'remove', old.address)}",
+            f"{newcomer.address} was not added, because its data suggests that it is the member {old.address} (id "
+            f"{old.id}) at a new address",
+            advice="If you have moved that node, remove its old address with this command, and then add the node "
+            f"again:\n  {shell_command('dqshell', 'remove', old.address)}",
         )
     admin.tell(f"assuming that {newcomer.address} is the former member {old.address} with a new address")
     return old.id
@@ -194,8 +196,9 @@ def _identity_before_move(newcomer: Node, admin: InteractiveAdmin) -> int:
 def _unknown_id(newcomer: Node, why: str) -> InterfaceError:
     return InterfaceError(
         f"cannot tell the id of {newcomer.address}: {why}",
-        advice="Use --id ID. Programs made with go-dqlite keep it in info.yaml in their data directory (ID: ...); "
-        "others gave it to dqlite_node_create. LXD, MicroK8s and the like have their own commands to add nodes.",
+        advice="Use --id ID. Programs made with go-dqlite keep the id in info.yaml in their data directory (ID: ...). "
+        "Other programs pass it to dqlite_node_create. LXD, MicroK8s and the like have their own commands to "
+        "add nodes.",
     )
 
 
@@ -209,12 +212,13 @@ def _check_in_no_other_cluster(newcomer: Node, view: View) -> None:
         others = ", ".join(found.address for found in newcomer.members)
         raise Refused(
             f"{newcomer.address} belongs to another cluster, with the members {others}",
-            advice="Stop it, move its data aside, and start it with an empty data directory.",
+            advice=f"Stop {newcomer.address}, move its data aside, and start it with an empty data directory.",
         )
     if [found.address for found in newcomer.members] == [newcomer.address]:
         raise Refused(
             f"{newcomer.address} has already formed its own cluster",
-            advice="Stop it, move its data aside, and start it with an empty data directory and an id that is not 1.",
+            advice=f"Stop {newcomer.address}, move its data aside, and start it with an empty data directory and an id "
+            "that is not 1.",
         )
 
 
@@ -238,7 +242,7 @@ def remove(call: Call, node: str, *, no_proof: bool) -> CommandResult:
     leaving = member(view, members, node)
     admin.check_removal(leaving)
     question = f"Remove {leaving.address} (a {ROLE_NAMES[leaving.role]}) permanently"
-    plan = admin.with_quorum_check(plans.remove(members, leaving), leaving, "--no-proof" if no_proof else "")
+    plan = admin.with_quorum_check(plans.remove(members, leaving), leaving, "you gave --no-proof" if no_proof else "")
     if not admin.carry_out(plan, question, leaving, no_proof):
         return admin.planned(plan, node=leaving.address)
     _forget_drain(admin, leaving)

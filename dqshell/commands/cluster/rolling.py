@@ -175,8 +175,8 @@ def _allows_checks(admin: InteractiveAdmin, members: Members, named: list[str]) 
     lack = without_database(leaders, admin.view, admin.target.network, admin.policy)
     if lack is not None:
         admin.console.caveat(
-            f"no quorum checks ({lack.risk}), so it is not proven that the others can commit while a node is down. "
-            "Name the application's database with --database."
+            f"the quorum checks are skipped, because {lack.risk}. So it is not proven that the other voters can "
+            "commit while a node is down. To allow the checks, name the application's database with --database."
         )
     return lack is None
 
@@ -286,9 +286,15 @@ def _about_the_cost(admin: InteractiveAdmin, rolling: RollingRestart) -> Iterato
         return
     moves = f"the leadership moves {_times(elections)}"
     if databases := databases_to_await(admin.view, admin.target.network, admin.policy):
-        yield f"{moves}, when no write transaction runs in {' or '.join(map(repr, databases))}, or after 5 s"
+        yield (
+            f"{moves}. Before a move, dqshell waits up to 5 s for write transactions in "
+            f"{' or '.join(map(repr, databases))} to end"
+        )
     else:
-        yield f"{moves}, and ends the open transactions; with --database, writes may finish first"
+        yield (
+            f"{moves}, which may roll back open transactions. To let running writes finish first, name their "
+            "database with --database"
+        )
 
 
 def _show_the_limits(admin: InteractiveAdmin, rolling: RollingRestart, no_proof: bool) -> None:
@@ -296,16 +302,23 @@ def _show_the_limits(admin: InteractiveAdmin, rolling: RollingRestart, no_proof:
     drains = rolling.schedule.drains
     nodes = [rolling.reports[address].node for address in drains]
     if no_proof and any(quorum_check.is_needed(drains[one.address], one) for one in nodes):
-        admin.tell("no quorum checks (--no-proof), so it is not proven that the others can commit while a node is down")
+        admin.tell(
+            "the quorum checks are skipped, because you gave --no-proof. So it is not proven that the other voters "
+            "can commit while a node is down"
+        )
     may_lag = [one for one in nodes if one.role != SPARE and not drains[one.address].takes_vote_of(one)]
     if may_lag and admin.policy.database:
         admin.explain(
-            f"test write, where it can show that a node has caught up: {about_test_write(admin.policy.database)}"
+            "to see that a restarted node has caught up, where that is possible, "
+            f"{about_test_write(admin.policy.database)}"
         )
     elif may_lag and admin.dry_run:  # a real run says it at its end
         admin.tell(_about_untested(admin, may_lag))
     if rolling.planner.own in drains:
-        admin.tell(f"{rolling.planner.own} is on this machine: if that reboots, run the rolling restart again on it")
+        admin.tell(
+            f"{rolling.planner.own} is on this machine. If this machine reboots, run the rolling restart here again "
+            "to finish it"
+        )
 
 
 def _about_untested(admin: InteractiveAdmin, nodes: Members) -> str:
@@ -314,8 +327,11 @@ def _about_untested(admin: InteractiveAdmin, nodes: Members) -> str:
     if not database and all(
         needs_only_database(node.address, admin.running_directory(node.address), admin.target) for node in nodes
     ):
-        text = "not checked: whether the nodes have caught up, because that needs --database"
-        return f"{text}. {how_to_check(nodes, '')}"
+        text = (
+            "not checked: whether the nodes have caught up. With --database, the rolling restart would check that "
+            "itself"
+        )
+        return f"{text}. {how_to_check(nodes, '', says_what=True)}"
     return not_checked(nodes, database)
 
 

@@ -109,7 +109,7 @@ def transfer(
 def _about_the_move(former: str, leader: str, gap: float | None, admin: InteractiveAdmin) -> str:
     """`gap`: the milliseconds without a leader, if they are known."""
     if gap is None:
-        return f"{former} -> {leader}, and the time without a leader is unknown"
+        return f"{former} -> {leader}, the leadership has moved (the time without a leader was not measured)"
     text = f"{former} -> {leader}, no leader for {gap:.0f} ms"
     if not admin.console.on_terminal:
         return text
@@ -131,7 +131,9 @@ def _from_present_leader(shown: TransferPlan, admin: InteractiveAdmin, is_named:
     wanted = shown.next_leader.address if is_bound else None
     if leader != shown.leader.address:
         if shown.is_guarded:  # by --expect-leader
-            raise Refused(f"{leader} leads, not {shown.leader.address}", advice=TRY_AGAIN)
+            raise Refused(
+                f"{leader} leads, not {shown.leader.address}, so the leadership was not moved", advice=TRY_AGAIN
+            )
         if not is_named:
             wanted = leader  # any other voter was good enough
         admin.console.notice(f"{leader} leads now instead of {shown.leader.address}")

@@ -25,5 +25,5 @@ def test_a_spare_that_has_got_a_vote_stays_and_the_next_question_shows_it_as_a_v
         real.assign("D", VOTER)
         screen.type("y\r")
         assert ask_to_remove() == Facts(f"{spare} is a voter")
-        assert " ".join(screen.lines) == Facts(f"{spare} is a voter now, and was a spare")
+        assert " ".join(screen.lines) == Facts(f"{spare} was changed from a spare to a voter")
     assert real.state().roles["D"] == VOTER

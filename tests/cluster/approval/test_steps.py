@@ -42,7 +42,7 @@ def three(simulated):
 def test_yes_does_not_approve_the_removal_of_a_spare_that_votes_by_now(simulated, options):
     promote = once_after("1. remove", lambda: simulated.assign("D", VOTER))
     talk = answer_yes(simulated, f"remove D {options}", on_text=promote)
-    assert (talk.code, talk.said) == (7, Facts("<D> is a voter now, and was a spare"))
+    assert (talk.code, talk.said) == (7, Facts("<D> was changed from a spare to a voter"))
     assert simulated.state().roles["D"] == VOTER
 
 
@@ -177,7 +177,7 @@ def test_the_quorum_check_gives_the_leadership_to_no_node_that_was_drained_durin
 def test_a_result_tells_the_role_that_was_seen_afterwards(simulated):
     take_back = once_after("done after", lambda: simulated.assign("D", SPARE))
     talk = answer_yes(simulated, "assign D standby --yes", on_text=take_back)
-    assert (talk.code, talk.said) == (0, Facts("since then", "<D> is a spare now"))
+    assert (talk.code, talk.said) == (0, Facts("since then", "<D> was changed from a stand-by to a spare"))
 
 
 def test_a_drained_node_cannot_go_down_if_a_voter_has_joined_after_the_check(three):
@@ -202,7 +202,7 @@ def test_roles_that_a_program_moves_do_not_stop_a_rolling_restart(simulated, mom
     assert (talk.code, talk.said) == (0, Facts("restarted 5 nodes"))
 
 
-@pytest.mark.parametrize(("event", "fact"), [("rebuild", "rebuilt"), ("replace", "<C> is another member now")])
+@pytest.mark.parametrize(("event", "fact"), [("rebuild", "rebuilt"), ("replace", "<C> was replaced by another node")])
 def test_a_rolling_restart_goes_on_only_with_the_members_that_it_began_with(simulated, event, fact):
     change = simulated.rebuild if event == "rebuild" else lambda: simulated.replace("C")
     talk = answer_yes(simulated, "rolling-restart E C --yes --stable 0", on_text=once_after("in service", change))
@@ -214,7 +214,7 @@ def test_a_rolling_restart_goes_on_only_with_the_members_that_it_began_with(simu
 def test_a_rebuild_stops_a_command_that_has_yes_and_force(simulated, line):
     talk = answer_yes(simulated, f"{line} --yes --force", on_text=once_after("after: ", simulated.rebuild))
     state = simulated.state()
-    assert (talk.code, talk.said) == (7, Facts("rebuilt", "<B> is another member now"))
+    assert (talk.code, talk.said) == (7, Facts("rebuilt", "<B> was replaced by another node"))
     assert (state.leader, state.drained, list(state.roles)) == ("A", set(), list("ABCDE"))
 
 

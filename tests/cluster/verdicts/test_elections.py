@@ -107,7 +107,10 @@ def test_a_transfer_that_no_voter_confirms_times_out_after_the_wait(simulated, m
 
     monkeypatch.setattr(worlds._Administered, "_administer", accept_and_lose_the_followers)
     talk = answer_yes(simulated, "transfer B --yes --wait 0.5")
-    assert (talk.code, talk.said) == (124, Facts("after 0.5 s", "have not confirmed that <B> leads"))
+    assert (talk.code, talk.said) == (
+        124,
+        Facts("After 0.5 s", "unknown whether the leadership has moved to <B>", "have not confirmed"),
+    )
     assert simulated.sim.clock.elapsed == pytest.approx(0.5)
 
 

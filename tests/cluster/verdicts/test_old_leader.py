@@ -96,7 +96,7 @@ def test_the_node_itself_releases_the_lock_under_which_it_hands_over(scene):
 def test_no_check_moves_the_leadership_without_the_lock(scene, words, code, obstacle):
     remedy = "DQSHELL_DATABASE"
     if obstacle != "no database":
-        remedy = "possible when"
+        remedy = "fix the cause" if obstacle == "error" else "run the command when"
         scene.know("db", "other")
     if obstacle in ("busy timeout", "error"):
         scene.sim.fail("BEGIN IMMEDIATE", None, IO_ERROR if obstacle == "error" else STUCK)
@@ -221,11 +221,9 @@ def test_a_leader_that_falls_silent_when_it_hands_over_is_reported(scene, words,
 def test_a_transfer_says_once_which_of_several_databases_it_waits_for(scene, words, known, configured, named):
     scene.know(*known)
     scene.releases = dict.fromkeys(scene.releases, NEWEST)
-    assert "time to finish" not in scene.program("transfer", DQSHELL_DATABASE=configured).stderr  # it is refused
+    assert "the handover" not in scene.program("transfer", DQSHELL_DATABASE=configured).stderr  # it is refused
     done = scene.program(*words, "--yes", DQSHELL_DATABASE=configured)
-    assert [line for line in done.stderr.splitlines() if "time to finish" in line] == [
-        Facts(repr(one)) for one in named
-    ]
+    assert [line for line in done.stderr.splitlines() if "the handover" in line] == [Facts(repr(one)) for one in named]
 
 
 def note_locks(scene):
@@ -267,7 +265,7 @@ def test_a_long_write_in_any_known_database_spares_a_newer_leader_and_is_awaited
     scene.releases = dict.fromkeys(scene.releases, NEWEST)
     scene.block(after=1)
     begins = scene.sim.count("BEGIN IMMEDIATE")
-    assert (scene.run("drain", N3).stderr, scene.transfers) == (Facts("a long write in 'db'"), [])
+    assert (scene.run("drain", N3).stderr, scene.transfers) == (Facts("a long write transaction is open in 'db'"), [])
     assert scene.sim.count("BEGIN IMMEDIATE") - begins == 3  # one for each database, and the lock of the other
 
 

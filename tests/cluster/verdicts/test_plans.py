@@ -167,11 +167,11 @@ def test_more_voters_that_have_led_than_are_needed_leave_the_others_in_their_ord
     )
 
 
-@pytest.mark.parametrize(("words", "named"), [("V*a Va Va Sa V", [2]), ("V* Vd V", [])])
+@pytest.mark.parametrize(("words", "named"), [("V*a Va Va Sa V", [2]), ("V* Vd V", [2])])
 def test_the_reason_against_a_check_names_the_voters_that_it_would_need_but_should_not_lead(words, named):
     members = members_of(words)
     reason = why_impossible(members, members[2])
-    assert ([one.id for one in members if one.address in reason], reason == Facts("drained")) == (named, not named)
+    assert ([one.id for one in members if one.address in reason], reason == Facts("drained")) == (named, "Vd" in words)
 
 
 def test_a_check_of_all_voters_leaves_out_those_that_must_not_lead_and_ends_on_the_best():
@@ -241,7 +241,7 @@ def test_a_step_is_refused_if_the_cluster_has_changed_since_the_plan(words, step
 
 
 def test_the_leader_is_told_to_hand_over_first_if_another_voter_can_take_over():
-    assert AssignStep(1, address(1), SPARE).dangers(members_of("V* V V")) == [Facts("has to move")]
+    assert AssignStep(1, address(1), SPARE).dangers(members_of("V* V V")) == [Facts("has to hand over")]
 
 
 def test_a_leader_that_gets_a_vote_keeps_the_leadership():

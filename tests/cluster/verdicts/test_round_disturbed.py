@@ -65,7 +65,7 @@ def test_an_approval_does_not_lapse_by_what_the_check_itself_finds(cluster_of):
     approval = approve(cluster, step)
     cluster.dying, cluster.errors = {2}, {2: DOES_NOT_TAKE_OVER}
     refusal = cluster.run(step)
-    assert (refusal.reason, approval.lapsed_by) == (Facts("the quorum check failed"), [])
+    assert (refusal.reason, approval.lapsed_by) == (Facts("The quorum check failed"), [])
     assert approval.explained(refusal, cluster.view()) is refusal
 
 

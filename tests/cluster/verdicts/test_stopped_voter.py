@@ -49,7 +49,7 @@ def test_the_leader_stays_with_or_without_a_test_write(simulated, stop, line, ha
 
 
 @pytest.mark.parametrize("line", LINES)
-@pytest.mark.parametrize(("refuses_connections", "why"), [(False, "a long write"), (True, "stays locked")])
+@pytest.mark.parametrize(("refuses_connections", "why"), [(False, "a long write"), (True, "holding the write lock")])
 def test_it_loses_its_vote_although_the_database_stays_locked(simulated, stop, line, refuses_connections, why):
     stop(refuses_connections=refuses_connections, locked_seconds=100)
     talk = answer_yes(simulated, line)
@@ -171,7 +171,11 @@ def test_the_lock_of_our_own_hanging_write_is_no_reason_to_go_on(simulated, stop
     stop()
     leave_a_write_hanging(simulated, first)
     talk = answer_yes(simulated, line)
-    assert (talk.code, talk.said, simulated.state().roles["C"]) == (7, Facts("an earlier test write"), VOTER)
+    assert (talk.code, talk.said, simulated.state().roles["C"]) == (
+        7,
+        Facts("test write of an earlier dqshell command"),
+        VOTER,
+    )
     assert answer_yes(simulated, f"{line} --force").code == 0
 
 
@@ -187,7 +191,7 @@ def test_a_later_lock_is_not_taken_for_ours(simulated, stop, monkeypatch, tmp_pa
     else:
         note.write_text("[]")
     talk = answer_yes(simulated, "remove C")
-    assert (talk.code, talk.said) == (0, Facts("stays locked"))
+    assert (talk.code, talk.said) == (0, Facts("holding the write lock"))
 
 
 def test_a_test_write_that_commits_removes_the_note(simulated, stop, tmp_path):

@@ -88,7 +88,7 @@ class Planner:
         if not skips_absent:
             _demand_all_up(others, "--force leaves such nodes out, as long as the quorum holds.")
         for sentence in perhaps_shutting_down(others).values():
-            admin.listener.warning(f"{sentence}. If so, wait until it is back")
+            admin.listener.warning(f"{sentence}. If its machine is rebooting, wait until the node is back")
         self.absent = {one.address for one in others if not one.online or one.drained}
         online = [one.address for one in members if one.online]
         self.lead_once = {address for address in online if must_not_lead_again(address, admin.target.network)}
@@ -177,7 +177,9 @@ class Planner:
             self._admin.probe_with_leader()
         for member in await_restarted(self._admin, self.absent):
             if not member.online and member.address not in self.absent:
-                raise Refused(f"{member.absence}, so {address} must not go down", advice="Wait until it is back.")
+                raise Refused(
+                    f"{member.absence}, so {address} must not go down", advice=f"Wait until {member.address} is back."
+                )
 
     def _others(self, members: Members) -> list[Member]:
         """The members but for the one whose turn it is."""
@@ -238,7 +240,7 @@ def _demand_all_up(members: Members, last_resort: str = "") -> None:
             problem = member.maintenance
             advice = "Wait until that maintenance has ended."
             if member.marker is not None and member.marker.is_rolling:
-                advice += " If that run has stopped, continue it on the machine where it was started."
+                advice += " If that rolling restart has stopped, continue it on the machine where it was started."
         elif member.cut_off:
             problem = member.absence
             advice = IF_CUT_OFF
@@ -247,7 +249,7 @@ def _demand_all_up(members: Members, last_resort: str = "") -> None:
             advice = member.how_to_get_back
         elif member.drained:
             problem = f"{member.address} is drained"
-            advice = "Undrain it on this machine when it has restarted."
+            advice = f"When {member.address} has restarted, undrain it on this machine."
         else:
             continue
         raise Refused(f"not done: {problem}", advice=f"{advice} {last_resort}".rstrip())

@@ -68,8 +68,8 @@ class Restart:
         turn = self._turn
         if self._watch.poll() is not Sighting.UNCHANGED:
             raise Refused(
-                f"{turn.address} does not show its drain marker, so a restart could not be recognised",
-                advice="Check that it runs, and that no program sets its weight.",
+                f"{turn.address} does not answer as a drained node, so dqshell could not tell when it has restarted",
+                advice="Check that the node runs, and that no program sets its weight.",
             )
         turn.phase = TurnPhase.RESTARTING
         turn.command = command
@@ -136,7 +136,7 @@ class Restart:
                 if found is None:
                     self._remember(exact_weight(connection))
                     set_weight(connection, turn.marker)
-                    return "it has lost its drain marker, so it may have restarted"
+                    return "the node is no longer marked as drained, so it may have restarted again"
         except DatabaseError as error:
             return error.message
         if found.weight != turn.marker:
@@ -171,7 +171,7 @@ class Restart:
             how = f"has exited with {code}, as it may at a reboot"
             if turn.has_failed:
                 how = f"has failed with exit code {code}"
-            self._listener.warning(f"the command {how}; checking whether {turn.address} restarts anyway")
+            self._listener.warning(f"the restart command {how}; checking whether {turn.address} restarts anyway")
         return None
 
     def _remind(self) -> None:
@@ -186,11 +186,14 @@ class Restart:
         text = f"{turn.address} still runs"
         if turn.command_exit:
             text += f", so the command may have failed (exit code {turn.command_exit})"
-        text += ". Unless its machine is shutting down, restart it yourself, and the run continues."
+        text += (
+            ". If its machine is not shutting down already, restart the node yourself. The rolling restart then "
+            "continues."
+        )
         if turn.command:
             text += (
-                "\nOr press Ctrl-C, fix the cause, and run the rolling restart again on this machine, without --yes: "
-                "it then offers to repeat the command. In a script, --start-over repeats it"
+                "\nOr press Ctrl-C, fix the cause, and run the rolling restart again on this machine, without "
+                "--yes. dqshell then offers to repeat the command. In a script, --start-over repeats the command"
             )
             text += ", but also for the nodes that are done." if self._state.restarted else "."
         self._listener.warning(text)
@@ -205,7 +208,7 @@ class Restart:
         turn = self._turn
         return Error(
             f"the command has failed with exit code {turn.command_exit}, and {turn.address} has not restarted",
-            advice="Fix the command.",
+            advice="Fix the command of --exec.",
         )
 
     def _timed_out(self, seconds: float, pid: int | None) -> Error:
@@ -214,19 +217,23 @@ class Restart:
         if pid is not None:
             return TimedOut(
                 f"{after} {self.sighting.value}, and its command has not ended",
-                advice=f"The command is still running as process {pid}; end it if it hangs. --wait allows more time.",
+                advice=f"The command is still running as process {pid}. End that process if it hangs. --wait allows "
+                "more time.",
             )
         if self.sighting is Sighting.SILENT:
             return TimedOut(
-                f"{after} is not back: it does not answer",
+                f"{after} is not back, and does not answer",
                 advice="Check its machine and the network. --wait allows more time.",
             )
         if self._grace is not None:
             return self._command_failed()
-        advice = "Its machine may still be shutting down; --wait allows more time."
+        advice = "Its machine may still be shutting down. --wait allows more time."
         if turn.command and turn.command_exit != 0:
             turn.has_failed = True  # ssh also ends with 255 if it cannot connect
             advice += " The command may have failed, so the next run starts it again."
         else:
-            advice += " If it is not, restart it yourself: the next run does not repeat the command unasked."
+            advice += (
+                " If the machine is not shutting down, restart the node yourself, because the next run does not "
+                "repeat the command unasked."
+            )
         return TimedOut(f"{after} has not restarted", advice=advice)

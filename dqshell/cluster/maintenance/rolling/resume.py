@@ -68,9 +68,11 @@ def resume(
             state.command = earlier.command
         _report_going_on(state, command, age, listener)
         if earlier.has_ready and not state.has_ready:
-            listener.warning("the earlier run had --ready, and this one takes nodes back into service without it")
+            listener.warning(
+                "the earlier run had --ready, but this run does not, so nodes go back into service without that check"
+            )
     elif not start_over:
-        listener.notice(f"starting over: the rolling restart that stopped {ago(age)} {obstacle}")
+        listener.notice(f"starting over, because the rolling restart that stopped {ago(age)} {obstacle}")
     state.leader = earlier.leader
     state.former_leaders = earlier.former_leaders
     # `heard` has the results of quorum checks. A former leader on 1.18.2 cannot repeat one, so its result stays.
@@ -97,7 +99,7 @@ def _report_going_on(state: RunState, command: str, age: float, listener: Listen
     if state.command in (None, command):
         listener.notice(f"{text}; --start-over restarts all again")
     else:
-        listener.warning(f"{text} with another command; to run this one there, too, use --start-over")
+        listener.warning(f"{text} with another command. To run the new command for every node, use --start-over")
 
 
 def stopped_at(node: Member, members: Members) -> RunState | None:
@@ -138,7 +140,10 @@ def _resume_turn(
     """
     node = next((one for one in members if one.address == turn.address), None)
     if node is None:
-        listener.notice(f"{turn.address}, whose turn it was, is no longer a member")
+        listener.notice(
+            f"the earlier rolling restart stopped at {turn.address}, which is no longer a member, so that node is "
+            "skipped"
+        )
         return None
     failure = "no restart was seen"
     holds_up_upgrade = turn.phase is TurnPhase.RETURNING and node.address in behind
@@ -146,7 +151,7 @@ def _resume_turn(
         turn.phase = TurnPhase.DRAINING
     elif holds_up_upgrade and _may_upgrade_now(turn, node, options, goes_on):
         turn.phase = TurnPhase.DRAINING
-        failure = "it still has the old release"
+        failure = "the node still has the old release"
     if turn.phase is not TurnPhase.DRAINING:
         turn.counts = turn.counts and goes_on
         return turn
@@ -154,7 +159,8 @@ def _resume_turn(
         if node.drained:
             raise Refused(
                 f"not done: {turn.address} is still drained by an earlier rolling restart",
-                advice=f"Name it, too; or run `{shell_command('dqshell', 'undrain', turn.address)}` on this machine.",
+                advice=f"Add {turn.address} to the nodes that you name, or run "
+                f"`{shell_command('dqshell', 'undrain', turn.address)}` on this machine.",
             )
         return None
     if turn.started:

@@ -46,7 +46,7 @@ def wait_until_reliable(
             return
         if deadline.has_passed:
             message = f"after {options.wait:g} s {address} has not answered steadily for {options.stable:g} s"
-            raise TimedOut(f"{message}: {problem}", advice="Look at its log.")
+            raise TimedOut(f"{message}: {problem}", advice="Look for the cause in that node's system log.")
         listener.notice(f"waiting for {address} again: {problem}")
 
 

@@ -223,9 +223,11 @@ class RollingRestart:
     def _ask_after_failure(self, turn: Turn, report: NodeReport, left: int) -> None:
         failure = f"{report.called} has restarted, but the command has failed with exit code {turn.command_exit}"
         try:
-            self.options.confirm(f"{failure}. It would now run for {counted(left, 'more node')}")
+            self.options.confirm(f"{failure}. The same command would now run for {counted(left, 'more node')}")
         except Refused:
-            raise Error(failure, advice="Fix the command; the next run starts it again for this node.") from None
+            raise Error(
+                failure, advice="Fix the command of --exec. The next run starts it again for this node."
+            ) from None
 
     def _put_back(self, node: Member, turn: Turn) -> Undrain:
         while True:
@@ -262,7 +264,9 @@ class RollingRestart:
         if view.leader.address in plan.next_leaders:
             self._state.leader = view.leader.address
         self._replans += 1
-        self._admin.listener.notice(f"{error.reason}; planning this again")
+        self._admin.listener.notice(
+            f"the cluster has changed, so dqshell is planning this step again: {joined(*map(str, lapsed_by))}"
+        )
         return True
 
     @contextmanager
@@ -284,7 +288,10 @@ class RollingRestart:
             if node.answers:
                 return members, node
             wait_until_back(self._admin, node)
-        raise Refused(f"{node.address} answers only now and then, so it stays drained", advice="Look at its log.")
+        raise Refused(
+            f"{node.address} answers only now and then, so it stays drained",
+            advice="Look for the cause in that node's system log.",
+        )
 
     def _plan_undrain(self, node: Member, turn: Turn) -> Undrain:
         members, node = self._probe_until_it_answers(node)
@@ -313,7 +320,10 @@ class RollingRestart:
             if steps[-1] is not None and None not in steps:
                 self._admin.perform(Plan(samples[-1], [steps[-1]]))
         except Error as error:
-            self._admin.listener.warning(f"the leadership may not be on the best voter: {error.message}")
+            self._admin.listener.warning(
+                "all restarts are done, but dqshell may have failed to move the leadership to the best voter: "
+                f"{error.message}"
+            )
 
     def _keep_state(self) -> None:
         state = self._state

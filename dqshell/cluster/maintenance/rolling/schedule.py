@@ -116,7 +116,7 @@ def plan_drain(
         return plan  # the application can give the vote to another member, as it does without us
     if checked is None:
         raise Refused(
-            f"not done: cannot check that the other voters can commit without {node.address}: "
+            f"not done: dqshell cannot check that the other voters can commit without {node.address}, because "
             + quorum_check.why_impossible(members, node),
             advice="--no-proof restarts the nodes without the quorum checks.",
         )

@@ -189,7 +189,10 @@ def is_running(members: Sequence[Member]) -> bool:
 
 
 def _cannot_keep(error: Error, advice: str | None = None) -> ConfigurationError:
-    message = f"{error}; a rolling restart needs this to resume after an interruption"
+    message = (
+        f"{error}. The rolling restart does not go on, because it must save its progress there to resume after an "
+        "interruption"
+    )
     return ConfigurationError(message, advice=advice or error.advice)
 
 

@@ -61,8 +61,10 @@ def _how_to_continue(state: RunState, in_turn: str) -> Finding:
         restart = state.turn.command if state.turn and state.turn.started else state.command
         words = ["--exec", restart] if restart else []
         if state.has_ready:
-            text += " It had a check for readiness, which you must add again."
+            text += " That run had the option --ready, which you must add again."
     command = shell_command("dqshell", "rolling-restart", *words, *state.named)
     if state.has_agent and command.startswith("sudo "):
         command = _SUDO_WITH_AGENT + command.removeprefix("sudo")
-    return Finding(text, f"To continue it on this machine, run:\n  {command}", in_turn, Fact.IN_MAINTENANCE)
+    return Finding(
+        text, f"To continue the rolling restart on this machine, run:\n  {command}", in_turn, Fact.IN_MAINTENANCE
+    )

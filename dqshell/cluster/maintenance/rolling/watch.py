@@ -73,7 +73,10 @@ class RestartWatch:
         set_weight(connection, self._marker.weight)
         if not self._has_warned:
             self._has_warned = True
-            self._listener.warning(f"{self._address} has lost its drain marker without a restart; it was set again")
+            self._listener.warning(
+                f"{self._address} was no longer marked as drained, although it has not restarted. A person or a "
+                "program has set its weight. dqshell has marked the node again"
+            )
 
     def close(self) -> None:
         if self._connection is not None:
