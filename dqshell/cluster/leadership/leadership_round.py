@@ -134,11 +134,16 @@ class LeadershipRound:
             self.findings.failed.pop(address, None)
 
     def _time_left(self, address: str) -> float:
+        """The seconds that a voter may still take to catch up. `policy.restarted` has the limits of restarted nodes."""
         return self._begun + self._policy.restarted.get(address, self._target.wait) - clock.monotonic()
 
     def end_on_best(self, candidates: Collection[str], by_class: bool = True) -> None:
         """Move the leadership back to one of the `candidates` that has led, if that is worth an election: because more
-        voters hear it, or because it is of a better class (see choice.leader_class)."""
+        voters hear it, or because it is of a better class (see choice.leader_class).
+
+        The present leader is not ranked lower for having led before. But a node that is `avoided` for any reason does
+        not get the leadership back.
+        """
         members = self._members()
         heard = self.findings.heard
 
@@ -170,6 +175,8 @@ class LeadershipRound:
         """Record as NotAnswering each voter in `relied_on` that has failed the check and no longer answers.
 
         A dead voter neither takes the leadership nor names a leader, which would otherwise be blamed on the network.
+
+        StoppedAnswering, the more exact finding for a node that is silent since its own handover, is kept.
         """
         failed = self.findings.failed
         for node in self._view.voters:

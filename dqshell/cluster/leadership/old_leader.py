@@ -93,7 +93,11 @@ def without_database(leaders: Sequence[str], view: View, network: Network, polic
 def preparing(
     view: View, release: Releases, network: Network, listener: Listener, policy: Policy
 ) -> Iterator[HandoverRisk]:
-    """Let the writes on the leader, which runs this `release`, end. Raises NotLeader."""
+    """Let the writes on the leader, which runs this `release`, end. Raises NotLeader.
+
+    `blocked` is the name of a database whose writer has not ended. With `policy.needs_proof`, a skipped quorum check
+    makes the command refuse, so a mere guess does not count as a risk then.
+    """
     assert view.leader is not None
     leader = view.leader.address
     if is_harmed_by_transfers(release):

@@ -294,6 +294,7 @@ class _Move:
         return None
 
     def _is_final(self, problem: Error, plan: TransferPlan) -> bool:
+        """Whether to give up after this problem. `plan.is_guarded`: the user expects this leader (--expect-leader)."""
         if isinstance(problem, LeaderElsewhere):
             # If only the old leader can win, the others may be out of each other's reach, and each attempt would stop
             # all writes for seconds. Not so with up to three voters: the old leader's vote is enough there.

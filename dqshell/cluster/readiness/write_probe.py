@@ -127,7 +127,10 @@ def _about_the_lock(database: str, seconds: float, leader: str, release: Release
 
 
 def _how_to_end_it(leader: str, release: Releases, may_restart: bool) -> str:
-    """The advice to append to the problem. It begins with a full stop, and does not end with one."""
+    """The advice to append to the problem. It begins with a full stop, and does not end with one.
+
+    KEEPS_TRANSACTIONS is dqlite 1.18.2, where a former leader keeps its transactions open.
+    """
     if release.may(KEEPS_TRANSACTIONS):
         when = "" if may_restart else " once the cluster tolerates a failure"
         return (

@@ -12,6 +12,9 @@ record is a file on this machine with the former roles, which `undrain` needs.
 A drain is "proven" if the other voters are known to commit without the node. If the steps do not show that by
 themselves, a quorum check does, by moving the leadership through these voters. A test write, which changes no row, does
 it for a node that is stopped already. `undrain` also uses a test write, to see that a node has caught up.
+
+A member `is_managed` if its application chooses the roles. `plan.meanwhile` has the members while the node is down.
+`record.roles` has the role before and after the drain, by id.
 """
 
 from __future__ import annotations

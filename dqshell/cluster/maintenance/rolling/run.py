@@ -183,6 +183,12 @@ class RollingRestart:
             options.instruct(f"Restart {report.called} now. dqshell continues when the node is back.")
 
     def _bring_back(self, restart: Restart, turn: Turn, report: NodeReport) -> None:
+        """Wait for the node, and undrain it. Its results in `state.heard`, from earlier quorum checks, no longer
+        count.
+
+        `roles_first`: another member holds this node's vote without the application's knowledge, and sends no
+        heartbeats as the leader. So the roles are restored before the wait for the application.
+        """
         restart.wait(self.options.wait)
         self._announce(report, "has restarted")
         self._state.heard.pop(report.node.address, None)  # it may lag now, or have another firewall
@@ -206,7 +212,10 @@ class RollingRestart:
             self._announce(report, "is back, but may still be catching up" if back.may_lag else "is back in service")
 
     def _end_turn(self, turn: Turn, report: NodeReport) -> None:
-        """End the turn. If the user stops the run because the command has failed, the node is not done."""
+        """End the turn. If the user stops the run because the command has failed, the node is not done.
+
+        `turn.counts` is False if the turn belongs to an earlier rolling restart, and is only brought to its end.
+        """
         state = self._state
         state.turn = None
         report.state = NodeState.PENDING
@@ -247,6 +256,8 @@ class RollingRestart:
 
         A transfer or a quorum check that has failed is not planned again, because each attempt stops the writes. Nor is
         one after which a node has fallen silent. But a restarted voter that has lost the leader may be catching up.
+
+        `lapsed_by` has the differences that have ended the plan's approval. The `final` ones forbid a new plan.
         """
         lapsed_by = self._admin.approval_of(plan).lapsed_by
         restarted = self._admin.policy.restarted
