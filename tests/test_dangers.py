@@ -19,8 +19,8 @@ HARM = re.compile(r"\b(crash(es)?|aborts?|die|needs a restart|must be restarted)
 # -q, --yes, --errors json, or a program without a listener hides what these say.
 HIDDEN = {"notice", "detail", "confirm", "waiting", "progress", "greet", "stuck", "tell"}
 HARMLESS = (
-    "may crash when a node that lags makes one",  # the reason why no copy is made
     "Whether the node must be restarted.",  # this and the next are help texts, found by a name with two meanings
+    "which may crash a lagging node",  # the reason why no copy is made
     "known to crash servers",
     "as a crash would",
     "may crash, are still shown",

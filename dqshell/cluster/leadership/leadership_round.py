@@ -101,7 +101,7 @@ class LeadershipRound:
             # A node needs another try only if somebody moves the leadership away before we have seen it lead.
             if next_leader in tried and deadline.has_passed:
                 findings.failed[next_leader] = Error(
-                    f"for {self._target.wait:g} s, somebody else has kept moving the leadership away from it",
+                    f"for {self._target.wait:g} s, somebody else has kept moving the leadership away from that node",
                     advice="Find out which program or person transfers the leadership.",
                 )
                 continue
@@ -134,11 +134,16 @@ class LeadershipRound:
             self.findings.failed.pop(address, None)
 
     def _time_left(self, address: str) -> float:
+        """The seconds that a voter may still take to catch up. `policy.restarted` has the limits of restarted nodes."""
         return self._begun + self._policy.restarted.get(address, self._target.wait) - clock.monotonic()
 
     def end_on_best(self, candidates: Collection[str], by_class: bool = True) -> None:
         """Move the leadership back to one of the `candidates` that has led, if that is worth an election: because more
-        voters hear it, or because it is of a better class (see choice.leader_class)."""
+        voters hear it, or because it is of a better class (see choice.leader_class).
+
+        The present leader is not ranked lower for having led before. But a node that is `avoided` for any reason does
+        not get the leadership back.
+        """
         members = self._members()
         heard = self.findings.heard
 
@@ -157,14 +162,21 @@ class LeadershipRound:
         if best is not None:
             self._move_to(best.address)
             if self.withheld is not None:
-                self._listener.notice(f"the leadership stays on {self.findings.leader}: {self.withheld.message}")
+                self._listener.notice(
+                    f"the leadership stays on {self.findings.leader}, because {self.withheld.message}"
+                )
         elif better:
-            self._listener.notice(f"the leadership stays on {leader.address}: {better[0].address} {better[0].avoided}")
+            self._listener.notice(
+                f"the leadership stays on {leader.address}, because the better choice, {better[0].address}, "
+                f"{better[0].avoided}"
+            )
 
     def note_dead_voters(self, relied_on: Collection[str]) -> None:
         """Record as NotAnswering each voter in `relied_on` that has failed the check and no longer answers.
 
         A dead voter neither takes the leadership nor names a leader, which would otherwise be blamed on the network.
+
+        StoppedAnswering, the more exact finding for a node that is silent since its own handover, is kept.
         """
         failed = self.findings.failed
         for node in self._view.voters:
@@ -242,11 +254,17 @@ class LeadershipRound:
             if must_not_return and delay < _SLOW_TRANSFER_MS:
                 return  # it gets no second chance, so a busy machine must not be enough to fail it
             if must_not_return:
-                reason = "it did not hand over promptly, and must not lead again so soon, because it runs dqlite 1.18.2"
+                reason = (
+                    "its handover was too slow to count, and it must not lead again so soon, because it runs "
+                    "dqlite 1.18.2"
+                )
                 self.findings.failed[first] = Error(reason)
         _log.info("quorum check: %s took %.0f ms to hand over, which is too long", first, delay)
         del self.findings.heard[first]
-        self._listener.notice(f"{first} did not hand over promptly, so it passes the check only if it leads again")
+        self._listener.notice(
+            f"{first} was slow to hand over the leadership, so the quorum check does not count that node unless it "
+            "leads once more. You need not do anything"
+        )
 
     def _delay_of_last_transfer(self) -> float:
         """The milliseconds that the leader took to hand over, less the time on the network."""

@@ -183,6 +183,12 @@ class RollingRestart:
             options.instruct(f"Restart {report.called} now. dqshell continues when the node is back.")
 
     def _bring_back(self, restart: Restart, turn: Turn, report: NodeReport) -> None:
+        """Wait for the node, and undrain it. Its results in `state.heard`, from earlier quorum checks, no longer
+        count.
+
+        `roles_first`: another member holds this node's vote without the application's knowledge, and sends no
+        heartbeats as the leader. So the roles are restored before the wait for the application.
+        """
         restart.wait(self.options.wait)
         self._announce(report, "has restarted")
         self._state.heard.pop(report.node.address, None)  # it may lag now, or have another firewall
@@ -206,7 +212,10 @@ class RollingRestart:
             self._announce(report, "is back, but may still be catching up" if back.may_lag else "is back in service")
 
     def _end_turn(self, turn: Turn, report: NodeReport) -> None:
-        """End the turn. If the user stops the run because the command has failed, the node is not done."""
+        """End the turn. If the user stops the run because the command has failed, the node is not done.
+
+        `turn.counts` is False if the turn belongs to an earlier rolling restart, and is only brought to its end.
+        """
         state = self._state
         state.turn = None
         report.state = NodeState.PENDING
@@ -223,9 +232,11 @@ class RollingRestart:
     def _ask_after_failure(self, turn: Turn, report: NodeReport, left: int) -> None:
         failure = f"{report.called} has restarted, but the command has failed with exit code {turn.command_exit}"
         try:
-            self.options.confirm(f"{failure}. It would now run for {counted(left, 'more node')}")
+            self.options.confirm(f"{failure}. The same command would now run for {counted(left, 'more node')}")
         except Refused:
-            raise Error(failure, advice="Fix the command; the next run starts it again for this node.") from None
+            raise Error(
+                failure, advice="Fix the command of --exec. The next run starts it again for this node."
+            ) from None
 
     def _put_back(self, node: Member, turn: Turn) -> Undrain:
         while True:
@@ -245,6 +256,8 @@ class RollingRestart:
 
         A transfer or a quorum check that has failed is not planned again, because each attempt stops the writes. Nor is
         one after which a node has fallen silent. But a restarted voter that has lost the leader may be catching up.
+
+        `lapsed_by` has the differences that have ended the plan's approval. The `final` ones forbid a new plan.
         """
         lapsed_by = self._admin.approval_of(plan).lapsed_by
         restarted = self._admin.policy.restarted
@@ -262,7 +275,9 @@ class RollingRestart:
         if view.leader.address in plan.next_leaders:
             self._state.leader = view.leader.address
         self._replans += 1
-        self._admin.listener.notice(f"{error.reason}; planning this again")
+        self._admin.listener.notice(
+            f"the cluster has changed, so dqshell is planning this step again: {joined(*map(str, lapsed_by))}"
+        )
         return True
 
     @contextmanager
@@ -284,7 +299,10 @@ class RollingRestart:
             if node.answers:
                 return members, node
             wait_until_back(self._admin, node)
-        raise Refused(f"{node.address} answers only now and then, so it stays drained", advice="Look at its log.")
+        raise Refused(
+            f"{node.address} answers only now and then, so it stays drained",
+            advice="Look for the cause in that node's system log.",
+        )
 
     def _plan_undrain(self, node: Member, turn: Turn) -> Undrain:
         members, node = self._probe_until_it_answers(node)
@@ -313,7 +331,10 @@ class RollingRestart:
             if steps[-1] is not None and None not in steps:
                 self._admin.perform(Plan(samples[-1], [steps[-1]]))
         except Error as error:
-            self._admin.listener.warning(f"the leadership may not be on the best voter: {error.message}")
+            self._admin.listener.warning(
+                "all restarts are done, but dqshell may have failed to move the leadership to the best voter: "
+                f"{error.message}"
+            )
 
     def _keep_state(self) -> None:
         state = self._state
