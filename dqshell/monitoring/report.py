@@ -164,7 +164,7 @@ class Report:
             if text in self._examination.tests_not_made:  # their options are those of `health`, not of `report`
                 text = text.replace(" (--", " (health --")
             text = _OPTIONS_OF_A_RESTART.sub(
-                " ... (the options are left out of this report; `dqshell health` shows the whole command)", text
+                " ... (the options are left out of this report; `health` shows the whole command)", text
             )
             yield f"- {label}: {_escaped(' '.join(text.split()))}"
 

@@ -205,7 +205,8 @@ def _growing(recovery: Recovery) -> Iterator[NextStep]:
         here = ("dqshell", "-s", first.address)
         for member in others:
             yield NextStep(
-                f"Once {member.address} has caught up, make it a voter", shell_command(*here, "assign", member.address, "voter")
+                f"Once {member.address} has caught up, make it a voter",
+                shell_command(*here, "assign", member.address, "voter"),
             )
         if not has_only_moved:
             add = shell_command(*here, "add", "ADDRESS", "--id", "ID", "--role", "voter")

@@ -42,7 +42,6 @@ def deletion(kine: Kine, name: str) -> Draft:
         left = sum(not head.deleted for head in kine.heads(f"{ROOT}{group}/{plural}/"))
     if left:
         draft.warnings.append(
-            f"this deletes only {key} itself. Kubernetes will not delete the {counted(left, 'object')} belonging to "
-            "it, which `dqshell kube get` still lists"
+            f"this deletes only {key} itself. Kubernetes will not delete the {counted(left, 'object')} belonging to it"
         )
     return draft
