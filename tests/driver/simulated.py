@@ -212,6 +212,7 @@ class _Stream:
     tcp = peer = None
     is_relayed = is_orphaned = has_asked = False
     if_ended = if_silent = ""
+    mismatch_if_ended = None
     last_wait = 0.0
 
     def __init__(self, cluster: SimulatedCluster, address: str) -> None:

@@ -109,7 +109,7 @@ def transfer(
 def _about_the_move(former: str, leader: str, gap: float | None, admin: InteractiveAdmin) -> str:
     """`gap`: the milliseconds without a leader, if they are known."""
     if gap is None:
-        return f"{former} -> {leader}, the leadership has moved (the time without a leader was not measured)"
+        return f"{former} -> {leader}, and the time without a leader is unknown"
     text = f"{former} -> {leader}, no leader for {gap:.0f} ms"
     if not admin.console.on_terminal:
         return text
