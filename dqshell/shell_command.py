@@ -25,11 +25,11 @@ PROGRAMS = (*_NEED_ROOT, *_USE_OUR_FILES, *_USE_OWN_LOGIN)
 
 
 class Sudo(NamedTuple):
-    """How commands begin in the shell of a user who has typed sudo before dqshell."""
+    """The words with which suggested commands begin, if the user has started dqshell with sudo."""
 
-    as_user: tuple[str, ...]  # as the one that we run as, who is not root after `sudo -u`
-    for_tools: tuple[str, ...]  # as root, with the variables that lead an application's tool to its daemon
-    dqshell: tuple[str, ...]  # with all variables that sudo would drop, and with the program itself
+    as_user: tuple[str, ...]  # runs a program as our own account, which after `sudo -u` is not root
+    for_tools: tuple[str, ...]  # runs an application's tool as root, with the variables that lead to its daemon
+    dqshell: tuple[str, ...]  # runs dqshell with the variables that sudo would drop; it ends with the program
 
 
 class UserChoices:

@@ -250,10 +250,12 @@ class _Family(Application):
         return f"{self.title} adds it again within seconds. {super().cure_for_missing(member, nodes)}"
 
     def how_to_forget(self, member: ListedMember, is_lost: bool) -> str:
-        """`cluster remove` does not find a pending member, so that state is ended first.
+        """The advice for removing a pending member, which has begun to join, but has not finished.
 
-        Deleting the row instead would leave the member's identity, with which LXD 6 never lets that name join again.
-        But `cluster remove` fails for a member without an identity, so the row of such a member is deleted.
+        `cluster remove` does not find such a member, so its state is reset first. Deleting its row in `nodes` instead
+        would leave its identity, which is its trusted certificate, and LXD 6 would never let that name join again. But
+        `cluster remove` fails for a member without an identity, so the row is deleted in that case. `member.row` is the
+        id of that row.
         """
         where = f"WHERE id = {member.row} AND state = {_PENDING_STATE}"
         if not member.certificate:
@@ -263,7 +265,7 @@ class _Family(Application):
         return self.how_to_run(f"{tool_command(*self.admin, 'sql', 'global', sql)} && {remove}", "another member")
 
     def cure_for_unlisted(self, address: str, leader: str) -> str:
-        # The other members answer "Not leader" to this command. They forward all other commands that we suggest.
+        # This must run on the leader: unlike our other commands, a member does not forward it, but says "Not leader".
         # `incus admin` takes --quiet for its own option, so there the user is still asked.
         command = tool_command(*self.admin, "cluster", "remove-raft-node", "--quiet", address)
         return f"To remove it, {self.how_to_run(command, f'the leader {leader}')}"
@@ -284,8 +286,9 @@ class _Family(Application):
     def correct_files(self, recovery: RecoveryFacts, suffix: str) -> list[str]:
         """Write the new members into local.db, as the application's own recovery does.
 
-        After a recovery, a node leads that may have been a stand-by. With its old role in local.db, the application
+        The leader after a recovery may have been a stand-by before. With that old role in local.db, the application
         refuses `cluster list`, `add` and `remove`. A server without a cluster must have no row: see `start_obstacle`.
+        The old file is kept under its name plus `suffix`. Returns the paths of the changed files.
         """
         path = local_db.path_of(recovery.directory)
         rows = [(member.id, member.address, member.role, recovery.names.get(member.id, "")) for member in recovery.kept]
@@ -373,6 +376,7 @@ class _Lxd(_Family):
         return f'{tool_command(*self.admin, "sql", "local")} "DELETE FROM patches WHERE name IN ({names})"'
 
     def demotes(self, members: Sequence[ListedMember], addresses: Sequence[str]) -> str:
+        """Why LXD would demote these addresses, or "". Once enough members are control-plane, only those vote."""
         voting = [member.address for member in members if _SPECIAL_ROLE in member.roles]
         losing = [address for address in addresses if address not in voting]
         if len(voting) < _MIN_CONTROL_PLANE_MEMBERS or not losing:
@@ -399,7 +403,10 @@ def _is_unclustered(recovery: RecoveryFacts) -> bool:
 
 
 def _certificate_sql(tables: Tables) -> str:
-    """The expression for the certificate of the member `n`."""
+    """The expression for the certificate of the member `n`, which is a row of `nodes` in `members_sql`.
+
+    `trust` describes the table in which this release keeps trusted certificates. `member_type` marks those of members.
+    """
     trust = _IDENTITIES.trust_in(tables)
     if trust is None:
         return "NULL"
@@ -427,8 +434,8 @@ def _heartbeat(last: float | None, leader_now: float, threshold: int | None) -> 
     """A member's heartbeat, from the time of its `last` one and the present time on the leader."""
     if last is None:
         return None
-    # The leader stamps heartbeats by its own clock, and each member judges them by its own. So if the leader's clock
-    # is behind, they look fresh only there, and all other members count everybody as offline.
+    # The leader stamps heartbeats by its own clock, and each member judges them by its own. If the leader's clock is
+    # behind, all other members count everybody as offline. So the age is taken by the later of the two clocks.
     now = time()
     return Heartbeat(
         max(leader_now, now) - last, threshold or _OFFLINE_THRESHOLD_SECONDS, clock_offset=now - leader_now

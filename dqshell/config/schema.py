@@ -87,7 +87,7 @@ class SettingType:
         raise ValueError(self.words)
 
     def parse(self, text: str) -> Setting:
-        """Read a value from text: an option, the environment, a DSN or a dot-command. Raises ValueError likewise."""
+        """Read a value from text: an option, the environment, a DSN or a dot-command. Raises ValueError."""
         if self.of is bool:
             return self.check(_FLAGS.get(text.lower()))
         if self.of is str:
@@ -171,7 +171,8 @@ def is_fingerprint(text: str) -> bool:
 class SettingKey:
     """One setting. `default` applies if nothing else sets it.
 
-    `option`: the name of its option, if different. `off`: the option that sets a flag to false.
+    `variable`: its environment variable. `option`: the name of its option, if that differs from `name`. `off`: the
+    option that sets a flag to false.
     """
 
     name: str

@@ -33,12 +33,14 @@ def find_misnumbered(files: Folder, chosen: Chain, snapshot: Snapshot) -> list[F
     """A finding for each segment that is named as if it came before the snapshot, but comes after it.
 
     `chosen.used` are the segments of the log, and `chosen.older` those before a gap that the snapshot covers. A run is
-    a series of them without a gap. Usually only its segments that are named as before the snapshot's end are reported.
-    But if it has a false entry 1, and no page that is older than the snapshot, all its names are wrong.
+    a series of segments without a gap. Of a misnumbered run, usually only those segments are reported whose names begin
+    within the snapshot. But if the run has a false entry 1, and writes no header that is older than the snapshot's, the
+    whole run comes after the snapshot, and all its segments are reported. If it has no term older than the snapshot's
+    either, it is taken to begin right after the snapshot (`is_placed`), which gives each segment its proper name.
     """
     findings = []
     for run in runs([*chosen.older, *chosen.used]):
-        # The usual case, in which nothing more is read.
+        # The usual case: the run reaches the snapshot's end, and has no false entry 1. Its entries are not read.
         if run[-1].last >= snapshot.index and (run[0].first > 1 or _begins_a_log(files, run[0])):
             continue
         named_before = [segment for segment in run if segment.first <= snapshot.index]
@@ -60,7 +62,10 @@ def is_misnumbered(items: Sequence[ReadEntry | None], first: int, snapshot: Snap
 
 
 def chain_without(files: Folder, covered: int, misnumbered: Sequence[FileFinding]) -> Chain:
-    """Choose the segments of the log among the others."""
+    """Choose the segments of the log again, without the misnumbered ones. `covered` is the snapshot's last entry.
+
+    An open segment is `unplaced` if the indexes of its entries are unknown.
+    """
     chosen = chain(files, covered, without={finding.file for finding in misnumbered})
     if chosen.used or chosen.cut_off:  # other closed segments remain, before or after a gap
         return chosen
@@ -75,7 +80,7 @@ def _is_first_entry(entry: Entry) -> bool:
 
 
 def _begins_a_log(files: Folder, segment: ClosedSegment) -> bool:
-    """Whether a segment begins with such an entry; True if it cannot be read."""
+    """Whether a segment begins with the first entry of a log; True if it cannot be read."""
     with suppress(Damaged, OSError), files.source(segment.file) as source:
         return _is_first_entry(next(read_batch(source, FIRST_BATCH_OFFSET).entries(1)))
     return True
@@ -102,7 +107,7 @@ def _items_of(files: Folder, segment: ClosedSegment) -> list[ReadEntry | None]:
 
 
 def _finding(segment: ClosedSegment, snapshot: Snapshot, *, is_placed: bool) -> FileFinding:
-    """`is_placed`: the run of the segment begins right after the snapshot."""
+    """The finding for a misnumbered segment. `is_placed`: its run begins right after the snapshot."""
     what = (
         "the numbers in the file's name are wrong, because its changes are newer than the snapshot, which ends with "
         f"entry {snapshot.index}"

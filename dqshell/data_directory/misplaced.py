@@ -10,6 +10,10 @@ returns. But they may have its newest entries, which a recovery must not drop un
     a whole data directory, or a snapshot under any name    in `notes`, as NEWER if it has more than the log
 
 The last kind may be another node's data, so it is never damage.
+
+`segment_in` finds the first and the last entry of a segment in a file's name, even with an addition such as ".bak".
+`original_name` is the name without the addition and the folder. `directory.last` is the last readable entry of the
+log. A `fingerprint` is the term and the checksum of an entry, and `directory.entries` has one for each index.
 """
 
 from __future__ import annotations
@@ -51,7 +55,7 @@ class MisplacedFiles:
         self._read = read
         self._comparison = LogComparison(directory.entries, directory.snapshot)
         covered = directory.snapshot.index if directory.snapshot else 0
-        # The entries at which a closed segment may be missing: at a gap, and before the open segments.
+        # A missing closed segment has the entry after the readable log, or the one after the last closed segment.
         closed = max([covered, *(part.last for part in directory.segments if part.closed)])
         self._wanted = {directory.last.index + 1, closed + 1}
         self.end = 0  # the last entry of a snapshot or compressed segment that the log needs
@@ -67,7 +71,7 @@ class MisplacedFiles:
             except PermissionError:
                 if "/" in name:
                     self._note(name, ASIDE, "dqshell has no permission to read this file, and has not checked it")
-                elif segment_in(name):  # others are keys, for example
+                elif segment_in(name):  # any other unreadable file may be a private key, for example
                     raise
 
     def _note(self, file: str, kind: str, what: str) -> None:
@@ -117,7 +121,7 @@ class MisplacedFiles:
         return bool(ours and theirs) and ours.isdisjoint(theirs)
 
     def _check_copy(self, folder: str, other: DataDirectory) -> None:
-        """Say whether a whole data directory has more than the log. An older copy has not."""
+        """Say whether a whole data directory has more than the log, which it does not if it is an older copy."""
         # Only a sound log tells the indexes of the entries in its open segments.
         placed = {part.file: part.first for part in other.segments if other.members and not other.damage}
         count = 0
@@ -125,7 +129,7 @@ class MisplacedFiles:
             segment = segment_in(name)
             if left_out := self._comparison.left_out(other.files, name, segment.first if segment else placed.get(name)):
                 count += sum(left_out.transactions.values())
-        # Transactions cannot be counted in a snapshot, or where there is damage.
+        # The last entry in a snapshot or in a damaged part (`lost`), where transactions cannot be counted.
         uncounted = max([snapshot.index for snapshot in other.snapshots], default=0)
         if other.lost:
             uncounted = other.lost.last
@@ -138,7 +142,11 @@ class MisplacedFiles:
             self._note(folder, ASIDE, f"{what}, with no transaction that the log lacks")
 
     def _check_snapshots(self, names: Sequence[str]) -> None:
-        """Report the files of the newest snapshot among these as damage, if the log needs it."""
+        """Report the files of the newest snapshot among `names` as damage, if the log needs that snapshot.
+
+        The log needs it if it goes beyond the last readable entry, or can replace a damaged snapshot. A `HeldFolder` is
+        the directory of a running node.
+        """
         directory = self._directory
         if isinstance(self._files, HeldFolder):  # a running node may be receiving a snapshot
             return
@@ -176,7 +184,7 @@ class MisplacedFiles:
         if segment and (left_out or segment.last > directory.end):
             items = dict(enumerate(read_contents(self._files, name).items, segment.first))
             is_needed = left_out is not None and self._continues(segment, items)
-            # Its name tells of entries that can no longer be read.
+            # Count the entries beyond the log's end that the file's name promises, but that cannot be read.
             first = max(segment.first, directory.end + 1)
             readable = sum(first <= index <= segment.last for index, item in items.items() if item)
             if (unknown := segment.last + 1 - first - readable) > 0:
@@ -190,7 +198,7 @@ class MisplacedFiles:
             self._wanted = {index for index in self._wanted if not segment.first <= index <= segment.last}
             self._wanted.add(segment.last + 1)
             self._report(name, f"the file has {entries(segment.first, segment.last)}", original_name(name) or "")
-        elif "/" in name:  # one in the directory itself is named as an unknown file
+        elif "/" in name:  # a file in the data directory itself is already listed in `foreign`
             self._note(name, ASIDE, "this file is a segment of a log, but nodes do not read subfolders")
 
     def _check_packed(self, segment: ClosedSegment) -> None:
@@ -205,7 +213,11 @@ class MisplacedFiles:
             self.end = max(self.end, segment.last)
 
     def _continues(self, segment: ClosedSegment, items: Mapping[int, ReadEntry | None]) -> bool:
-        """Whether a segment has the entries that the log needs next; False if the node has gone on without it."""
+        """Whether a segment has the entries that the log needs next; False if the node has gone on without it.
+
+        The node has done so if the segment differs from the log in an earlier entry, or if the needed entry has an
+        older term than the entry before it. `items` has the segment's entries by index, with None for a damaged one.
+        """
         directory = self._directory
         index = min((index for index in self._wanted if segment.first <= index <= segment.last), default=0)
         if not index:

@@ -144,6 +144,7 @@ def _maintenance_gauges(view: View) -> Iterator[Gauge]:
 
 
 def _application_gauges(findings: MemberFindings) -> Iterator[Gauge]:
+    """The gauges about the application's own table of members. One is left out if the table lacks the facts for it."""
     if findings.application is None:
         return
     members = findings.members
@@ -180,7 +181,7 @@ def _database_sizes(context: CommandContext, view: View) -> Samples:
         except Interrupted:
             raise
         except Error as error:
-            # A name that was found earlier may be that of a database in which nothing was ever created.
+            # Refused may only mean that a remembered name is that of a database in which nothing was ever created.
             if name == context.database or not isinstance(error, Refused):
                 context.console.notice(f"the metrics leave out the size of {name!r}: {error.message}")
         else:

@@ -60,7 +60,11 @@ def wrapped(line: str, width: int, cell_width: Callable[[str], int]) -> Iterator
 
 
 def end_of_piece(line: str, start: int, width: int, cell_width: Callable[[str], int]) -> int:
-    """Where the longest piece ends that fits. It has at least one sign, and only whole ones, with their accents."""
+    """The end of the longest piece from `start` that fits into `width` cells of the screen.
+
+    A *sign* is a character or a whole emoji (_SIGN). The piece has at least one sign, and never ends inside a sign or
+    before its accent.
+    """
     if is_narrow(line[start : start + width + 1]):
         return start + max(width, 1)
     ends: list[int] = []
@@ -105,7 +109,7 @@ def _fill(data: bytes, start: int, width: int) -> tuple[int, bool]:
     end, column = start, 0
     while column < width:
         room = width - column
-        run = _RUN.match(data, end, end + 4 * (room + 1))  # enough to fill it if it is UTF-8
+        run = _RUN.match(data, end, end + 4 * (room + 1))  # a character has at most 4 bytes in UTF-8
         if run and _length(run.group()) <= room:
             run = _RUN.match(data, end)
         if run:

@@ -61,7 +61,10 @@ class Json(Renderer):
         return self._format, ends, self._between.encode(), b"null", 0, lambda blob: self._blobs([blob])[0]
 
     def finish(self) -> None:
-        # For no rows, `always_json` asks for []. With `lossless`, the base class writes that; jsonl has no `_last`.
+        """End the result. If it has no rows, json is written as [] with the setting `always_json`, and jsonl is empty.
+
+        With the setting `lossless`, the base class already writes that [].
+        """
         if self._settings.always_json and not (self._started or self._settings.lossless) and self._last:
             self._write("[]\n")
         super().finish()
@@ -71,7 +74,7 @@ class Json(Renderer):
         if not text.isascii():
             text = _without_surrogates(text)
         if self._settings.for_terminal and not text.isprintable():
-            text = sanitize(text, keep="\n", escape=json_escape)  # it still means the same
+            text = sanitize(text, keep="\n", escape=json_escape)  # JSON's escapes do not change the values
         return text
 
     def nested(self, cell: Nested) -> str:

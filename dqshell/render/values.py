@@ -151,7 +151,10 @@ def json_escape(char: str) -> str:
 
 
 def safe_rows(page: Iterable[Sequence[Value]], replace_blobs: bool, shown: int | None) -> list[tuple[Value, ...]]:
-    """The rows with safe texts, which keep line breaks and tabs, and with `shown` bytes of each blob in hex."""
+    """The rows with sanitized texts, which keep their line breaks and tabs.
+
+    With `replace_blobs`, each blob becomes a text such as x'00ff', of at most `shown` bytes, or of all if that is None.
+    """
 
     def safe(cell: Value) -> Value:
         if type(cell) is str:

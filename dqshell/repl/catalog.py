@@ -20,7 +20,7 @@ from ..sqltext.schema import ForeignKey
 _SCHEMA_TABLE = "sqlite_schema"
 _SCHEMA_COLUMNS = ("type", "name", "tbl_name", "rootpage", "sql")
 
-Names = list[tuple[str, str]]  # sorted pairs: folded, and as written
+Names = list[tuple[str, str]]  # sorted pairs of a name in lower case, and the name as written
 
 
 class TableLink(NamedTuple):
@@ -34,7 +34,7 @@ class SchemaNames:
     """The names in one database. Immutable: a changed schema makes a new catalog.
 
     It is made from `rows`: (type, name, None) for each object, and (None, table, column) for each column; and
-    from the foreign `keys`.
+    from the foreign `keys`. A "relation" is a table or a view.
     """
 
     def __init__(self, rows: Iterable[Sequence[object]] = (), keys: Iterable[ForeignKey] = ()) -> None:
@@ -92,7 +92,10 @@ def matching(names: Names, prefix: str, exact: bool = False) -> Names:
 
 
 def fetch(session: Session) -> SchemaNames:
-    """Read the catalog of a session's database on a new connection. Raises Error."""
+    """Read the catalog of a session's database on a new connection. Raises Error.
+
+    If the columns of views cannot be read, only those of tables are fetched, and if that fails, too, only the names.
+    """
     limits = Limits(session.limits.step, session.limits.step, statement=30.0)
     with Session(
         session.cluster,

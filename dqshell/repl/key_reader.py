@@ -27,13 +27,13 @@ _PASTE_BEGINS, _PASTE_ENDS = b"\x1b[200~", b"\x1b[201~"  # the brackets that a t
 _END_OF_LINE = re.compile(rb"\r\n?|\n|" + re.escape(_PASTE_BEGINS))
 _END_OF_PASTE = re.compile(re.escape(_PASTE_ENDS))
 _CURSOR_POSITION = re.compile(rb"\x1b\[\d+;\d+R")  # the terminal's answer to prompt_toolkit
-# A line without keys that edit. Behind its first character, a form feed or a colour is no key.
+# A line without editing keys. After its first character, a form feed or an escape sequence for a color counts as text.
 _TEXT = rb"[^\x00-\x08\x0a-\x1f\x7f]"
 _PLAIN_LINE = re.compile(rb"(" + _TEXT + rb"(?:" + _TEXT + rb"|\x0c|\x1b\[[\d;]*m)*)(\r?)")
 
 
 class KeyReader(Input):
-    """The keys of `keyboard`. `terminal` is prompt_toolkit's own input for it, which only sets its modes, and waits.
+    """The keys of `keyboard`. `terminal` is prompt_toolkit's own input, used only to set modes and to wait.
 
     `is_pasted` tells whether the current line has come together with another one.
     """
@@ -99,7 +99,7 @@ class KeyReader(Input):
         return keys
 
     def take_back(self) -> None:
-        """Return the keys to the keyboard that prompt_toolkit has left over, such as those behind a Ctrl-C."""
+        """Put the keys that prompt_toolkit has not used, such as those after a Ctrl-C, back into `keyboard.waiting`."""
         for press in reversed(get_typeahead(self)):
             data = press.data.encode("utf-8", "surrogateescape")
             if press.key is Keys.BracketedPaste:

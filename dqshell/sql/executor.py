@@ -111,7 +111,8 @@ class Executor:
         """Run one statement, with these values or the stored ones for its parameters. Raises Error.
 
         `place`: its position in the input, for errors under --transaction. `is_typed`: it does not come from a script.
-        `behind`: the items that follow, of which some may be sent in advance.
+        `behind`: the items that follow, of which some may be sent in advance, `along` with this statement. `sent` is
+        the parsed statement if it has itself been sent in advance, and None if it has not.
         """
         sent = self._pipeline.take(sql)
         statement = sent or _parse(sql)
@@ -151,15 +152,21 @@ class Executor:
     # Before a statement is sent.
 
     def _may_send_ahead(self) -> bool:
-        # A failure must end the input. Then a query that was sent, and may have crashed a node, is never sent again.
+        """Whether the following queries may be sent in advance.
+
+        That is allowed only if a failure ends the input. If the input went on, a query that was sent in advance, and
+        may have crashed a node, would be sent a second time.
+        """
         if not self._in_script or self.options.keeps_going:
             return False
         return self._was_quick and not (self.one_transaction or self._parameters or self.options.timer)
 
     def _admits(self, statement: Statement, is_typed: bool) -> bool:
-        """Ask the user if the statement is dangerous. Returns False if it is to be skipped. Raises Error."""
-        # This snapshot is not Raft's, but an open read transaction, on a release that crashes from long readers.
-        # `deliver` flushes standard output, and waits for its reader.
+        """Ask the user if the statement is dangerous. Returns False if it is to be skipped. Raises Error.
+
+        `holds_snapshot` is not about Raft's snapshots. It means that a read transaction is open, on a release that
+        crashes from long reads. `deliver` flushes standard output, and waits for the program that reads it.
+        """
         if statement.writes and self.session.holds_snapshot():
             self._console.environment.deliver()  # do not write if the reader of our output has left too early
         was_asked = not statement.reads and self._application.guard(statement, is_typed)
@@ -225,7 +232,11 @@ class Executor:
             self._console.caveat(reason)
 
     def after_running(self, statement: Statement, error: Error) -> Error:
-        """Add the statement's outcome to an error that came while its result was shown. A write has run by then."""
+        """Add the statement's outcome to an error that came while its result was shown. A write has run by then.
+
+        A statement `lasts` if it may change something that outlives the connection, or begins or ends a transaction.
+        An error that `stays` says that what the statement did is not undone.
+        """
         if not statement.lasts:
             return error
         if self.session.transaction.is_lost:
@@ -259,7 +270,11 @@ class Executor:
         return self._combiner.next(items, begin, self.session)
 
     def run_together(self, batch: CombinedStatements, place: InputPlace | None) -> None:
-        """Run a batch, unless its statements must run one by one. Raises Error."""
+        """Run a batch. Raises Error.
+
+        Afterwards, `batch.done` is the number of its statements that were run. It is 0 if the batch has failed without
+        ending the transaction. The statements are then run again one by one, as ordinary items.
+        """
         assert self._combiner is not None
         run = partial(self.one_transaction.run, place=place) if self.one_transaction else self.session.run
         self._combiner.run(batch, run, self.session.transaction)
@@ -280,7 +295,10 @@ class Executor:
     # Results.
 
     def _show(self, statement: Statement, result: Result, was_sent_ahead: bool) -> int | None:
-        """Show a result. Returns the number of rows, if they were counted."""
+        """Show a result. Returns the number of rows, if they were counted.
+
+        The console raises SeenEnough if the reader wants no more rows, as after leaving the pager.
+        """
         columns = result.columns or []
         if statement.verb == "EXPLAIN" and columns[3:] == ["detail"] and self._console.is_for_a_person:
             return self._show_tree(result)
@@ -378,7 +396,10 @@ def _parse(sql: str) -> Statement:
 
 
 def check_reads(session: Session, console: Console) -> None:
-    """Have a majority confirm that no read was stale. Otherwise warn, or raise Outdated with --fresh."""
+    """Have a majority confirm that no read was stale. If it does not, warn, or raise Outdated with --fresh.
+
+    A `doubt` is the reason why the results may be out of date, or "" if they are confirmed.
+    """
     doubt = "interrupted before a majority had confirmed the results"
     if console.must_be_fresh:
         console.waiting("waiting for the voters to confirm the results")

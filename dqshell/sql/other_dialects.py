@@ -64,7 +64,7 @@ class DialectDetector:
     """Finds out for which database a script was written, while it is read."""
 
     def __init__(self) -> None:
-        self._has_begun = False  # whether there was anything but comments, or very many of them
+        self._has_begun = False  # whether the comments at the beginning have ended, or have become too long
         self._size = 0  # characters of the comments at the beginning
         self._dialect = ""  # according to the comments at the beginning
         self._is_for_sqlite = False
@@ -92,7 +92,10 @@ class DialectDetector:
                 raise _foreign_script_error("MySQL", statement.line, is_first)
 
     def _may_be_foreign(self, piece: bytes) -> bool:
-        """A quick test that is False for nearly all pieces of a script for SQLite. It may also set `_has_begun`."""
+        """A quick test that is False for nearly all pieces of a script for SQLite.
+
+        If it lets the first piece pass unchecked, it sets `_has_begun`, which `_read_header` would otherwise do.
+        """
         if self._is_for_sqlite:
             return False
         if self._dialect:

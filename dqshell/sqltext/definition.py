@@ -6,7 +6,8 @@
 
 Callers usually get a `Definition` from a row of the schema, as `SchemaObject.definition` (schema.py).
 
-Comments, names and text values never count, even if they spell a keyword.
+Comments, names and text values never count, even if they spell a keyword. A `Token` is a str that also knows its
+offsets in the SQL, and its `depth`, which is the number of parentheses around it. The columns of a table have depth 1.
 """
 
 from __future__ import annotations

@@ -47,12 +47,16 @@ def masked_sql(sql: str) -> str:
     following = next(remaining, None)
     if following is None:
         return _masked_tokens(found, "", has_open_quote)
-    # The last token may be one that ends a row.
+    # The SQL is cut here. The next token might end a row of VALUES, so ")" is assumed, which masks more.
     return f"{_masked_tokens(found, ')', has_open_quote)} <{len(sql) - following[0]:,} more characters>"
 
 
 def _masked_tokens(found: list[tuple[int, str, bool]], following: str, has_open_quote: bool) -> str:
-    """Mask these `spans`, as if the token `following` came after them."""
+    """Mask the tokens in `found`, as if the token `following` came after them.
+
+    Each token comes with its offset, and with whether it is a comment. `has_open_quote`: the SQL ends inside quotes.
+    `words` begins with three empty tokens, so that every real token has three before it.
+    """
     words = ["", "", "", *(text.upper() for _, text, is_comment in found if not is_comment), following]
     pieces: list[str] = []
     place = 2  # of the current token in `words`
@@ -110,13 +114,16 @@ def _is_name(before: list[str], after: str) -> bool:
     """Whether a token in double quotes is certainly a name."""
     if before[-2:] == ["DISTINCT", "FROM"] or (before[-1] == "INTO" and "VACUUM" in before):
         return False  # an expression follows these
-    if before[-1] == "AS" and after in ("", ";"):  # the same at the end of ATTACH
+    if before[-1] == "AS" and after in ("", ";"):  # the AS at the end of ATTACH takes an expression, too
         return False
     return before[-1] in _BEFORE_A_NAME or after == "."
 
 
 def _takes_name_as_text(before: list[str], after: str) -> bool:
-    """Whether it is DEFAULT word, RAISE(ABORT, word), or PRAGMA key = word from a script for an encrypted file."""
+    """Whether SQLite reads a bare word between these tokens as a text.
+
+    It does in DEFAULT word, in RAISE(ABORT, word), and in PRAGMA key = word from a script for an encrypted file.
+    """
     if before[0] in ("PRAGMA", ".") and before[1] in ("KEY", "REKEY", "HEXKEY") and after in ("", ";", ")"):
         return before[2] in ("=", "(")
     if before[-1] == "DEFAULT":
@@ -172,7 +179,7 @@ bad JSON path: *
 fts5: *""".splitlines()
 _CODES_WITH_NAMES_ONLY = (1299, 1555, 2067)  # the texts for NOT NULL, PRIMARY KEY and UNIQUE name the columns
 _TEXTS_WITH_NAMES_ONLY = ("NOT NULL constraint failed: ", "UNIQUE constraint failed: ")
-_SQLITE_CONSTRAINT_TRIGGER = 1811  # by a trigger, whose text may look like any other
+_SQLITE_CONSTRAINT_TRIGGER = 1811  # raised by a trigger, whose own text may look like a known failure
 
 
 def masked_failure(code: int, text: str) -> str:

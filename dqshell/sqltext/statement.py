@@ -8,6 +8,8 @@ sent again after a failure. A statement counts as a read only if that is certain
     DELETE FROM t RETURNING id            yes                      yes     yes
     CREATE TEMP TABLE t(a)                              yes
     BEGIN                                                          yes
+
+A name is "folded" if its ASCII letters are made small, as SQLite does to compare names.
 """
 
 from __future__ import annotations
@@ -57,7 +59,7 @@ class Statement:
     """
 
     is_checked_edit = False
-    """Set by a caller who edits sqlite_schema, and lets the server read the result before the COMMIT."""
+    """Set by a caller that edits sqlite_schema, and that makes the server read the new schema before the COMMIT."""
 
     def __init__(self, sql: str) -> None:
         self.sql = sql = _only_statement(sql)
@@ -124,7 +126,7 @@ class Statement:
     def _explain(self, words: Iterator[str]) -> None:
         self.reads = True
         if _verb_after_explain(words) == "PRAGMA":
-            self._pragma(words)  # some act even when they are only compiled
+            self._pragma(words)  # some PRAGMAs take effect when they are only compiled
         self.yields_rows = True
 
     def _pragma(self, words: Iterator[str]) -> None:
@@ -161,7 +163,7 @@ _recent_statement = lru_cache(maxsize=128)(Statement)
 
 
 def parsed(sql: str) -> Statement:
-    """The statement for this text, which may be shared. One that is likely to come again is kept."""
+    """The Statement for this text. If the text is likely to come again, the object is cached, and callers share it."""
     if len(sql) < _MAX_CACHED_CHARACTERS and ("?" in sql or ":" in sql or sql in _USUAL_CONTROLS):
         return _recent_statement(sql)
     return Statement(sql)
@@ -175,7 +177,7 @@ def _only_statement(sql: str) -> str:
     before, _, behind = sql.partition(";")
     if not behind.strip("; \t\n\r\f"):
         return before
-    # Nearly all others have their semicolons in values, or a comment at the end. That needs no splitter, either.
+    # If text follows a semicolon, that semicolon is mostly in a value, or the text is a comment. No splitter is needed.
     end = skip_plain_text(sql)
     if end == len(sql) or (sql[end] == ";" and not next(tokens(sql, end), "")):
         return sql[:end]

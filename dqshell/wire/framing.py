@@ -170,7 +170,8 @@ def _check_stranger(head: bytes) -> None:
     """Raise RemoteProtocolError if the stream begins like HTTP or TLS.
 
     Five bytes must suffice, because a TLS alert is shorter than our header. No first response begins like this: as a
-    length, these bytes would mean 500 KiB or more, for types with only a few bytes.
+    length, these bytes would mean 500 KiB or more, and the types that can be so long are excluded. A TLS record begins
+    with 0x15 (alert) or 0x16 (handshake), and with a version from 3.1 to 3.4.
     """
     if head.startswith(b"HTTP/"):
         raise PeerSpeaksHttp("the peer speaks HTTP, not dqlite")

@@ -49,7 +49,7 @@ def wait_until_back(admin: ClusterAdmin, node: Member) -> None:
 def has_lent_vote(node: Member, members: Sequence[Member]) -> bool:
     """Whether a drain has given this node's vote to another member, without the application's knowledge.
 
-    If that member leads, it sends no heartbeats (see plan.may_lend_vote).
+    If that member leads, its application does not know it, and so sends no heartbeats (see plan.may_lend_vote).
     """
     record = drain_records.find(node, members)
     return node.keeps_role and record is not None and bool(record.changed)
@@ -65,8 +65,9 @@ def _role_before(node: Member, record: DrainRecord | None) -> int:
 class Undrain:
     """How a node is undrained. This is decided before anything is done, once the node answers.
 
-    `roles_before`: more roles to restore than the `record` has, by id. `has_restarted`: a marker on the node is one
-    that a rolling restart has set again afterwards.
+    `record` is the record of the drain, or None if this machine has none. `roles_before` has further roles to restore,
+    by the id of the member. A restart normally removes the drain marker. `has_restarted` says that the node has
+    restarted although it has a marker, because a rolling restart has set the marker again.
 
     plan           the steps that restore the roles
     role           the node's role afterwards
@@ -106,8 +107,9 @@ class Undrain:
     def _take_votes_back(self, roles: Mapping[int, int]) -> plans.Plan:
         """Reverse a drain by an earlier dqshell, which has changed roles without the application's knowledge.
 
-        The member that got the vote does not know of it, so it gets its former role back. The drained one would not
-        learn of a vote either, so the application chooses the next voter.
+        The application on the member that got the vote does not know of it, so that member gets its former role back,
+        unless this is dangerous. The drained node is not promoted, because its application would not learn of the vote
+        either. The application is left to choose the next voter.
         """
         plan = plans.Plan(self.members, [])
         for id, role in roles.items():
@@ -157,6 +159,7 @@ class Undrain:
         _log.info("%s is undrained", address)
 
     def _restore_roles(self, admin: ClusterAdmin) -> None:
+        """Remove the drain marker, and perform the plan. If that fails without any change, set the marker again."""
         self._restore_weight(admin)  # first, because no plan relies on a node that has the marker
         try:
             admin.perform(self.plan)
@@ -176,7 +179,11 @@ class Undrain:
             admin.set_weight(self.node, weight)
 
     def _remove_marker(self, admin: ClusterAdmin, weight: int) -> None:
-        """A node that is catching up may miss the request. With the marker, it would hold up all other maintenance."""
+        """Replace the drain marker with this weight. Raises Error.
+
+        A node that is catching up may miss the request. So it is tried several times, because a marker that stays would
+        hold up all other maintenance.
+        """
         for _ in range(_MAX_UNMARKING_ATTEMPTS):
             try:
                 with borrow(admin.target.network, self.node.address, read_marker) as (connection, marker):

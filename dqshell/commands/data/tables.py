@@ -9,7 +9,9 @@ out what the arguments mean, because the database may be left out if one is conf
     export books books.csv     TABLE FILE, from shop
     import jan.csv feb.csv     an error if both files exist; it must not create a database "jan.csv"
 
-For a likely mistake, the error shows the corrected command.
+For a likely mistake, the error shows the corrected command. `typed_options` returns the options that the user has
+given, as words for that command. `call.database` is the configured database. `are_swapped(a, b)` is true if `a` stands
+where a file is expected, but `b` seems to be the file.
 """
 
 from __future__ import annotations
@@ -280,7 +282,8 @@ def _is_readable(path: str) -> bool:
 def _may_be_two_files(call: Call, words: Sequence[str], lacks_table: bool) -> bool:
     """Whether DATABASE FILE may come from a pattern such as part-*. Such a database is never created.
 
-    With --table, the two words count as files only if their endings are equal, or the first one is txt.
+    Both words must name existing files. If a table was named, they must also have the same ending, or the first word
+    must end with .txt.
     """
     if len(words) != 2 or words[0] == call.database or not all(map(os.path.isfile, words)):
         return False
@@ -323,6 +326,7 @@ def _table_for(file: str) -> str:
 
 
 def _is_empty(session: Session) -> bool:
+    """Whether the database does not exist, or has never been written to."""
     return session.is_missing() or session.is_new()
 
 
@@ -344,6 +348,7 @@ def _check_new_table(call: Call, session: Session, plan: ImportPlan, options: Se
 def settings_for(path: str, mode: str = "") -> Settings:
     """Return the settings for writing a file in this mode, or else in the one that its name says.
 
+    `ending` is the extension that tells the format. `packed` is the container, such as a compression, or "xlsx".
     Raises InterfaceError if mode and name contradict each other, or if a result cannot be such a file.
     """
     ending, packed = kind_of(path)
@@ -405,7 +410,7 @@ def export(
     typed_words = words if output is None else ()
     if output is None and _ends_with_file(call, words, has_source=table is not None or query is not None):
         words, output = words[:-1], words[-1]
-    path = None if output in ("-", "/dev/stdout") else output  # the file may have other writers
+    path = None if output in ("-", "/dev/stdout") else output  # never replace stdout, which may have other writers
     other_options = typed_options(call, "table", "query", "format", "headers", "private")
     options = other_options if output is None else [*other_options, "-o", output]
     named, table = _database_and_table(call, words, table, query, options)
@@ -414,7 +419,7 @@ def export(
     if path is None:
         settings = call.console.settings
     else:
-        call.values["format"] = None  # it is that of the file
+        call.values["format"] = None  # -f is the format of the file, not that of the console
         settings = settings_for(path, format or "")
         if headers:
             settings.headers = True
@@ -466,7 +471,7 @@ def _ends_with_file(call: Call, words: Sequence[str], has_source: bool) -> bool:
         return False
     if has_source or not is_database(call, words[0]):
         return True
-    # Another known database keeps its meaning where TABLE FILE could only fail.
+    # The first word is a known database. It is read as a table only if the configured database has such a table.
     with call.session(call.database) as session:
         return not session.is_missing() and TargetTable(session, words[0]).ordinary_columns() is not None
 
@@ -474,8 +479,7 @@ def _ends_with_file(call: Call, words: Sequence[str], has_source: bool) -> bool:
 def _check_last_word(
     call: Call, session: Session, words: Sequence[str], table: str | None, options: Sequence[str]
 ) -> None:
-    """Raise InterfaceError if the table or database is missing, and a last word such as sales.csv may have been
-    misread.
+    """Raise InterfaceError if the table or database is missing, and the last word looks like a file, as sales.csv does.
 
     The advice has the command with that word in its other role: as the file, or as the table.
     """

@@ -36,7 +36,7 @@ class Action(Enum):
 
 _WRITING = {Action.LOCK, Action.WRITE}
 _CREATING = {*_WRITING, Action.CREATE}
-_HANDING_OVER = {Action.LOCK, Action.LEADERSHIP}  # the lock lets a running write end first
+_HANDING_OVER = {Action.LOCK, Action.LEADERSHIP}  # a handover takes the lock, to wait for a running write
 _CATCHING_UP = {*_WRITING, Action.COPY}  # see cluster/readiness/catch_up.py
 _TAKING_A_VOTE = {*_HANDING_OVER, Action.ROLE, Action.WRITE}  # a test write, if the voter is stopped
 _DRAINING = {*_TAKING_A_VOTE, Action.WEIGHT}
@@ -49,7 +49,8 @@ class CommandEntry(NamedTuple):
     short     its shortest abbreviation as a dot-command. Without one, the prompt does not get the command
     may       its footprint. The help and the manual show it, and tests/tools/backups/test_footprint.py fails on any
               request that is not declared
-    may_with  the footprints that hold instead with certain options. A dry run only reads, unless it is named here
+    may_with  the footprint that replaces `may` if an option is given, by option. --dry-run only reads, unless it has an
+              entry here
     """
 
     group: str
@@ -251,7 +252,7 @@ def take_word(arguments: Sequence[str], options: Sequence[click.Option]) -> tupl
     """The first word that is neither one of the options nor its value, and the words without it; "" if none.
 
     `peek` parses the known options up to the first other word, and leaves the rest in `args`. Unknown options stay
-    there, too, and are passed over.
+    there, too, and are passed over. For `-s 10.0.0.1:9001 drain n1`, the word is "drain".
     """
     output = click.Option(["-o", "--output"])  # whatever it means to the command, the next word is its value
     found = peek([*options, output], arguments, allow_interspersed_args=False)

@@ -17,6 +17,9 @@ quorum is "not proven".
 member `keeps_role` if its application would not learn of a role that we give it. An application `manages` the members
 if it reverts a change by another program, or is broken by it.
 
+`plan.before` and `plan.after` are the members before and after the steps. `plan.dangers` are the reasons to refuse the
+plan unless it is forced. `former_leaders` and `next_leaders` are the addresses that give up and get the leadership.
+
 With --dry-run, nothing is performed, and the result names the `conditions` that only a real run can check.
 """
 
@@ -95,7 +98,7 @@ class InteractiveAdmin(ClusterAdmin):
 
     def running_directory(self, address: str) -> str:
         """The data directory that this member runs on; "" unless it can be read on this machine."""
-        from ...tools.recovery.running_directory import running_directory  # see `_membership`
+        from ...tools.recovery.running_directory import running_directory  # slow to import
 
         return running_directory(self.view, address, self.servers)
 
@@ -131,6 +134,11 @@ class InteractiveAdmin(ClusterAdmin):
         return plan
 
     def _wants_test_write(self, plan: Plan, node: Member, no_proof: bool) -> bool:
+        """Whether to make a test write before a plan that needs no quorum check.
+
+        It is made if the plan takes the vote from a stopped node and moves no leadership, unless the user has given
+        --no-proof or --force.
+        """
         lacks_check = node.is_stopped and plan.takes_vote_of(node) and not plan.next_leaders
         return lacks_check and not (no_proof or self.force)
 
@@ -150,7 +158,10 @@ class InteractiveAdmin(ClusterAdmin):
         return next(iter(known_databases(self.view, self.target.network, self.policy)), "")
 
     def _has_database_for(self, checked: Plan, node: Member) -> bool:
-        """Whether the voters that hand over for the check can get the write lock that they need. If not, say so."""
+        """Whether the voters that hand over for the check can get the write lock that they need. If not, say so.
+
+        `checked` is the plan with the quorum check. The lock can only be taken in a database that is known to exist.
+        """
         staying = [address for address in checked.former_leaders if address != node.address]
         lack = without_database(staying, self.view, self.target.network, self.policy)
         if lack is not None:
@@ -167,7 +178,7 @@ class InteractiveAdmin(ClusterAdmin):
                 self.explain(consequence(leader, self.target.network, self.dry_run))
         elif plan.former_leaders:
             self.explain(consequences(plan.former_leaders, self.target.network))
-        if self.dry_run:  # otherwise, the summary has them
+        if self.dry_run:  # a real run shows these two lines in the summary instead
             for line in filter(None, [risk_to_quorum(plan, self.target.network), self._about_two_members(plan)]):
                 self.tell(line)
 
@@ -219,7 +230,7 @@ class InteractiveAdmin(ClusterAdmin):
             self.console.warning(
                 "until you run `undrain`, the application sends no heartbeats, and shows both members as offline"
             )
-        elif gets_unknown_vote and member.address not in plan.next_leaders:  # or a lent vote is given back
+        elif gets_unknown_vote and member.address not in plan.next_leaders:  # a next leader gets a lent vote back
             self.warn_of_unknown_vote(member.address)
         if member.avoided and member.address in plan.next_leaders:
             self.console.notice(f"{member.address} {member.avoided}, but no other voter can take the leadership")
@@ -239,7 +250,11 @@ class InteractiveAdmin(ClusterAdmin):
             self.console.detail(line)
 
     def with_next_step(self, result: CommandResult, notice: str, step: str) -> CommandResult:
-        """Say what is left to check. On a terminal, the `step` ends the result. Elsewhere, there is the `notice`."""
+        """Tell the user what is left to check.
+
+        On a terminal, the sentence `step` is appended to the last line of the result, and `notice` is shown only with
+        -v. Without a terminal, with -f, or if the console is quiet, the result stays as it is, and `notice` is used.
+        """
         if self.has_format or self.console.is_quiet or not (self.console.on_terminal and result.text):
             self.console.notice(notice)
             return result
@@ -265,7 +280,7 @@ class InteractiveAdmin(ClusterAdmin):
     def _about_two_members(self, plan: Plan) -> str:
         """A sentence if the plan leaves two voters, of which go-dqlite demotes one (app/roles.go); otherwise ""."""
         application = self.target.network.application
-        has_go_dqlite = application is not None or bool(self.target.listed)  # the latter are from its cluster.yaml
+        has_go_dqlite = application is not None or bool(self.target.listed)  # `listed`: from its cluster.yaml
         if not has_go_dqlite or [one.role for one in plan.after] != [VOTER, VOTER]:
             return ""
         who = "go-dqlite usually" if application is None else application.title
@@ -275,7 +290,7 @@ class InteractiveAdmin(ClusterAdmin):
         )
 
     def with_names(self, text: str) -> str:
-        """The text with the application's name for each node, where it first has that node's address."""
+        """Put the application's name for each node before the first mention of that node's address in the text."""
         for address, name in self.view.names().items():
             if found := re.search(rf"(?<!\S){re.escape(address)}(?!\d)", text):
                 text = f"{text[: found.start()]}{name} ({address}){text[found.end() :]}"
@@ -284,8 +299,10 @@ class InteractiveAdmin(ClusterAdmin):
     def approve(
         self, plan: Plan, question: str | None, summary: Sequence[str], scope: Assumptions | None = None
     ) -> Approval:
-        """Show the summary, ask the question if there is one, and probe the cluster again. Raises Refused, NoLeader."""
-        # A node is often silent for a moment while it gets its data.
+        """Show the summary, ask the question if there is one, and probe the cluster again. Raises Refused, NoLeader.
+
+        The new voters are marked as `awaited`, because a node is often silent for a moment while it gets its data.
+        """
         self.policy.awaited.update(voter.address for voter in plan.new_voters if voter.online)
         was_asked = question is not None and self.console.will_ask
         self.approval = Approval(plan, force=self.force, was_asked=was_asked, scope=scope)
@@ -297,6 +314,9 @@ class InteractiveAdmin(ClusterAdmin):
 
         Returns the plan to carry out. If the test write was to replace a quorum check and has proved nothing, that plan
         has the check after all.
+
+        `check_writes_without` makes the test write, and raises Refused if that fails. It returns "" if the write has
+        committed, and otherwise the `obstacle` that kept it from being tried. An obstacle does not stop the change.
         """
         is_usual_drain = plan.leaves is not None and node.answers
         summary = self.summary(plan, None if is_usual_drain else node)
@@ -312,7 +332,10 @@ class InteractiveAdmin(ClusterAdmin):
         return plan
 
     def _proven_or_with_check(self, plan: Plan, question: str | None, node: Member, database: str) -> Plan:
-        """Make the test write. If it proves nothing, add a quorum check, and ask again: that moves the leadership."""
+        """Make the test write. If it proves nothing, add a quorum check, and return the plan to carry out.
+
+        The user is then asked again, because the check moves the leadership.
+        """
         try:
             obstacle = check_writes_without(node.address, database, self.target, self.console)
         except Refused as error:
@@ -444,7 +467,7 @@ class InteractiveAdmin(ClusterAdmin):
 
     def check_removal(self, node: Member) -> None:
         """Object if an application has the node among its own members."""
-        from ...cluster.status.application_members import is_same  # see `_membership`
+        from ...cluster.status.application_members import is_same  # slow to import
 
         assumed = self._guarded_application
         if assumed is None:
@@ -480,7 +503,10 @@ class InteractiveAdmin(ClusterAdmin):
         )
 
     def warn_if_taken_back(self, roles: Iterable[tuple[str, int]]) -> None:
-        """Say which of these new roles, by address, the application takes away again because of its own roles."""
+        """Say if the application will take one of these new roles away again. Each is an address with a role.
+
+        An application `has_roles` if it gives its members roles of its own, which may rule out those of dqlite.
+        """
         new = [address for address, role in roles if role != SPARE]
         application = self.target.network.application
         if not new or application is None or not application.has_roles:
@@ -490,7 +516,7 @@ class InteractiveAdmin(ClusterAdmin):
             self.console.notice(f"{found.application.title} will take the new role back within seconds: {why}")
 
     def _membership(self) -> Membership:
-        from ...cluster.status import application_members  # all applications take long to import, and Tab needs none
+        from ...cluster.status import application_members  # slow to import, which would delay Tab completion
 
         if not self.view.nodes:
             self.probe_with_leader()

@@ -29,7 +29,7 @@ class CommandResult(NamedTuple):
 
     rows     all have the same keys, whatever has happened; a value that is not known is None
     columns  the keys that formats other than JSON show; if there are none, these formats show the text
-    text     the lines that are shown without -f; None if the rows are shown then, too
+    text     the lines that are shown without -f; None to show the rows in that case, too
     wraps    the text consists of sentences, which are fitted to a terminal
     would    only of a dry run: what a real run would do, such as "go ahead"
     warns    `would` is a refusal that no other message has reported, so a script gets it, too
@@ -108,7 +108,8 @@ class CommandResult(NamedTuple):
 def conclude_dry_run(console: Console, would: str, warns: bool = False) -> None:
     """Give the answer of a dry run.
 
-    Unless it `warns`, a script gets it only with -v, because it may take any message for a failure.
+    Without a terminal, the answer is shown only with -v, because a script may take any message for a failure. With
+    `warns`, it is shown there in any case.
     """
     answer = f"Nothing was changed. A real run would {would}."
     if console.environment.stdout_is_terminal or console.environment.stderr_is_terminal:

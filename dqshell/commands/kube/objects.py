@@ -86,7 +86,7 @@ def get(
         else:
             settings = copy(console.settings)
             if console.on_terminal and not format and settings.mode == "table":
-                settings.set_mode("auto")  # which keeps to the width
+                settings.set_mode("auto")  # this mode fits the table to the terminal's width
             with console.formatted(settings):
                 display.table(
                     objects, has_resource=len(resources) != 1, has_namespace=namespace is None, is_wide=output == "wide"
@@ -109,7 +109,7 @@ def _objects_named(
         if stored is None:
             advice = ""
             missing = split(key)
-            if missing and catalog.kine.latest(key) is not None:  # a tombstone
+            if missing and catalog.kine.latest(key) is not None:  # its newest row records a deletion
                 undelete = shell_command("dqshell", "kube", "undelete", *missing.words)
                 advice = f"It was deleted. To bring it back:\n  {undelete}"
             raise Error(f"{missing} not found", advice=advice)
@@ -128,7 +128,10 @@ def _check_readable(stored: StoredObject) -> None:
 
 
 class _ObjectDisplay:
-    """Shows objects, and then says what was hidden or could not be read."""
+    """Shows objects, and then says what was hidden or could not be read.
+
+    `has_managed_fields`, `has_secrets` and `has_revisions` say whether the output includes these parts.
+    """
 
     def __init__(
         self, console: Console, catalog: ObjectCatalog, has_managed_fields: bool, has_secrets: bool, has_revisions: bool
@@ -175,7 +178,11 @@ class _ObjectDisplay:
             self._console.write(piece)
 
     def _document_of(self, stored: StoredObject) -> Object:
-        """Return the object as it is to be shown. Of an encrypted one, only what its key tells is known."""
+        """Return the object as it is to be shown. Of an encrypted one, only what its key tells is known.
+
+        `stored.head` is the object's newest row, whose id is its revision. `stored.lacks` is a sentence about the parts
+        of the object that dqshell cannot decode, or "".
+        """
         obj, key = stored.object, stored.key
         if isinstance(stored.problem, Encrypted):
             self._warnings[f"{key.resource.name}: only the name is shown, because {stored.problem}"] += 1

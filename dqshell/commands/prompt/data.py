@@ -52,7 +52,7 @@ def _import(shell: Shell, file: str, table: str, **options: Any) -> None:
     header = bool(options.pop("h", False))
     columns = [name.strip() for name in options.pop("columns", "").split(",") if name.strip()]
     has_own_options = header or bool(columns)
-    has_sqlite3_options = bool(options.keys() - {"csv", "skip"})  # both ways have these two
+    has_sqlite3_options = bool(options.keys() - {"csv", "skip"})  # both kinds of import accept these two
     if has_own_options and has_sqlite3_options:
         raise InterfaceError("-H and --columns do not work with --ascii, --schema or -v")
     if has_sqlite3_options or (shell.reads_script and not has_own_options):
@@ -81,9 +81,9 @@ def _import_detected(
 
     skipped_lines, skipped_records = 0, options.get("skip", 0)
     if TargetTable(shell.session, table).columns() is None:
-        # A new table takes its columns from the first record behind what is skipped.
+        # The table is new, and its header comes after the skipped part. So --skip counts lines above the header.
         skipped_lines, skipped_records = skipped_records, 0
-    name = "" if file.startswith("|") else file  # the end of a command does not tell the format
+    name = "" if file.startswith("|") else file  # only the name of a file tells the format, not a command
     format = "csv" if "csv" in options else ""
     separator = shell.console.settings.separator
     delimiter = None if separator in "|,;\t" else separator  # the usual ones are detected
@@ -290,7 +290,7 @@ def _changes(shell: Shell, flag: str) -> None:
     """Show how many rows each statement changed."""
     options = shell.options
     options.changes = on_off(flag)
-    if not (options.changes and options.is_behind):  # is_behind: our counts lack the changes of a batch
+    if not (options.changes and options.is_behind):  # is_behind: we have not counted the rows of combined writes
         return
     try:
         [(changed, total)] = shell.session.run("SELECT changes(), total_changes()").fetchall()

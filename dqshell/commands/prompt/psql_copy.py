@@ -43,7 +43,7 @@ _ARGUMENTS = rf"""(?isx)
     )* [\s);]*"""
 _WITH_COLUMNS = r'(?s)(?P<table>(?:\w+\.)?(?:"[^"]+"|\w+))\s*\((?P<columns>[^()]+)\)\s*(?P<rest>.+)'
 
-# As in psql, the direction decides which stream is meant. The first ones follow \o.
+# As in psql, each of these words means output after "to", and input after "from". \o redirects only the _RESULTS.
 _RESULTS = ("stdin", "stdout")
 _STREAMS = (*_RESULTS, "pstdin", "pstdout", "-", "'-'")
 
@@ -138,7 +138,7 @@ def _copy_from(shell: Shell, target: str, path: str) -> None:
         )
         shell.commands["import"].run(shell, ["--schema", schema or "main", "--", path, name])
         return
-    loading = FileLoader(table, int(console.settings.headers), None)
+    loading = FileLoader(table, int(console.settings.headers), None)  # a header is one record to skip
     is_in_transaction = session.transaction.in_progress
     with ImportSource.open(path) as source:
         # A large transaction would block all other writers, and endangers a node if the leader changes.
@@ -157,7 +157,11 @@ def _copy_from(shell: Shell, target: str, path: str) -> None:
 
 
 def _load(loading: FileLoader, table: TargetTable, source: ImportSource, console: Console) -> None:
-    """Unlike `import`, this guesses nothing. Unlike `.import`, it knows NULL, and stops at a bad record."""
+    """Insert the records of a csv file into the table. Raises Error.
+
+    Unlike `dqshell import`, this does not detect the format. Unlike `.import` in a script, it reads an empty field as
+    NULL, and stops at a bad record.
+    """
     columns = table.ordinary_columns() or []
     records = DelimitedRecords(source, Separators(console.settings.separator))
     records.has_nulls = True
@@ -167,6 +171,7 @@ def _load(loading: FileLoader, table: TargetTable, source: ImportSource, console
 
 
 def _failure(cause: Error | Cancelled, loading: FileLoader, is_atomic: bool) -> Error:
+    """The error of a failed load, with the line of the record at which it stopped, and with what was copied."""
     error = cause if isinstance(cause, Error) else Interrupted("interrupted")
     if loading.bulk is not None and loading.bulk.stopped_at is not None:
         error = error.amended(context=f"line {loading.bulk.stopped_at.line} of the data file")

@@ -12,7 +12,13 @@ tools/recovery/ plans and writes that. This module leads the user through it:
 
 A "drill" is the recovery of a copy, for practice, which becomes a separate cluster beside the one that still works.
 
-In the code, a "home" is a `NodeDirectory`.
+In the code, a "home" is a `NodeDirectory`. Its name in messages is `shown`. Of a `Recovery`, this module mostly uses:
+
+    before, after  the members of the old and of the new cluster
+    dangers        the reasons to refuse it unless it is forced
+    objection      the reason against it that follows from the answers of the members, if there is one
+    obstacles      the reasons why the node may fail to start even afterwards
+    is_written     an earlier run has already made the target what this plan would make it
 """
 
 from __future__ import annotations
@@ -159,7 +165,7 @@ def _ask_all(call: Call, recovery: Recovery) -> MemberAnswers:
 
 
 def _ask(call: Call, home: NodeDirectory, members: Sequence[Any]) -> MemberAnswers:
-    call.console.flush()  # or earlier lines would follow the progress on its line
+    call.console.flush()  # so that earlier output does not end up on the progress line
     call.console.progress("asking the other members")
     application = application_of(home.owner, home.directory, home.shown, call.application)
     with explained("ask", "the other members"):
@@ -194,9 +200,11 @@ def _possible_losses(recovery: Recovery) -> list[str]:
 
 
 def _show_plan(call: Call, recovery: Recovery, dry_run: bool) -> None:
-    """On a terminal, the major lines go to stdout, and the others are only details. Elsewhere, the plan is the output
-    of a dry run, unless a format was chosen. In the remaining cases it is told in messages, and a real run marks
-    losses, doubts and obstacles as caveats.
+    """Show the lines of the plan, and its doubts, in one of three ways:
+
+    on a terminal, without -f    the major lines go to stdout, and the others are shown only with -v
+    a dry run elsewhere, no -f   all lines go to stdout
+    in all other cases           all lines are messages; in a real run, losses, doubts and obstacles are caveats
     """
     console = call.console
     caveats = _possible_losses(recovery) + recovery.doubts
@@ -218,7 +226,11 @@ def _show_plan(call: Call, recovery: Recovery, dry_run: bool) -> None:
 
 
 def _check_dangers(console: Console, recovery: Recovery, dry_run: bool, force: bool) -> list[str]:
-    """Raise Refused if the plan has dangers, unless it is forced. Returns those that stop only a real run."""
+    """Raise Refused if the plan has dangers, unless it is forced.
+
+    A dry run tolerates some dangers, because people rehearse with a copy while the cluster is in use. These are
+    returned, so that it can say that a real run would be refused.
+    """
     later = recovery.dangers_of_a_real_run if dry_run and not force else []
     dangers = [danger for danger in recovery.dangers if danger not in later]
     if dangers and not force:
@@ -248,7 +260,7 @@ def _read_settled_home(console: Console, place: DataPlace, dry_run: bool) -> Nod
     A second recovery on top of the first one would know neither the lost members nor the losses.
     """
     home = _read_home(console, place)
-    if not place.path or running([home]):  # then nothing may be changed, and the plan says so
+    if not place.path or running([home]):  # a tar file or a running node: nothing may be changed
         return home
     if recovered := recover_directory.interrupted_undo(place.path):
         if not dry_run:
@@ -261,7 +273,7 @@ def _read_settled_home(console: Console, place: DataPlace, dry_run: bool) -> Nod
     if last is None or not copies:
         return home
     interrupted = f"an earlier recovery of {place.shown} was interrupted when the new directory was already in place"
-    if last != str(home.directory.last.index):
+    if last != str(home.directory.last.index):  # the log has grown since that recovery
         console.notice(
             f"{interrupted}. The node has run since then, so dqshell keeps that recovery, and starts from the members "
             "that the node has now"
@@ -283,7 +295,11 @@ def _read_settled_home(console: Console, place: DataPlace, dry_run: bool) -> Nod
 
 
 def _carry_out(call: Call, recovery: Recovery, force: bool) -> None:
-    """Ask for confirmation, write the new directory, and say what is left to do."""
+    """Ask for confirmation, write the new directory, and say what is left to do.
+
+    `unchanged` raises Refused if the files change during the question. It is skipped if --force overrides a running
+    node, whose files may change at any time.
+    """
     console, shown = call.console, recovery.target.shown
     with unchanged(() if force and running(recovery.homes) else recovery.homes):
         console.confirm(f"Recover {shown}")
@@ -314,7 +330,12 @@ def _repeat_steps(call: Call, recovery: Recovery) -> None:
 
 
 def _explain_steps(console: Console, recovery: Recovery) -> None:
-    shown, machine = recovery.target.shown, recovery.machine  # `machine` is set only for an archive
+    """Add notices about the next steps that were just printed.
+
+    `machine` is set only if the target is a folder of `dqshell archive`, from which a new machine is set up. The
+    application PLAIN stands for none that dqshell knows.
+    """
+    shown, machine = recovery.target.shown, recovery.machine
     places_files = machine is not None and machine.saved is not None and not recovery.is_drill
     if machine and places_files:
         console.notice(
@@ -412,7 +433,10 @@ def _nothing_to_undo(directory: str) -> InterfaceError:
 
 
 def _put_old_back(console: Console, now: NodeDirectory, before: str) -> str:
-    """Restore the directory and the application's files. Returns and raises as `recover_directory.undo` does."""
+    """Put the old directory `before` back, and restore the application's files. Raises Error.
+
+    Returns the path under which the recovered directory is kept.
+    """
 
     def restore_application_files() -> None:
         try:
@@ -497,7 +521,7 @@ def _check_application(homes: Sequence[NodeDirectory], cluster: str | None, forc
     newest = max(homes, key=lambda home: election_rank(home.directory))
     application = application_of(newest.owner, newest.directory, newest.shown, cluster)
     problem = f"{newest.shown} belongs to an application that also keeps its own list of members"
-    if not newest.archived and (command := application.recover_command(newest.path)):  # that cannot read an archive
+    if not newest.archived and (command := application.recover_command(newest.path)):  # it cannot use an archive
         raise Refused(
             problem,
             advice=f"Use the application's own recovery command, on the machine with the newest data:\n  {command}",

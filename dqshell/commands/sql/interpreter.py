@@ -74,6 +74,7 @@ class Interpreter:
     chosen           the settings of the session's cluster, which dot-commands follow, too
     keep_going       go on after an error
     one_transaction  run all statements in one transaction
+    commands         the dot-commands by name, if they are not the usual ones
     first            skip the items before this number, which were run earlier; see resuming.py
     in_script        the input is a script, so nobody reads an answer before the next statement runs
     """
@@ -138,7 +139,7 @@ class Interpreter:
 
     @property
     def reads_script(self) -> bool:
-        """Whether the following input already exists, regardless of the result."""
+        """Whether the items come from a script: either the whole input is one (`in_script`), or `.read` is running."""
         return self._in_script or self._depth > 0
 
     @property
@@ -154,6 +155,7 @@ class Interpreter:
         """Continue with another session, and close the present one.
 
         The user is told if temporary objects end with the old session. `is_attended`: a person types the statements.
+        `temporary.lost` names the temporary objects that a closed connection has taken with it.
         """
         temporary = self.session.temporary
         if temporary.lost:  # the user may not know about it yet
@@ -174,7 +176,7 @@ class Interpreter:
 
         `names_lines`: errors name the line and the statement.
         """
-        file = "" if names_lines else None  # see InputPlace
+        file = "" if names_lines else None  # to InputPlace, None means that line numbers are not shown
         return self._run([f"{text}\n"], file)
 
     def run_file(self, path: str) -> bool:
@@ -187,7 +189,10 @@ class Interpreter:
             return self.run_lines(file, path)
 
     def run_lines(self, lines: BinaryIO | Iterable[bytes], name: str = "") -> bool:
-        """Run a script of any length. `name` is shown before line numbers. Otherwise as `run`."""
+        """Run a script of any length. Returns False if an error ended it early. Raises Quit.
+
+        Errors show `name` before their line numbers.
+        """
         if self._depth == _MAX_SCRIPT_DEPTH:
             raise InterfaceError(f"{name}: scripts are nested more than {_MAX_SCRIPT_DEPTH} deep")
         if self._held_interrupt is not None and self._one_transaction is not None and is_piped(lines):
@@ -200,11 +205,11 @@ class Interpreter:
         finally:
             self._input, self.script = outer
             self._depth -= 1
-            if not self.reads_script:  # back at the prompt, it must not hit what the user types next
+            if not self.reads_script:  # the interrupt must not stop what the user types next at the prompt
                 self._held_interrupt = None
 
     def _read_with_progress(self, lines: BinaryIO | Iterable[bytes], name: str) -> Iterator[bytes]:
-        """The pieces of a script (see `pieces`). Shows progress on a terminal."""
+        """Yield the bytes of a script in pieces, as they are read. Shows progress on a terminal."""
         if self._depth > 1 or not self.console.shows_progress:
             yield from readable(lines, name)
             return
@@ -232,7 +237,7 @@ class Interpreter:
                     return False
         except (IncompleteStatement, UnreadableScript) as error:
             goes_on = self._report_failure(error, InputPlace(file, error.line, self.position.number + 1))
-            return goes_on and isinstance(error, IncompleteStatement)  # otherwise the rest cannot be trusted
+            return goes_on and isinstance(error, IncompleteStatement)  # an unreadable script never goes on
         except Cancelled:
             self._report_failure(self._interrupt_error(), self.position.place)
             return False
@@ -269,18 +274,21 @@ class Interpreter:
             elif is_command:  # no query is sent in advance across a dot-command
                 done = 1
             else:
-                done = 1 + self._executor.show_arrived()  # with the next queries, if they were sent ahead and answered
+                done = 1 + self._executor.show_arrived()  # plus the next queries that are answered already
             self.position.number += done - 1  # `_begin_item` has counted the first one
             index += done
             if self._progress is not None:
-                passed = size * index // len(items) if self._depth == 1 else 0  # it measures the outermost script
+                passed = size * index // len(items) if self._depth == 1 else 0  # bytes of the outermost script
                 self._progress.update(passed, self.position.number)
         return True
 
     # Run one item.
 
     def _run_item(self, item: Item, batch: CombinedStatements | None, file: str | None, behind: Sequence[Item]) -> bool:
-        """Run one item, or the `batch` that begins with it. `behind`: the items after it. Returns whether to go on."""
+        """Run one item, or the `batch` that begins with it. Returns whether to go on.
+
+        Ctrl-C raises Cancelled. Its `doubt` is the error about an unknown outcome, if the item has left one.
+        """
         place = self._begin_item(item, file, has_more=bool(behind))
         interrupts = times_interrupted()
         may_be_cut_off = isinstance(item, DotCommand) and not behind and self._may_be_cut_off()
@@ -319,7 +327,7 @@ class Interpreter:
         Returns whether to go on. `may_be_cut_off`: what `_may_be_cut_off` said before the item.
         """
         if self._in_script and not isinstance(item, DotCommand):
-            return True  # it was meant for the program that got the result
+            return True  # the Ctrl-C was meant for the program that got the result, such as a pager
         self.failures.interrupted = True
         if not self.reads_script:
             return False
@@ -347,13 +355,13 @@ class Interpreter:
         return isinstance(item, DotCommand) and is_quit(self, item.text)
 
     def _begin_item(self, item: Item, file: str | None, has_more: bool) -> InputPlace:
-        """Count an item, and return its place."""
+        """Count an item, and return its place. `position.began` is the item that began the open transaction."""
         position, transaction = self.position, self.session.transaction
         position.number += 1
         position.if_interrupted = self._executor.ran = None  # `ran` is the statement that this item has completed
         position.is_done = False
         self._had_unconfirmed_reads = self.session.reads.is_open  # see `_with_lost_reads`
-        self.session.load.is_running = self.reads_script  # a script counts as a load (see large_loads.py)
+        self.session.load.is_running = self.reads_script  # a script may load much data (see large_loads.py)
         if not transaction.in_progress:
             position.began = position.number
         is_one_of_many = self._in_script and (position.number > 1 or has_more)
@@ -366,7 +374,7 @@ class Interpreter:
         """Run a dot-command, a batch or a statement. Returns whether to go on. Raises Error."""
         if not self.resuming.begin(item, place):
             return False
-        if place.number < self.position.first:  # another run has carried it out
+        if place.number < self.position.first:  # with --resume-from, an earlier run has carried it out
             return True
         if isinstance(item, DotCommand):
             return self._run_command(item.text)
@@ -426,13 +434,17 @@ class Interpreter:
         if error.survives or not (reads.lost and self.session.was_cut_off):
             return error
         if not self._had_unconfirmed_reads:
-            reads.take_lost()  # it is about the result that the error has cut off
+            reads.take_lost()  # only the result that this error has cut off is unconfirmed
         elif not self.console.must_be_fresh:
             reads.take_lost()
             return error.amended(Effect.UNCONFIRMED_RESULTS)
         return error
 
     def _run_command(self, text: str) -> bool:
+        """Run a dot-command. Returns whether to go on. Raises Error.
+
+        If a command that takes SQL has not added a statement to `recent`, the command itself is recorded there.
+        """
         if use := self.resuming.use:  # the ResumeTracker has parsed the line already
             command, words = use.command, use.words
         else:
@@ -460,7 +472,7 @@ class Interpreter:
     def execute(self, sql: str, params: Sequence[Value] | None = None, behind: Sequence[Item] = ()) -> None:
         """Run one statement, with these values or the stored ones for its parameters. Raises Error.
 
-        `behind`: the items after it.
+        `behind`: the items after it. Declined is raised if the user answers no to a question about the statement.
 
         `retry_rule.suspect` is an earlier statement that may have hung its node. While that node is missing, a script
         that goes on after errors may not run another long statement.
@@ -544,7 +556,8 @@ class Interpreter:
         """Report an error, and return whether to go on.
 
         An interrupt after what seems to be the last statement of a script is held back instead. If nothing follows, it
-        came too late to matter, and the script has succeeded.
+        came too late to matter, and the script has succeeded. That does not hold for an error that `stays`, which means
+        that only a part of the work was done, such as a write whose result was not shown.
         """
         was_done = isinstance(error, Interrupted) and error.outcome is Outcome.APPLIED and not error.stays
         may_be_last = self._in_script and not behind and self._depth < 2
@@ -557,7 +570,7 @@ class Interpreter:
         """Report an error. Returns whether to go on."""
         script_beginning = self._beginning if self.reads_script else ""
         goes_on = self.failures.add(error, place, script_beginning)
-        return goes_on and (self._in_script or not isinstance(error, Declined))  # a paste stops there in any case
+        return goes_on and (self._in_script or not isinstance(error, Declined))  # at the prompt, a "no" ends a paste
 
     # The end.
 
@@ -608,7 +621,7 @@ class Interpreter:
         try:
             transaction.finish(self.failures.exit_code is ExitCode.OK and not self.chosen_exit_code)
         except Error as error:
-            if error.outcome is not Outcome.APPLIED:  # otherwise the interrupt came too late
+            if error.outcome is not Outcome.APPLIED:  # APPLIED: an interrupt came after the commit
                 self._report_failure(error, transaction.failed_at)
 
     def _sum_up(self) -> None:

@@ -11,6 +11,15 @@ dot-commands) have set. So each command has a `Treatment`:
 (dqshell/sql/resuming/ledger.py) what the command leaves behind, such as a setting or a written file. resuming.py then
 decides from the ledger where the script can be resumed. The same list decides whether `--transaction --exactly-once`
 may run a transaction again. A command that has no entry allows neither.
+
+The methods of the ledger only take notes. Each says what the command does:
+
+    shows, changes   it may print results; it may change a database
+    reads, writes    it runs the statements in this file; it writes this file
+    names, runs      it uses the tables that this text names; it runs this statement
+    connects         it replaces the connection
+    repeat           it sets something, which this function sets again in a resumed script
+    obstruct         the script cannot be resumed after it, for this reason
 """
 
 from __future__ import annotations
@@ -61,8 +70,8 @@ class CommandUse:
     nested              the items that it runs, if there are some
     files               the files from which these items come
     data_file           the file that it imports, if there is one
-    pipe                the shell command to which it sends one result by itself, unless a second run does no harm
-    runs_shell_command  it runs one of which nothing is known
+    pipe                the shell command to which it sends its own result; "" if that command only replaces a file
+    runs_shell_command  it runs a shell command whose effects are unknown
     """
 
     def __init__(
@@ -110,9 +119,9 @@ def prepare_transaction(
 ) -> None:
     """Prepare the transaction of --transaction for a dot-command that is about to run in it.
 
-    The transaction is begun if the command works in it, which an `offline` command does not: it never uses the
-    session's connection. A second attempt of the transaction would repeat only the statements, so that is ruled out if
-    the result would then differ.
+    The transaction is begun if the command works in it. An `offline` command does not, because it never uses the
+    session's connection. If the transaction is lost, a second attempt would repeat only its statements, and not this
+    command. `run_only_once` forbids that second attempt where the result could then differ.
     """
     treatment = describe(CommandUse(shell, Ledger(), command, words, shell.script))
     if treatment is Treatment.RECOMPUTE and transaction.has_begun:
@@ -143,7 +152,7 @@ def describe(use: CommandUse) -> Treatment:
         return Treatment.REFUSE
     try:
         return entry(use)
-    except Error:  # the command meets the same mistake, and so does nothing
+    except Error:  # the command itself will fail with the same error, and so does nothing
         return Treatment.SKIP
 
 
@@ -184,7 +193,7 @@ def _system(use: CommandUse) -> Treatment:
 
 
 def _import(use: CommandUse) -> Treatment:
-    """It uses a table, and changes the counters such as changes().
+    """`.import` uses a table, and changes the counters such as changes().
 
     As in sqlite3, an import that takes its separators from the mode also changes that mode's row separator. Only this
     side effect is repeated.
@@ -262,7 +271,7 @@ def _reconnect(use: CommandUse) -> Treatment:
 
 
 def _sets(use: CommandUse, least: int = 0) -> Treatment:
-    """With fewer words than `least`, it only shows the setting."""
+    """The command changes a setting. With fewer words than `least`, it only shows that setting."""
     if len(use.words) < least:
         use.ledger.shows()
     else:
@@ -284,7 +293,7 @@ def _switches(use: CommandUse) -> Treatment:
     """It switches to another database or cluster, except inside a transaction."""
     if use.command.name == "connect" and not use.words:  # it only connects now, instead of later
         return Treatment.REPEAT
-    if not use.ledger.began:  # otherwise it is refused
+    if not use.ledger.began:  # `began` is 0 outside a transaction; inside one, the command is refused
         use.ledger.connects()
         use.ledger.repeat(use.run)
     return Treatment.REPEAT
@@ -312,7 +321,11 @@ def _parameter(use: CommandUse) -> Treatment:
 
 
 def _redirects(use: CommandUse) -> Treatment:
-    """Only the output that is open where the script is resumed is opened again."""
+    """The command sends results to a file or a |COMMAND, or to stdout again.
+
+    A resumed script reopens only the output that was open at the item where it resumes. `open_again` then either
+    appends to it (`adds`), or repeats the command. `can_be_continued` says whether results can be appended at all.
+    """
     name, ledger = use.command.name, use.ledger
     _, words = use.given()
     path = destination([path_of(word) for word in words] if name.startswith("\\") else words)

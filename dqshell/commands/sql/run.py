@@ -11,6 +11,10 @@ its first word means:
 
 A mistake must end with an error that says what to type, and must not create a database. Once the database is known,
 `feed` gives the input to an Interpreter, or opens the prompt.
+
+`words` are the arguments that are not options, and `call.values` has the options by name. `call.database` is the
+configured database. `call.names_cluster` is true if an option or the environment names a cluster, whereas
+`call.chosen["servers"]` has the servers wherever they come from.
 """
 
 from __future__ import annotations
@@ -132,7 +136,11 @@ def _run_on_cluster(call: Call, database: str | None, statements: Sequence[str],
 
 
 def _check_for_a_variable(call: Call, words: Sequence[str]) -> None:
-    """Raise InterfaceError for psql's `-v NAME=VALUE`, which would be run as SQL, or create a database of that name."""
+    """Raise InterfaceError for psql's `-v NAME=VALUE`, which would be run as SQL, or create a database of that name.
+
+    `values["typed"]` has the words of the whole command line. NAME=VALUE is accepted only in the place of the database,
+    and only if the word "sql" was typed, files are opened, or the cluster has such a database.
+    """
     for flag, word in pairwise(call.values["typed"]):
         if flag == "-v" and word in words and re.match(r"\w+=", word):
             from ..framework.other_options import variable_error
@@ -161,7 +169,11 @@ def _reads_file(call: Call) -> bool:
 
 
 def _is_server(call: Call, words: Sequence[str]) -> bool:
-    """Whether the first word names servers. If others are known, it is a database, unless another one follows."""
+    """Whether the first word names servers.
+
+    If an option or the environment names a cluster already, a word that looks like an address is taken for a database,
+    unless the second word can be the database.
+    """
     if not (is_address(words[0]) or words[0].startswith(("dqlite://", "file://"))):
         return False
     return not call.names_cluster or (len(words) > 1 and not is_to_be_run(words[1]))
@@ -178,7 +190,7 @@ def _check_behind_server(words: Sequence[str]) -> None:
 
 def _check_words(call: Call, database: str | None, words: Sequence[str]) -> None:
     """Raise ConfigurationError if there is no database, or if the words cannot be a database and SQL."""
-    needs_none = bool(call.chosen["servers"]) and _is_prompt(call, words)  # .use opens one
+    needs_none = bool(call.chosen["servers"]) and _is_prompt(call, words)  # at the prompt, .use can open one
     if database is None and not needs_none:
         advice = _BEGIN
         if call.chosen["servers"]:
@@ -225,7 +237,7 @@ def _check_for_a_file(call: Call, word: str) -> None:
     if is_to_be_run(word) or not ("/" in word or os.path.isfile(word) or os.path.islink(word)):
         return
     if call.names_cluster:
-        # The environment's cluster must not get the SQL for a file that would be opened if we could read it.
+        # The word is a database, except for a path that `_is_offline` would have accepted if it were readable.
         has_cluster_option = call.values["cluster"] or call.values["servers"]
         is_unreadable = "/" in word and os.path.isfile(word) and not os.access(word, os.R_OK)
         if has_cluster_option or not is_unreadable:
@@ -243,7 +255,11 @@ def _check_for_a_file(call: Call, word: str) -> None:
 
 
 def _run_offline(call: Call, words: Sequence[str]) -> int:
-    """Run SQL on files instead of a cluster."""
+    """Run SQL on files instead of a cluster.
+
+    `data.node` stands in for a node, and `data.readonly` is the reason why the files cannot be changed, if there is
+    one. Changes are written to the files only at the end, and only if the whole input has succeeded.
+    """
     from ...tools.history.opened import session_on
     from .offline import OFFLINE_COMMANDS, open_offline
 
@@ -323,15 +339,16 @@ def _usual_databases(call: Call) -> list[str]:
 def _check_database_is_meant(call: Call, session: Session, *, is_prompt: bool = False, is_idle: bool = False) -> None:
     """Raise ConfigurationError if the database does not exist and its name probably means something else.
 
-    Any other database that does not exist gets a notice at the prompt. It is an error if the run `is_idle`, because no
-    script came. Raises Error if such a run cannot find out.
+    `mistaken_database` returns that error, or None if the name is not suspect. A missing database whose name is not
+    suspect gets a notice at the prompt. It is an error, too, if the run `is_idle`, which means that it got no input at
+    all. An idle run also raises Error if the cluster cannot be asked.
     """
     name = session.database
     databases = session.databases or call.known_databases()
     error = mistaken_database(name)
     if error is None and (not (is_prompt or is_idle) or databases.has_anywhere(name)):
         return
-    # A refusal is worth the whole wait for a leader. A mere notice must not delay the prompt.
+    # If the answer can only lead to a notice, it must not delay the prompt. For an error, we wait as long as usual.
     wait = at_most = _LEADER_SEARCH_SECONDS
     if error or is_idle:
         wait, at_most = session.limits.wait, session.limits.patience
@@ -356,7 +373,7 @@ def _check_database_is_meant(call: Call, session: Session, *, is_prompt: bool = 
     if is_idle:
         from ..framework.suggestions import nothing_to_do
 
-        call.environment.choices.opened = None  # the line that is suggested must not take it for a database
+        call.environment.choices.opened = None  # the suggested command must not get this name as its database
         raise nothing_to_do(name, others)
     call.console.notice(f"there is no database {name!r} yet; the first CREATE makes it. {others}")
 

@@ -15,6 +15,7 @@ steps have to tell, they `note` in a second temporary table.
 
 A "place" is the position of a column in a row. A "lookalike" is a second value that a field of a file may stand for:
 `export` writes both the number 1 and the text '1' as 1 in CSV. It is sent in a further column beside the value.
+A "pack" has the values of several rows, which are sent in one statement. DEFAULT stands for a value that a row omits.
 """
 
 from __future__ import annotations
@@ -43,14 +44,14 @@ class Merge(NamedTuple):
 
     columns  those that the rows have values for
     updated  those of them that may be set in an existing row
-    steps    returns the statements of the trigger, which get the values from `incoming_value`. It is given the places
-             1. that have been DEFAULT in all rows so far: to set such a column to itself would fire its triggers;
-             2. that have had lookalikes, which the statements get from `incoming_lookalike`;
-             3. in which a lookalike was a blob or an empty text
+    steps    returns the statements of the trigger, which get the values from `incoming_value`. Its arguments are:
+             1. the places that were DEFAULT in all rows so far. Setting such a column to itself would fire its triggers
+             2. the places that have had lookalikes, which the statements get from `incoming_lookalike`
+             3. the places in which a lookalike was a blob or an empty text
     notes    collects the words that these statements `note`
 
-    `may_try_insert`: a plain INSERT either does the same as the steps, or fails and leaves no trace, as long as
-    there are no lookalikes.
+    `may_try_insert`: as long as there are no lookalikes, a plain INSERT may be tried first, because it either does the
+    same as the steps, or fails and leaves no trace.
 
     A session can use only one Merge. It needs PRAGMA temp_store=MEMORY, because a temporary file crashes old servers.
     """
@@ -83,7 +84,11 @@ def _is_blob_or_empty(lookalike: Value) -> bool:
 
 
 class MergeStatement(InsertStatement):
-    """Carries out a Merge. The session's guards see an INSERT into the real table, and an UPDATE of it."""
+    """Carries out a Merge.
+
+    The session checks each statement before it is sent, but cannot see what the trigger does. So `samples` gives it an
+    INSERT into the real table, and an UPDATE of it. `meanwhile` does some of the caller's work while the server works.
+    """
 
     updates = True
 
@@ -106,8 +111,7 @@ class MergeStatement(InsertStatement):
     def send(self, connection: Connection, statement: Statement, reply_timeout: Callable[[], Patience]) -> None:
         """Send the rows in `_to_send`: by a plain INSERT as long as that works, and otherwise through the trigger.
 
-        They come in packs, each with the values for one statement. The value DEFAULT stands for a column that a row
-        leaves out.
+        `_to_send` is the queue of packs of the base class. `_send_next` sends the first one, and removes it.
         """
         self._ambiguous = sorted(set(self._ambiguous).union(*(pack.lookalikes for pack in self._to_send)))
         if self._merge.may_try_insert and not self._ambiguous:
@@ -121,7 +125,7 @@ class MergeStatement(InsertStatement):
         name = self._incoming
         if name not in self._setups:
             self._setups[name] = self._setup(name)
-        # Each time, because the temporary objects end with their connection, and a rollback may take them back.
+        # The setup runs each time, because temporary objects end with their connection, and a rollback may undo them.
         connection.exec(self._setups[name], reply_timeout=reply_timeout())
         row = f"({','.join('?' * (self.width + len(self._ambiguous)))})"
         sql = f"INSERT INTO {name} VALUES{','.join([row] * self._to_send[0].count)}"

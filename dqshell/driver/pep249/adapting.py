@@ -49,7 +49,7 @@ def sql_values(objects: Iterable[Any]) -> list[Value]:
 
 
 def plain_types() -> frozenset[type]:
-    """The types whose objects are SQL values as they are."""
+    """The types whose objects are SQL values as they are: those of _PLAIN, unless sqlite3 has an adapter for them."""
     return _without_adapted(*getattr(sys.modules.get("sqlite3"), "adapters", ()))
 
 
@@ -63,7 +63,7 @@ def _adapters() -> Mapping[type, Any]:
 
     Those that sqlite3 itself has for dates are left out: they do the same as `_to_sql_value`, and are deprecated.
     """
-    sqlite3 = sys.modules.get("sqlite3")  # a program that has any has imported it
+    sqlite3 = sys.modules.get("sqlite3")  # a program that has registered an adapter has imported it
     registered = getattr(sqlite3, "adapters", {}).copy()  # another thread may add one
     return {
         kind: adapter

@@ -7,10 +7,10 @@ module before each statement, and:
 - a query that may return such a column is sent as one that returns expressions (expressions.py);
 - writes of values that do not fit are refused (value_triggers.py, typed_values.py).
 
-Other clients may change the schema at any time. An answer tells whether the server has converted a column of it, so a
-query whose values were converted is run again. But a plain query of a table that we have not seen may already crash the
-server, and nothing tells which values were written. So we check the version of the schema before a statement with a new
-name, and otherwise once a second.
+Other clients may add typed columns at any time. A result shows whether the server has converted one of its columns, and
+such a query is run again. That is not enough: the first attempt may already crash the server, and a write gives no such
+sign. So we also check the version of the schema before each statement that has a name which we have not seen yet, and
+before any other statement if the last check is more than a second old.
 
 After a change, the whole schema is read again when a statement needs it (typed_columns.py). A dump would need that for
 each of its tables, which takes quadratic time. So a write to a table that this session has just created reads only the
@@ -69,7 +69,7 @@ _SCHEMA_CHECK_INTERVAL_SECONDS = 1.0
 
 
 class SchemaQuery(Statement):
-    """A query of our own that reads only the schema. It returns no typed column, so these need not be known for it."""
+    """A query of our own that reads only the schema. It returns no typed column, so it needs no preparation."""
 
 
 class DeclaredTypes:
@@ -107,8 +107,10 @@ class DeclaredTypes:
         self._returning: dict[str, tuple[str, list[str]]] = {}  # see _rewrite_returning
 
     def connected(self, connection: Connection, is_open: bool) -> None:
-        """Read the schema on a new connection, if a database is open there. If that fails, the next statement tries
-        again."""
+        """Read the schema on a new connection. If that fails, the next statement tries again.
+
+        Unlike elsewhere in this class, `is_open` means here that the connection has opened a database.
+        """
         self._triggers = None
         self._may_be_undone = self.has_virtual_tables = False
         self._forget()
@@ -174,7 +176,8 @@ class DeclaredTypes:
     def _make_room(self, connection: Connection, queries: Sequence[str]) -> None:
         """Enlarge the node's buffer for wide rows (see node/wide_rows.py).
 
-        The connection would do that, too. But it knows no tables, and a failure now leaves the statement unsent.
+        The connection would do that, too, but it does not know which tables are wide. Also, if it fails here, the
+        statement has certainly not been sent.
         """
         is_wide = self._whole is not None and any(map(self._whole.wide.may_give_wide_rows, queries))
         make_room(connection, queries, self._reply_timeout(), LARGEST_PAGE_BYTES if is_wide else 0)
@@ -184,7 +187,9 @@ class DeclaredTypes:
     def _prepare_query(self, connection: Connection, sql: str, behind: Sequence[str]) -> Sequence[str]:
         """Decide whether a query must be rewritten, and if so, note the names of its columns in `_result_names`.
 
-        Returns the leading queries of `behind` that need no rewriting.
+        Returns the leading queries of `behind` that need no rewriting. `long_names` returns the names of a query's
+        columns if its text shows that they are too long, and otherwise None. If the node goes away during the block of
+        `suspecting`, the error names that request as a possible cause.
         """
         self._check_if_due(connection, "\n".join([sql, *behind]))
         typed = self._whole_schema(connection)
@@ -220,7 +225,10 @@ class DeclaredTypes:
     def query(
         self, connection: Connection, statement: Statement, params: Params, behind: Sequence[str], limit: Patience
     ) -> Rows:
-        """Run a statement that returns rows, after `prepare`. Raises as Connection.query does."""
+        """Run a statement that returns rows, after `prepare`. Raises as Connection.query does.
+
+        The queries `behind` are sent along with it. `limit` is the timeout for the answer.
+        """
         sql = statement.sql
         names = self._result_names.get(sql)
         if names is None and statement.verb == "SELECT":
@@ -233,7 +241,7 @@ class DeclaredTypes:
             rows.columns = names.copy()
         if not (rows.is_converted and statement.reads):
             return rows
-        # Another client has added a typed column. The rows are discarded, but the server must be rid of them.
+        # Another client has added a typed column. The rows are useless, but must be read so that the query ends.
         _log.debug("running the query again, because the server has converted a column that is new to us")
         for _ in rows:
             pass
@@ -251,7 +259,7 @@ class DeclaredTypes:
             rows = connection.query(as_expressions(sql, len(names)), params, behind, limit)
         except ProgrammingError:
             _compile(connection, sql)
-            if not self._result_names.get(sql):  # the names come from its text, so they cannot be out of date
+            if not self._result_names.get(sql):  # the names come from the query's text, so they are not out of date
                 raise
             # Another client may have changed the number of columns that `*` stands for.
             self._forget()
@@ -281,7 +289,7 @@ class DeclaredTypes:
         if self.unguarded and not statement.returning:
             return
         if not is_open or self._version is None:
-            # A query can be run again if the schema has surprised us, and a write with RETURNING cannot.
+            # Unlike a query, a write with RETURNING cannot be run again if the schema has changed, so it is risky.
             self._check_if_due(connection, statement.sql[:_MAX_SEARCHED_CHARACTERS], is_risky=statement.returning)
         if statement.returning:
             self._rewrite_returning(connection, statement)
@@ -293,7 +301,8 @@ class DeclaredTypes:
     def _table_of(self, statement: Statement) -> str:
         """The folded name of the table that a write changes.
 
-        To read it takes a tenth of the time of a whole INSERT. But most writes begin like a recent one.
+        Parsing the name takes a tenth of the time of a whole INSERT. Most writes begin like a recent one, so the
+        beginnings of recent writes are remembered with their tables.
         """
         for beginning, table in self._recent_writes:
             if statement.sql.startswith(beginning):
@@ -339,10 +348,14 @@ class DeclaredTypes:
         return self._written[changes]
 
     def _rewrite_returning(self, connection: Connection, statement: Statement) -> None:
-        """Note the SQL that replaces the statement, and the names of its result if that SQL has others."""
+        """Note in `_returning` the SQL that is sent instead of a write with RETURNING, if it needs rewriting.
+
+        Typed columns become expressions. If the names of the result would fill a page, they are also shortened, and the
+        real names are noted with the SQL.
+        """
         sql = statement.sql
         typed = self._whole_schema(connection)
-        # A long INSERT usually returns only its keys.
+        # Only the RETURNING clause is measured, because a long INSERT usually returns only its keys.
         may_be_long = typed.wide.may_give_long_names(sql) or may_list_long_names(sql[sql.upper().find("RETURNING") :])
         if (typed.are_none and not may_be_long) or sql in self._returning:
             return
@@ -357,7 +370,7 @@ class DeclaredTypes:
             table = SchemaReader(partial(self._ask, connection), target.schema).table(target.name)
             if table is not None:
                 columns = {column.name: column.type for column in table.columns}
-        elif not typed.may_be_returned_by(sql):  # from a subquery
+        elif not typed.may_be_returned_by(sql):  # a subquery may return a typed column of another table
             return
         if len(self._returning) == _MAX_CACHE_ENTRIES:
             self._returning.clear()
@@ -397,7 +410,11 @@ class DeclaredTypes:
     # Reading the schema.
 
     def _check_if_due(self, connection: Connection, sql: str, is_risky: bool = False) -> None:
-        """Check the version of the schema if the last check is old, or if `sql` has a new name or `is_risky`."""
+        """Check the version of the schema if the last check is old, or if `sql` has a new name or `is_risky`.
+
+        A check that was just made, and that no statement has relied on yet, is not repeated. `_known_words` has both
+        the names and the whole words between blanks, so that most statements need not be searched for names.
+        """
         words = sql.split()
         is_old = self._version is None or clock.monotonic() - self._checked_at > _SCHEMA_CHECK_INTERVAL_SECONDS
         if not (is_old or is_risky) and self._known_words.issuperset(words):
@@ -443,6 +460,7 @@ class DeclaredTypes:
         return typed
 
     def _schema_for_write(self, connection: Connection, table: str) -> TypedColumns:
+        """The whole schema, or `_part` if the whole is not read yet and this session has just created the table."""
         if self._whole is not None or table not in self._created:
             return self._whole_schema(connection)
         if self._part is None:

@@ -6,6 +6,8 @@ questions. After `CREATE TABLE loans(id INTEGER, due DATE)`:
 
     may a query return a typed column?    yes for `SELECT due FROM loans` and `SELECT * FROM loans`; no for only `id`
     must a write's values be checked?     yes for an INSERT into loans, and for an UPDATE of `due`
+
+A name is *folded* if its ASCII letters are in one case, because SQLite ignores their case when it compares names.
 """
 
 from __future__ import annotations
@@ -34,7 +36,7 @@ _IS_STORED = "s.rootpage > 0"  # the table is not virtual
 
 
 def _columns_query(schema: str, condition: str = "1") -> str:
-    """A query for the typed columns of those tables `s` that meet a condition."""
+    """A query for the typed columns of those tables `s` that meet a condition. `hidden > 1` marks a generated one."""
     # Searching the SQL of the tables first is much faster than looking at every column. LIKE would depend on PRAGMA
     # case_sensitive_like.
     return f"""SELECT s.name, c.name, upper(c.type), c.hidden > 1, {_IS_STORED}

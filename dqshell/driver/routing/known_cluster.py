@@ -15,7 +15,8 @@ the place of those servers. The search for the leader and the probes of all node
     without a list                                    neither: it is new, or a spare that has never got any data
 
 The "first node" is the one that has founded a cluster. It has the same id in every cluster, so a list with only that
-node does not tell which cluster it is.
+node does not tell which cluster it is. The other nodes have random, "generated" ids. `keys` identifies each member by
+its id together with its address.
 """
 
 from __future__ import annotations
@@ -89,14 +90,18 @@ class KnownCluster:
         self.members = list(members)
 
     def forget(self, id: int) -> None:
-        """Take note that we remove this member, because a first node that is left alone looks like a new cluster."""
+        """Take note that we remove this member.
+
+        Without this note, a first node that remains alone after the removal would look like a new cluster.
+        """
         self.follow([member for member in self.members if member.id != id])
 
 
 class Census:
     """Sorts the nodes that answer during one search or probe into members of `cluster`, and strangers.
 
-    It goes by the list of members that each node gives.
+    It goes by the list of members that each node gives. `_known` are the members from an earlier contact. Only while
+    there are none does it rely on the named servers (`_trusted_servers`), and on the cluster.yaml (`_listed`).
 
     own        the lists that the members of `cluster` have given, by their addresses
     strangers  the lists of all other nodes
@@ -116,8 +121,10 @@ class Census:
         self.has_moved = False
 
     def add(self, address: str, members: list[ServerInfo], has_leader: bool) -> None:
-        """Take note of a node's answer. `has_leader`: it leads, or names a leader. If it has failed, its last list
-        stays."""
+        """Take note of a node's answer. `has_leader`: the node leads, or names a leader.
+
+        `members` is empty if the node has failed, or has no list. Its last list is then kept.
+        """
         if not members:
             self._has_leader.pop(address, None)
             return
@@ -143,7 +150,11 @@ class Census:
         self.strangers = {address: listed for address, listed in self._lists.items() if address not in own}
 
     def _is_as_named(self, address: str) -> bool:
-        """Whether it is a named server, and not a different node than the other named sources mean at its address."""
+        """Whether the user has named this address, and the node there is the one that is meant.
+
+        If the cluster.yaml has the address, the node's list must fit that file. Otherwise no named server may list a
+        different node at this address.
+        """
         if address not in self._trusted_servers:
             return False
         listed = self._lists[address]
@@ -161,7 +172,7 @@ class Census:
 
     @property
     def in_other_clusters(self) -> list[str]:
-        """The strangers that have a leader. Any other may be one of our spares, whose list nobody updates."""
+        """The strangers that have a leader. One without a leader may be our own spare, whose list nobody updates."""
         return [address for address in self.strangers if self._has_leader.get(address)]
 
     @property
@@ -181,8 +192,11 @@ class Census:
     def successor(self) -> str | None:
         """A node of the cluster that has taken the place of ours, if there is one. Ask once all nodes were heard.
 
-        That is a cluster which descends from ours, or one that was rebuilt or has remained at a named address. A
-        cluster is no successor as long as one of our members answers and is missing from its list.
+        A cluster with a leader is a successor in three cases:
+
+        - It lists all of our members that still answer. If none answers, its members must have belonged to our cluster.
+        - It was rebuilt at a named address: none of our nodes answers, and each voter's address is in another cluster.
+        - It is what has remained of our cluster at a named address (see `_has_remained`).
         """
         trusted = [self._known, *self.own.values()]
         known = keys(member for members in trusted for member in members)
@@ -191,11 +205,11 @@ class Census:
         for address in self.in_other_clusters:
             listed = self.strangers[address]
             kept = {at for _, at in known & keys(listed)}  # the addresses of our members that it lists, too
-            # A node that its list has, but that still answers with our old list, is one of its spares.
+            # A node that the stranger lists, but that still answers with our old list, is a spare of the successor.
             if answering <= kept and (answering or any(descends_from(members, listed) for members in trusted)):
                 return address
             addresses = {member.address for member in listed}
-            # A voter that is only silent may come back.
+            # Silence is not enough, because a silent voter may come back.
             all_are_replaced = not self.answering and voters <= addresses.union(self.in_other_clusters)
             if (all_are_replaced and address in self._cluster.servers) or self._has_remained(address):
                 return address
@@ -204,7 +218,7 @@ class Census:
     def _has_remained(self, stranger: str) -> bool:
         """Whether it is a named server that lists only known members, and no other member answers.
 
-        Nothing tells a first node that is left alone from a new cluster, so the user's choice of address decides.
+        A first node that remains alone cannot be told from a new cluster, so the user's choice of address decides.
         A session also demands that its database has tables there (see Link).
         """
         lists_only_ours = keys(self.strangers[stranger]) <= keys(self._known)
@@ -217,7 +231,7 @@ class Census:
             return False
         if not (self._cluster.same_cluster_only and self._known):
             return True
-        # One of two members is still half of the same cluster.
+        # Even with `same_cluster_only`, the remaining one of two members counts as the same cluster.
         successor = self.successor()
         return len(self._known) == 2 and successor is not None and self._has_remained(successor)
 

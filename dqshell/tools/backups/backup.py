@@ -95,7 +95,8 @@ def publish(
 ) -> Manifest:
     """Compress a backup if its name says so, write its manifest, and give both files their names.
 
-    `at` is the time of the backup, in seconds since 1970. Raises Error; then neither has a name.
+    Until then, each file has a temporary name, its `partial`. `at` is the time of the backup, in seconds since 1970.
+    Raises Error, and then neither file has its final name.
     """
     examine(main.partial)
     compress(main, progress)
@@ -149,8 +150,9 @@ def back_up(
 ) -> Manifest:
     """Copy the node's database to the file `path`, and its description to PATH.json. Closes the connection.
 
-    At the end, both files exist, or neither; but see `check_copy`. `leader_of`: the cluster that the node must lead
-    when the copy begins, so that the copy has everything that was committed before.
+    At the end, both files exist, or neither does. The exception is a damaged copy, which is kept without a manifest.
+    `leader_of`: the cluster that the node must lead when the copy begins, so that the copy has everything that was
+    committed before. `rows_to` allows `fetch` to fill the file by reading the rows, if no way to get a copy is safe.
     Raises Refused if a file exists, NotLeader, Error if the copy is damaged, and otherwise as `fetch` does.
     """
     _log.debug("backing up %s from %s (%s)", database, connection.address, role)
@@ -183,7 +185,7 @@ def back_up(
 
 @contextmanager
 def _syncing(file: AtomicFile) -> Iterator[None]:
-    """Write a file to the disk meanwhile, which takes about as long as its check. Raises Error."""
+    """Sync a file in another thread while the block checks it, because both take about as long. Raises Error."""
     with ThreadPoolExecutor(1) as pool:
         finish = file.sync
         with suppress(RuntimeError):  # the system allows no more threads
@@ -221,7 +223,10 @@ def _merge_wal(path: str, progress: ReportProgress) -> None:
 
 
 class _Extraction(SizeCollector):
-    """Writes the pages of one database to a file."""
+    """Writes the pages of one database to a file.
+
+    The base class reads page 1 of every database, and keeps the size of each in `bytes`, by name.
+    """
 
     def __init__(self, database: str, file: BinaryIO) -> None:
         super().__init__()
@@ -251,11 +256,14 @@ def extract(
 ) -> tuple[Manifest, DataDirectory]:
     """Copy a database from a data directory to the file `path`, with a manifest. The node may run.
 
-    Returns also what was found in the directory. Raises Refused if a file exists, and Error if the directory does not
-    have the database. If the database is damaged, the readable part is written without a manifest, and Error is raised,
-    too.
+    Returns the manifest, and what was found in the directory. Raises Refused if a file exists, and Error if the
+    directory does not have the database. If the database is damaged, the readable part is written without a manifest,
+    and Error is raised, too.
+
+    A `PackedFolder` is an archive. `why_running` is empty if the node is stopped. `directory.lost` has the entries that
+    damage makes unreadable.
     """
-    # A backup from a node needs none of these, which take as long to import as 20 MB take to copy.
+    # These are imported here, because they are slow to import, and a backup from a node does not need them.
     from ...data_directory.directory import read_directory
     from ..recovery.data_owner import owner_of, stable_files
     from ..recovery.inspect import own_member
@@ -309,8 +317,10 @@ def has_manifest(path: str) -> bool:
 
 
 def verify(path: str, progress: ReportProgress, notice: Notice = ignore, plain: str = "") -> Manifest:
-    """Compare a backup with its manifest, and let SQLite check it. Returns the manifest. Raises Error if anything is
-    wrong. `plain`: the path of its content, if it is compressed."""
+    """Compare a backup with its manifest, and let SQLite check it. Returns the manifest.
+
+    For a compressed backup, `plain` is the path of an unpacked copy. Raises Error if anything is wrong.
+    """
     manifest = compare_with_manifest(path, progress)
     integrity = check_file(plain or path, progress)
     integrity.refuse_damage(path)

@@ -10,8 +10,10 @@ A node sends a result of less than 4 KB only after its query has ended. If it ca
 were killed or cut off, that query never ends, and crashes the node later (releases.DIES_OF_READERS). So the pages of
 the database are read in pieces below that size.
 
-A long read transaction is dangerous, too. So `with_lock`, the server first copies everything into temporary tables
-while we hold the write lock (`store` in locked_copy.py), and we read those. They are the "stored" pages or rows.
+A long read transaction is dangerous, too. The argument `with_lock` avoids it: the server first copies everything into
+temporary tables while we hold the write lock (`store` in locked_copy.py), and we then read these tables. They have the
+"stored" pages or rows. `store` takes queries, each a `Subquery` with the columns c0, c1, ..., and returns one table's
+name for each.
 """
 
 from __future__ import annotations
@@ -40,7 +42,7 @@ _PIECES_PER_ROUND_TRIP = 256
 _READ_PIECE = """SELECT (SELECT substr(data, ?2, ?3) FROM sqlite_dbpage WHERE pgno = ?1) AS _,
     (SELECT substr(data, 1, ?4) FROM sqlite_dbpage WHERE pgno = ?1 + 1) AS _"""
 
-# Stored pages in a row of the result; a server sends each row by itself, which costs more than a page.
+# Stored pages are sent many to a row, because a server sends each row by itself, which costs more than a page does.
 _PAGES_PER_ROW = 250
 _PAGES_PER_RESULT = 8 * _PAGES_PER_ROW  # stored pages in a result; an interrupt waits for its end
 _PAGES = "WITH RECURSIVE s(n) AS (SELECT ?1 UNION ALL SELECT n + {0} FROM s WHERE n + {0} <= ?2) SELECT {1} FROM s"
@@ -88,7 +90,7 @@ def _transaction(leader: Connection) -> Iterator[None]:
 
 
 def copy_pages(leader: Connection, file: BinaryIO, copied: Copied, *, with_lock: bool) -> None:
-    """Write all pages into the file, in a read transaction or as locked_copy.py says. Raises Error, OSError."""
+    """Write all pages to the file, in a read transaction, or `with_lock` from stored pages. Raises Error, OSError."""
     if with_lock:
         _copy_stored_pages(leader, file, copied)
         return
@@ -194,7 +196,7 @@ class _RowCopy:
         objects, columns, queries = self._plan()
         tables = zip(queries, store(leader, queries), strict=True)
         stored = [f"SELECT {', '.join(query.columns)} FROM {table}" for query, table in tables]
-        if _fetch_all(leader, stored[0]) != settings:  # they include schema_version
+        if _fetch_all(leader, stored[0]) != settings:  # the settings include schema_version
             raise Error(
                 "no copy was made, because the schema was changed just as the copy began",
                 advice="Run the command again.",
@@ -215,7 +217,10 @@ class _RowCopy:
         return objects, columns, [_ALL_SETTINGS, *queries]
 
     def _build(self, objects: list[SchemaObject], columns: dict[str, list[str]], queries: list[str]) -> None:
-        """Write the settings, the tables with their rows, and the other objects into the copy."""
+        """Write the settings, the tables with their rows, and the other objects into the copy.
+
+        The first of the `queries` returns the settings. The others return the rows of the tables in `columns`.
+        """
         copy = self._copy
         copy.create_function("from_hex", 1, bytes.fromhex)
         [(*settings, version)] = _fetch_all(self._leader, queries[0])
@@ -260,6 +265,7 @@ def _copied_columns(table: Table) -> list[str]:
 
 
 def _stream_rows(source: Connection, sql: str, width: int) -> Iterator[Any]:
+    """Yield rows of `width` values. `select_split` splits rows with too many columns, and `join_rows` joins them."""
     result = _query(source, sql)
     join_rows(result, width)
     for rows in result:

@@ -16,7 +16,11 @@ A member "keeps its identity" through edits of a temporary copy of the file (mem
 These are read back before anything is loaded (member_readback.py). A member that the file lacks cannot simply be kept:
 it would have no settings for the file's storage pools and networks.
 
-`application.identities` describes the columns that must be edited for that. Only LXD and Incus have it.
+`application.identities` describes the columns that must be edited to keep an identity. Only LXD and Incus have it.
+
+Both lists are `Roster`s. Their `trust` describes the table in which that release keeps the members' certificates, and
+is None if dqshell knows no such table there. A pair is one member as (`old`, `new`): in the file, and in the cluster.
+`known` is the application that the user's settings name, if any. A member `is_pending` if it has not finished joining.
 """
 
 from __future__ import annotations
@@ -58,7 +62,10 @@ class MemberCheck:
         self._reloading: Reloading | None = None
 
     def reconcile(self) -> None:
-        """Make `source` read as if it had today's members, or raise Refused. Changes neither file nor database."""
+        """Edit a temporary copy of `source` so that it has the present members, or raise Refused.
+
+        `source` reads from that copy afterwards. Neither the file nor the database is changed.
+        """
         database, known = self._session.database, self._session.network.application
         if database not in applications.DATABASES:
             return
@@ -78,14 +85,17 @@ class MemberCheck:
             )
 
     def warn_of_restart(self) -> None:
-        """Say what the application needs after the restore. A copy in a sandbox needs nothing."""
+        """Say what the application needs after the restore. A copy in a sandbox needs nothing.
+
+        `_reloading` makes these warnings. It is already set if `reconcile` has compared the members.
+        """
         database, known = self._session.database, self._session.network.application
         reloading = self._reloading
         if reloading is None:
             application = known or applications.by_tables(self._source.content)
             if application is None or not application.uses(database):
                 return
-            # Only the application's own database lists the members, by which a copy is recognised.
+            # This database lists the members, but `reconcile` has found none of them in the cluster: it is a copy.
             if database == application.database and not known:
                 return
             reloading = Reloading(application)
@@ -184,10 +194,11 @@ class MemberCheck:
     def _refuse_newer(self, saved: Roster, live: Roster) -> None:
         """Refuse a file from a newer release of the application than the members run.
 
-        A `release` is a tuple: the version of the schema comes first, and that of the API last.
+        A `release` is that of the newest member, as a tuple: the version of the schema comes first, and that of the API
+        last. `saved.schema` is the version of the file's own schema, or 0 if that is unknown.
         """
         ours, theirs = live.release, saved.release
-        if self._application.identities:  # the API's version comes last, and can be put right
+        if self._application.identities:  # a newer API is no obstacle, because `_keep_identities` lowers that version
             ours, theirs = ours[:-1], theirs[:-1]
         if saved.schema:  # in the middle of an upgrade, some members are ahead of the data
             theirs = max((saved.schema,), saved.oldest_release[:1])
@@ -200,6 +211,11 @@ class MemberCheck:
             )
 
     def _keep_identities(self, identities: IdentityColumns, saved: Roster, live: Roster, pairs: Sequence[Pair]) -> None:
+        """Give the members in the copy of the file their present identities, and warn of that. Raises Refused.
+
+        Certificates can be replaced only if both releases keep them in the same way. Otherwise the file must have all
+        present certificates already.
+        """
         title, file = self._application.title, self._source.name
         edits = {
             "names": list(member_edits.set_column(identities.table, "name", pairs)),
@@ -220,7 +236,7 @@ class MemberCheck:
         all_edits = [edit for statements in edits.values() for edit in statements]
         if fault := edit_and_check(self._source, all_edits, self._application, saved, live):
             raise self._cannot_keep(fault, saved, pairs)
-        # If the members are otherwise unchanged, their certificates were deleted, and the backup brings them back.
+        # If the cluster has no certificates, but the same members, the backup brings deleted certificates back.
         brings_them_back = live.trust == saved.trust and saved.has_certificates and not all_edits
         if not live.has_certificates and not brings_them_back:
             self._warn(
@@ -273,7 +289,7 @@ class MemberCheck:
                 self._without_identities(),
             )
         what += ". After the restore, a member that is not listed would never start again"
-        if unpaired == saved.members:
+        if unpaired == saved.members:  # no member of the file is in the cluster
             return refusal(what, self._how_to_rebuild(saved))
         advice = (
             "Use a newer backup. Or remove each unlisted member, run the restore, and let the member join again. To "
@@ -303,7 +319,7 @@ class MemberCheck:
         )
 
     def _how_to_look(self) -> str:
-        if self._source.origin == "-":
+        if self._source.origin == "-":  # the file has come from standard input
             return ""
         look = shell_command("dqshell", "--directory", self._source.name)
         return f" To read the file without restoring it, run:\n  {look}"

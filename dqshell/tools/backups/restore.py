@@ -67,7 +67,8 @@ def plan(
 ) -> Restore:
     """Compare the file with the database. Raises Refused if something must not be replaced.
 
-    For `is_backup`, see FileValues.
+    `force` allows replacing a database that is not empty. `is_backup` says that the file is restored exactly. In any
+    other file, words such as "true" in a BOOLEAN column are converted to numbers (see FileValues).
     """
     present = content_of(session)
     check_name(session)
@@ -107,7 +108,11 @@ def clean_up(session: Session, markers: Sequence[str]) -> None:
 
 
 def check_name(session: Session) -> None:
-    """Refuse a name for which the server has opened another database."""
+    """Refuse a name for which the server has opened another database.
+
+    Old servers compare only the beginnings of names, and so may confuse "shop" with "shop2". `kind.may(FLAW)` is true
+    if the server's release may have that flaw.
+    """
     leader = session.node or session.addresses[0]
     if not session.kind.may(COMPARES_BEGINNINGS) or not may_confuse(session.database, leader, session.network):
         return
@@ -125,9 +130,11 @@ class Restore:
     replaces    the tables and views that are dropped
     unfinished  the marker tables of other restores (see unfinished.py), whose tables are dropped, too
     no_swap     why the old content must be dropped first; "" if it stays until the new one is whole
-    must_save   the caller must back up the old content first; not if that is only the remains of another restore
+    must_save   the caller must back up the old content first. It need not if `replaces` has UNFINISHED, the table
+                that shows that the content is only what an unfinished restore has left
 
-    `_plain` is the user's session, and `_session` is the RestoringSession around it.
+    `_plain` is the user's session, and `_session` is the RestoringSession around it. `_makes_tokens` says that the
+    table of commit tokens does not exist yet, and is created for the batches.
     """
 
     restored = "the whole file"  # for messages
@@ -161,7 +168,7 @@ class Restore:
         )
         self._encoding = str(encoding)
         self._auto_vacuum, self._size, self._old_size = (int(str(number)) for number in numbers)
-        if self.unfinished:  # its tables are dropped first, and do not count
+        if self.unfinished:  # that restore's tables do not count, so take the size that it noted at its start
             self._old_size = int(str(self._session.value(f"SELECT old_size FROM {self.unfinished[0]}") or 0))
 
     def _replaced_size(self) -> int:
@@ -184,7 +191,7 @@ class Restore:
         return ""
 
     def save_first(self) -> None:
-        """Save the old content, and let the new one have its pages, even if there is room for both."""
+        """Apply --save-first: plan to save the old content, and to drop it before the batches, even if both fit."""
         self.must_save = bool(self.replaces) and UNFINISHED not in self.replaces
         if self.in_batches and self.must_save and not self.no_swap:
             self.no_swap = f"you have chosen --save-first for {self.database}"
@@ -245,7 +252,7 @@ class Restore:
         yield "swap the tables in one transaction"
 
     def warnings(self, will: str = "will") -> Iterator[str]:
-        """What the user risks with it."""
+        """The risks of this restore, each as a message for the user."""
         if self.contents.harmful:
             yield (
                 f"some values in {_the_columns(self.contents.harmful)} do not fit the declared type, and are restored "
@@ -287,7 +294,8 @@ class Restore:
     def try_out(self) -> str:
         """Find out whether the server can make the tables, views and indexes. Changes nothing. Raises Error.
 
-        Any open database will do for that. Returns what was not checked, and why; or "".
+        If the database is missing and must not be created yet, the trial uses another database that is known to exist.
+        Returns what was not checked, and why; or "".
         """
         plain = self._plain
         database: str | None = self.database

@@ -50,10 +50,11 @@ def rows_at(moment: Moment, database: str) -> RowChanges:
 class Change:
     """One row that a transaction has inserted, updated or deleted, or one changed definition in the schema.
 
-    Two kinds say what the log does not tell:
+    Two kinds of change stand for something that the log does not tell:
 
-    UNKNOWN: the row is there now, but the log does not tell whether it was before, and with which values. Without a
-    key, it means that other rows may have been deleted; without a table as well, from unknown tables.
+    UNKNOWN: the row was found only before or only after the transaction, but may be on an unknown page of the other
+    side. An UNKNOWN without a key means that further rows of the table may have changed. One without a table means that
+    rows of any table may have changed.
 
     UNREADABLE: the changes of this table cannot be read; without a table, those of the whole entry.
     """
@@ -77,6 +78,11 @@ class RowChanges:
 
     `is_complete` says that all pages are known. A tree is known by its root page, and `trees` tells to which one each
     page belongs.
+
+    `touched` collects the rows of one transaction (see touched.py). Its `old` and `new` are the schemas, which are the
+    same object unless the schema has changed. Its `before` and `after` have the rows by table. `unknown` names the
+    tables with unknown old pages, and `has_unknown_table` says that a page belongs to a table that cannot be named.
+    `continued` has the rows whose overflow pages were written. `swapped` has the tables that a large restore replaces.
     """
 
     def __init__(self, pages: DatabasePages, parents: Mapping[int, int] | None = None) -> None:
@@ -113,7 +119,7 @@ class RowChanges:
     def take(self, written: dict[int, bytes], sift: Sift | None = None) -> list[Change]:
         """Return the rows that a transaction changes by writing these pages, and move `pages` to the state after it.
 
-        If `sift` returns a list, that takes the place of the rows, which are not decoded then (see sieve.py).
+        `sift` is a shortcut from sieve.py. If it returns a list, that list is used, and the rows are not decoded here.
         """
         before = self.pages.read
 
@@ -253,10 +259,10 @@ class RowChanges:
     ) -> None:
         """Find the rows of which only overflow pages were written.
 
-        `loose` are the written pages that are in no tree. `seen` are the pages that `touched` has already; only any
-        other has the same content and the same owner as before.
+        `loose` are the written pages that are in no tree. `seen` are the pages whose old rows `touched` has already.
+        Any other leaf has the same content and the same table as before, so it also supplies the old rows.
         """
-        # Most belong to rows on the written leaves, or are free. Only for the rest do we search the whole database.
+        # Most loose pages continue rows of written leaves, or are free. Only the rest need a search of the database.
         unexplained = touched.note_continued(loose, after)
         if unexplained:
             for number in free_pages(after):  # the list may be long, and mostly changes at its beginning
@@ -331,7 +337,8 @@ class RowChanges:
     ) -> tuple[dict[Key, _DecodedRow], bool]:
         """Decode the rows of a table, except the unchanged ones.
 
-        Returns them by what tells them apart, and whether these are all: a part of a long value may be unknown.
+        Returns the rows by key, or by rowid if the key has a NULL. Also returns whether all rows were decoded: a row is
+        left out if one of its overflow pages is unknown.
         """
         if side is None:
             return {}, True

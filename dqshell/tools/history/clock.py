@@ -10,7 +10,7 @@ Between these, entries are spread evenly. If entry 100 wrote created_at = 12:00,
 12:10, then entry 105 is estimated at 12:05.
 
 An archive (a PackedFolder) notes the time of each copy that `dqshell archive` has made. There, an entry simply gets the
-time of the copy that brought it, unless it or an earlier entry of the same copy tells a better one.
+time of the copy that brought it, unless that entry, or an earlier one of the same copy, has an exact time.
 """
 
 from __future__ import annotations
@@ -38,12 +38,15 @@ class EntryClock:
 
     A column of times counts as a clock as long as its new values lie between the times of the segments, and never run
     backwards. If a row gets two different times, only the earlier one counts, since the other lies in the future.
+
+    Segments are numbered from 0. For each, `log.ends` has its last entry, and `log.times` the time of its file.
+    `log.has_times` is False if these times are so close together that they may come from copying the directory.
     """
 
     def __init__(self, log: Log) -> None:
         self._log = log
         self._elections = elections(log.files)
-        self._begin = min([*self._elections.values(), *log.times], default=0.0)  # roughly that of the first segment
+        self._begin = min([*self._elections.values(), *log.times], default=0.0)  # roughly when the log begins
         if len(log.times) > 1 and log.has_times:  # take the first segment to have lasted as long as the second
             self._begin = 2 * log.times[0] - log.times[1]
         self._columns: dict[_Column | None, float] = {}  # the last time in each column; infinite if it is no clock
@@ -53,7 +56,10 @@ class EntryClock:
         self.is_exact = False  # whether the last time was read, rather than estimated
 
     def time(self, event: LogEvent, changes: Iterable[Change] = ()) -> float:
-        """Estimate the time of an entry that has changed these rows, and set `is_exact`."""
+        """Estimate the time of an entry that has changed these rows, and set `is_exact`.
+
+        An event is `elected` if it is the first entry of its term. It then gets the time of that election.
+        """
         begin, end = self._log.bounds(event.index)  # the times of its segment; the first one has no `begin`
         segment = self._log.segment_of(event.index)
         times: dict[_Column | None, float] = {}
@@ -73,7 +79,7 @@ class EntryClock:
             self._known_time = min(max(time, self._known_time), end)
             self._known_entry = event.index
         elif segment and self._known_entry <= self._log.ends[segment - 1] and isinstance(self._log.files, PackedFolder):
-            return end  # at most one interval late, however long the node was idle before
+            return end  # late by at most the time between two copies, however long the node was idle
         elif self._known_time:  # spread the entries evenly between the last known time and the end of their segment
             fraction = (event.index - self._known_entry) / max(self._log.ends[segment] - self._known_entry, 1)
             return self._known_time + (end - self._known_time) * fraction

@@ -6,7 +6,11 @@ of each page that the entries in between have written. For entry 1030, take the 
 earlier state, and it gives `history` the old values of rows.
 
 A node keeps some entries from before its oldest snapshot. At these, a database can be rebuilt only in part: a page is
-known from the first entry that writes it, and also earlier if no entry up to the snapshot writes it.
+known once an entry has written it. A page that no entry between the moment and the snapshot writes is taken from the
+snapshot.
+
+An `event` is an entry of the log. If it is a transaction, its `frames` have the database and the `numbers` of the pages
+that it has written. A `position` is an index into these numbers.
 """
 
 from __future__ import annotations
@@ -114,7 +118,7 @@ class DatabasePages(PageFile):
             self._kept.pop(number, None)
 
     def write_run(self, number: int, pages: bytes) -> None:
-        """Write consecutive pages, from `number` on. That must not be page 1, which `write` needs for the page size."""
+        """Write consecutive pages, from `number` on. Page 1 must go through `write`, which learns the page size."""
         self._learn(number, len(pages) // self.page_size)
         self.flush()
         self.put(pages, (number - 1) * self.page_size)
@@ -171,7 +175,7 @@ class Moment(Collector):
         try:
             return self._source(name).read(event.frames.at + position * size, count * size)
         except OSError as error:
-            if error.errno:  # it has none if a file of an archive is damaged
+            if error.errno:  # an OSError without errno means that a file of an archive is damaged
                 raise cannot("read", self.log.place.shown, error, sudo=True) from None
             verify = shell_command("dqshell", "archive", "--verify", "--", self.log.place.shown)
             damaged = DamagedSegment(f"{name}: {error}", advice=f"To find all damaged files, run:\n  {verify}")
@@ -215,7 +219,7 @@ class Moment(Collector):
                 with self.log.files.source(snapshot.file) as source:
                     read_snapshot(source, self, pages_at_once)
             except (Damaged, OSError) as error:
-                if isinstance(error, OSError) and error.errno:  # it has none if a file of an archive is damaged
+                if isinstance(error, OSError) and error.errno:  # without errno, an archive's file is damaged
                     raise
                 self.log.damage.append(finding(snapshot.file, error))
                 self.restart()
@@ -226,7 +230,7 @@ class Moment(Collector):
         return 0
 
     def _replay(self, after: int) -> None:
-        """Write the newest version of each page that the entries after this one have written, up to `index`."""
+        """Write the newest version of each page that was written after the entry `after`, up to `index`."""
         newest = {}
         for event in self.log.events:
             if event.frames and after < event.index <= self.index and self.only in (None, event.frames.database):
@@ -237,7 +241,7 @@ class Moment(Collector):
             self.of(database).write(number, self.new_page(event, position))
 
     def _usable_snapshots(self) -> Iterator[SnapshotName]:
-        """Yield the snapshots that the log continues, best first: those before the entry, then those after it."""
+        """Yield the snapshots that the log continues without a gap, the nearest first: up to `index`, then after it."""
         usable = [snapshot for snapshot in self.log.snapshots if snapshot.index >= self.log.first - 1]
         yield from [snapshot for snapshot in reversed(usable) if snapshot.index <= self.index]
         if self.log.first > 1:
@@ -282,11 +286,13 @@ class Moment(Collector):
 def earlier_parents(moment: Moment, database: str) -> dict[int, int]:
     """Find the parent page of those pages whose place in a tree is not known at this moment.
 
-    Before the oldest snapshot, a page is unknown until an entry writes it, and so are the pages below it. But no page
-    moves to another table without being written. So the first known version of an inner page tells whose pages were
-    below it all the time.
+    Before the oldest snapshot, a page is unknown until an entry writes it. If it is an inner page of a b-tree, its
+    children are unknown, too. But no page moves to another table without being written. So we look ahead in the log for
+    the first version of each unknown inner page. Its children that this entry does not write, or that keep some of
+    their rows, are taken to have been below it all the time, unless an earlier entry has put them below another page.
 
-    Also adds the first page to the moment, if no later transaction has changed the schema on it.
+    If the first page, which is the root of the schema, is such an inner page and none of its children is written with
+    it, the schema has not changed. That version of the page is then added to the moment.
     """
     pages = moment.of(database)
     parents: dict[int, int] = {}

@@ -58,7 +58,7 @@ _SQLITE_ERROR, _SQLITE_CONSTRAINT = 1, 19
 _ROWS_PER_RESPONSE = 200  # in a response; the first has fewer, so that it arrives at once
 _FIRST_RESPONSE_ROWS = 20
 _STEPS_PER_INTERRUPT_CHECK = 20_000  # of SQLite's virtual machine
-_MAX_CHECKED_BYTES = 16 << 20  # of a database that is checked unasked
+_MAX_CHECKED_BYTES = 16 << 20  # the largest database that `damage_caveats` checks
 _NOT_RUNNING = messages.Failure(_DQLITE_PARSE, "this is a file, not a running node")
 
 
@@ -112,9 +112,13 @@ def open_moment(log: Log, database: str, index: int, address: str) -> Iterator[F
 
 @contextmanager
 def open_file(path: str, address: str) -> Iterator[FileNode]:
-    """Yield a node that serves an SQLite file as it is, which may be compressed. Raises Error."""
+    """Yield a node that serves an SQLite file as it is, which may be compressed. Raises Error.
+
+    `plain` is the file itself, or an unpacked copy. The original is opened with "mode=ro", unless it is in WAL mode,
+    which two bytes of 2 in its header show, and its folder is not writable. For the rest, `reading_options` decides.
+    """
     with ExitStack() as stack:
-        with unpacked(path, ignore) as plain:  # a copy has no name afterwards, so even kill -9 leaves nothing of it
+        with unpacked(path, ignore) as plain:  # this unlinks an unpacked copy, so kill -9 leaves nothing behind
             with explained("read", path, sudo=True):
                 file = stack.enter_context(open(plain, "rb", buffering=0))
             check_logs_are_readable(plain)
@@ -149,7 +153,7 @@ def _cannot_open(name: str, error: sqlite3.Error) -> Error:
 
 @contextmanager
 def _explaining_surprises(node: FileNode) -> Iterator[FileNode]:
-    """Turn an unexpected exception into an Error if the database is damaged. If it is sound, that is a bug of ours.
+    """Turn an unexpected exception into an Error if the database is damaged. Otherwise, raise it as it is.
 
     SQLite returns what a damaged page seems to say, such as NULL in a column that is NOT NULL.
     """
@@ -206,12 +210,12 @@ class FileNode:
 
     def check(self, name: str, progress: ReportProgress, *, is_quick: bool = False) -> soundness.IntegrityResult:
         """Let SQLite check the database. Raises as `soundness.check` does."""
-        if self.unknown:  # the check must meet these definitions itself, or it takes their pages for lost
+        if self.unknown:  # make SQLite reread the schema, or the check takes the pages of these for lost
             self.connection.execute("PRAGMA writable_schema=RESET")
         try:
             return soundness.check(self.connection, name, progress, is_quick=is_quick)
         finally:
-            # The check has set its own.
+            # The check has replaced our progress handler with its own.
             self.connection.set_progress_handler(_is_interrupted, _STEPS_PER_INTERRUPT_CHECK)
 
     def damage_caveats(self) -> list[str]:
@@ -288,7 +292,11 @@ class FileNode:
         yield _encode_rows(head, rows, DONE)
 
     def _dump(self, name: str) -> Iterator[bytes]:
-        """Yield the response to a request for a dump: the whole database, and an empty WAL."""
+        """Yield the response to a request for a dump: the whole database, and an empty WAL.
+
+        MISSING_DATABASE is a name that dqshell asks for because no database has it, so its file is empty. `logs_of`
+        returns the WAL or journal that lies beside a file.
+        """
         if name == MISSING_DATABASE:
             yield from _encode_files(name, self.file, 0)
             return
@@ -363,7 +371,7 @@ class _FileStream(Stream):
 
     def close(self) -> None:
         self._answers = iter(())
-        # A node rolls back what a closed connection has left open. Ours is shared, and stays open.
+        # A node rolls back when a connection closes. Our SQLite connection is shared and stays open, so we do it here.
         if self._has_opened and self._node.connection.in_transaction:
             self._node.connection.rollback()
 
@@ -407,9 +415,10 @@ def _is_interrupted() -> bool:
 def _failure(error: sqlite3.Error, name: str) -> messages.Failure:
     """Return the failure for an error in the database `name`.
 
-    It never has a code after which a session gives up its connection, and says that another attempt is safe.
+    After some codes (those of ServerFailed), a session would give up its connection, and tell the user that another
+    attempt is safe. So these codes are replaced. CORRUPT_VTAB is the only code for damage that keeps the connection.
     """
-    raise_if_interrupted()  # if it was an interrupt
+    raise_if_interrupted()  # SQLite also reports an error when `_is_interrupted` has aborted it
     if soundness.is_damage(error):
         return messages.Failure(CORRUPT_VTAB, f"{name} is damaged: {error}")
     code = getattr(error, "sqlite_errorcode", 0)  # since Python 3.11

@@ -21,7 +21,8 @@ _NO_PAGES: frozenset[int] = frozenset()
 class Trees:
     """The b-trees of a database: for each page, the page above it. The page above a root is the root itself.
 
-    `parents` supplies the parent of those pages for which the content of the parent page is unknown.
+    Pages are known by their numbers. A `Read` returns the content of a page, or None if the log does not tell it. The
+    children of such an unknown page cannot be read from it, so `parents` maps them to their parent.
     """
 
     def __init__(self, parents: Mapping[int, int] | None = None) -> None:
@@ -149,7 +150,8 @@ class Trees:
         """The written pages that belong to a tree now, and the pages above them.
 
         SQLite also writes pages that it has just freed, and they still look like pages of a tree. So we begin at the
-        roots, and go only where something was written. `new_roots` were no roots before.
+        roots, and go only where something was written. `inner` has the children of each written inner page. `roots` are
+        all roots after the transaction, and `new_roots` are those of them that it has added.
         """
         # Go up from each written page in the old trees, and note the way.
         below: dict[int, set[int]] = {}
@@ -180,7 +182,11 @@ class Trees:
 
 
 def _children_after(old: bytes | None, new: bytes, number: int, earlier: set[int] | None) -> set[int]:
-    """The children of a written inner page. Most are among the `earlier` ones, and need not be decoded again."""
+    """The children of a written inner page. Most are among the `earlier` ones, and need not be decoded again.
+
+    `differing_offsets` returns where the changed cells are in the old page and in the new one, or None if all cells
+    must be decoded.
+    """
     if earlier and old and (offsets := differing_offsets(old, new, number)):
         below = earlier.copy()
         below.difference_update(children(old, number, offsets[0]))
@@ -216,7 +222,11 @@ class OverflowOwners:
             self._previous.update({next_page(page): number for number, page in written.items()})
 
     def find(self, number: int, read: Read, last: int) -> int | None:
-        """Return the leaf of the row that continues on this page, in a database whose last page is `last`."""
+        """Return the leaf of the row that continues on this page, in a database whose last page is `last`.
+
+        The overflow pages of one row form a chain, in which each page names the next. Returns None if no row has this
+        page.
+        """
         if self._previous is None:
             loose = (page for page in range(2, last + 1) if not self._trees.above(page))
             self._previous = {next_page(read(page)): page for page in loose}

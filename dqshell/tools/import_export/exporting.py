@@ -6,6 +6,10 @@ it is complete.
 
 Not every format can hold every value. So an export tells the user what could not be read back, such as a text that is
 not UTF-8, or one that contains a NUL character (see nul_texts.py and lossy_values.py).
+
+Servers cut a text off at its first NUL. So each query goes through a `WholeTexts`, which first searches the columns
+that it is given by name, lists those with a NUL in `cut`, and then fetches their texts as hex digits. Without names, or
+once `cut` is emptied, it runs the query as it is.
 """
 
 from __future__ import annotations
@@ -67,7 +71,7 @@ def is_file_name(word: str) -> bool:
 
 
 def export_query(session: Session, console: Console, sql: str, settings: Settings, write: Write) -> None:
-    """Write the result of a query. It may take long, so it is not run again to look for NULs. Raises Error."""
+    """Write the result of a query. The query may be slow, so it is not run twice to look for NULs. Raises Error."""
     statement = Statement(sql)
     if not (statement.reads and statement.yields_rows):
         raise InterfaceError("only a query that changes nothing can be exported")
@@ -91,12 +95,16 @@ class TableExport:
         self._is_view = table.is_view
         self._names = [column for column, _ in columns]
         self._lossy = [lossy_values(kind, column in table.required, settings) for column, kind in columns]
-        # With its table, a column that was dropped meanwhile is an error. Alone, SQLite would take its name for a text.
+        # Without "t.", SQLite would take the quoted name of a column that was dropped meanwhile for a text.
         selected = ", ".join(f"t.{quoted(column)}" for column in self._names)
         self._query = Subquery(f"SELECT {selected} FROM {quoted(name)} AS t", len(columns))
 
     def run(self, write: Write) -> None:
-        """Write the rows. Raises Error."""
+        """Write the rows. Raises Error.
+
+        `read_consistently` chooses whether a table is read through the session or from a local copy of the database,
+        and calls `_write` with that reader. A view is always read through the session.
+        """
         if self._is_view:  # its values are computed, and another version of SQLite may compute others
             whole = WholeTexts(self._session, self._query.sql, self._names)
             _write_rows(whole, self._settings, write, self._console.caveat)
@@ -110,6 +118,10 @@ class TableExport:
 
 
 def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Callable[[str], object]) -> None:
+    """Run the query, write its rows, and `tell` the user what the format cannot keep. Raises Error.
+
+    A page is a list of rows, or finished text if the optional compiled module has rendered it in the renderer's `form`.
+    """
     settings.lossless = True
     renderer = open_renderer(settings, write)
     names = whole.names

@@ -10,14 +10,14 @@ be the last copy of the data, so a kill or a power cut at any moment must leave 
     DIR.before-TIME.aside  DIR for a moment, where the file system cannot exchange two names at once
 
 Everything is written and verified before anything in DIR changes. Then the system exchanges two names (renameat2 with
-RENAME_EXCHANGE). So at any moment, DIR is either the old directory or the new one. Until then, the file UNFINISHED
-marks the new one. Nodes never write to closed segments and snapshots, so both directories share these files.
+RENAME_EXCHANGE). So at any moment, DIR is either the old directory or the new one. Until the exchange, a file
+UNFINISHED marks the new one. Nodes never write to closed segments and snapshots, so both directories share them.
 
 Two more markers tell the next run that the process was killed after the exchange, when the rest was still to be done:
 
     UNREPORTED             in DIR, until the application's files are corrected and the user has the next steps
-    UNDOING.before-TIME    put into the recovered directory before an undo. If the directory with that name has it, the
-                           exchange has happened, and only the new name DIR.undone-TIME is missing
+    UNDOING.before-TIME    put into the recovered directory before an undo. If it is found in DIR.before-TIME, the
+                           exchange has happened, and that directory must only be renamed to DIR.undone-TIME
 """
 
 from __future__ import annotations
@@ -81,7 +81,7 @@ def replace(directory: str, source: Folder, log: RecoveredLog, texts: Texts) -> 
                 exchange(directory, before)
                 is_exchanged = True
             finally:
-                # `exchange` can also fail after it has exchanged the names. Then the marker has come along.
+                # `exchange` can also fail after it has exchanged the names. Then DIR has the marker UNFINISHED.
                 is_exchanged = is_exchanged or os.path.exists(os.path.join(directory, UNFINISHED))
                 _clean_up(directory)
     except (OSError, Cancelled) as cause:
@@ -111,7 +111,10 @@ def is_half_exchanged(directory: str) -> bool:
 
 
 def _clean_up(directory: str) -> None:
-    """Remove incomplete directories, and the marker of a completed one. Failures do no harm."""
+    """Finish the renaming of an undo, remove incomplete new directories, and remove the marker UNFINISHED from DIR.
+
+    Failures do no harm, and are ignored.
+    """
     with suppress(OSError):
         for path in _directories_beside(directory, BEFORE):
             if _is_undone(path):
@@ -199,7 +202,7 @@ def _remove_marker(directory: str, marker: str) -> None:
 
 
 def _is_undone(before: str) -> bool:
-    """Whether the directory with the name of an old one is in fact the recovered one."""
+    """Whether this DIR.before-TIME is in fact the recovered directory, because an undo has exchanged the two."""
     return os.path.exists(os.path.join(before, UNDOING + suffix_of(before)))
 
 
@@ -250,8 +253,10 @@ def is_mount_point(directory: str) -> bool:
 
 @contextmanager
 def _locked(directory: str) -> Iterator[None]:
-    """Keep a node from starting in the directory (from dqlite 1.16.5 on), and another dqshell from changing it. Raises
-    Refused."""
+    """Keep a node from starting in the directory (from dqlite 1.16.5 on), and another dqshell from changing it.
+
+    Raises Refused.
+    """
     check_replaceable(directory)
     with ExitStack() as stack:
         # Another dqshell locks the directory, and a node its lock file.
@@ -338,7 +343,10 @@ def _exchange_in_steps(path: str, other: str) -> None:
 
 
 def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Texts) -> None:
-    """Write the new directory: the files that are not dqlite's, the `texts`, and the log."""
+    """Write the new directory: the files that are not dqlite's, the `texts`, and the log.
+
+    A `model` is an existing file whose owner and mode a new file gets. A directory `is_packed` if it is an archive.
+    """
     os.mkdir(new, 0o700)
     write_new(os.path.join(new, UNFINISHED), b"", None)
     names = os.listdir(directory)
@@ -370,17 +378,24 @@ def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Te
 
 
 def _has_wrong_owner(path: str, directory: str) -> bool:
-    """Files that were copied into a service's directory with sudo belong to root, and its node could not open them."""
+    """Whether we run as root, and the file belongs to root although the directory does not.
+
+    That happens to files that were copied there with sudo, and the node could not open them.
+    """
     return os.geteuid() == 0 and os.lstat(path).st_uid == 0 and os.stat(directory).st_uid != 0
 
 
 def _write_log(new: str, directory: str, source: Folder, log: RecoveredLog, model: str | None) -> None:
-    """Put the files of the recovered log into the new directory. `model` gives new files their owner and mode."""
+    """Put the files of the recovered log into the new directory. `model` gives new files their owner and mode.
+
+    `log.kept` are the files that come from `source`. Their `size` is the number of bytes to copy, or None for the whole
+    file. `log.written` has the contents of the other files.
+    """
     is_archive = type(source) is not Folder
     is_same_directory = not is_archive and os.path.realpath(source.path) == directory
     for kept in log.kept:
         old, path = os.path.join(directory, kept.source), os.path.join(new, kept.name)
-        # A whole file can be shared, which needs no space.
+        # A whole file can be shared by a hard link, which needs no space.
         if is_same_directory and not kept.size and not _has_wrong_owner(old, directory) and link(old, path):
             continue
         with source.open(kept.source) as file:
@@ -415,7 +430,7 @@ def _unused_name(directory: str, infix: str) -> str:
         neighbours = os.listdir(os.path.dirname(directory))
     first = infix + strftime("%Y%m%d-%H%M%S", gmtime())
     end, number = first, 1
-    # The copies of an application's files get the same end, and outlast an undo.
+    # No neighbour may have this ending: the copies of an application's files get it, too, and stay after an undo.
     while os.path.lexists(directory + end) or any(name.endswith(end) for name in neighbours):
         number += 1
         end = f"{first}-{number}"

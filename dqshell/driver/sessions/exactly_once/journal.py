@@ -137,9 +137,9 @@ def _read(path: str) -> list[Doubt]:
 
 def _parse(entry: Any) -> Doubt:
     session = entry["session"]
-    int(session, 16)  # checks it, because it becomes part of SQL
+    int(session, 16)  # raises unless it is hexadecimal, because the id becomes part of SQL
     happened_at = float(entry["at"])
-    localtime(happened_at)  # checks it, because it will be shown
+    localtime(happened_at)  # raises if the time could not be shown
     return Doubt(
         CommitToken(session, int(entry["number"])),
         str(entry["statement"]),

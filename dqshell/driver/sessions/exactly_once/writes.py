@@ -10,6 +10,9 @@ token.py). sending.py hands the statements that commit to this module, which sen
 Until the answer arrives, the transaction is `in_doubt`. If none arrives, `settle` asks the next leader about the token
 (see in_doubt.py). It does that by a "claim": a write that takes the token's number unless the transaction has taken it,
 so that the transaction cannot be applied later. A "doubt" is the record of such a transaction.
+
+Of a `CommitToken`, `advance` is the SQL that writes it, and `is_free` is a query that returns a row as long as the
+session's row exists and the number is not taken. `_session` is the random id of that row, not a Session of the driver.
 """
 
 from __future__ import annotations
@@ -102,7 +105,8 @@ class ExactlyOnce:
     ) -> Result:
         """Send the statement, with the transaction and token that it needs.
 
-        `goes_alone`: it needs a request of its own, so that its rows can be counted.
+        `goes_alone`: the statement needs a request of its own, so that its rows can be counted. `commit` sends a COMMIT
+        by itself.
 
         After an error nothing was applied, unless the transaction is `in_doubt`.
         """
@@ -131,8 +135,9 @@ class ExactlyOnce:
     ) -> Result:
         """Run the statement in its own transaction. The token comes first, so that changes() reports the statement.
 
-        Use as few requests as possible. If one of several statements in a request fails, those after it are not run.
-        Parameters belong to the first one.
+        BEGIN, the token, the statement and COMMIT share as few requests as possible. If one statement of a request
+        fails, those after it are not run. The parameters of a request go to its first statement, so a statement with
+        parameters must begin a new request. An unclosed comment would swallow a COMMIT that follows it.
         """
         if not (goes_alone or statement.yields_rows or has_open_comment(statement.sql)):
             try:
@@ -155,13 +160,16 @@ class ExactlyOnce:
         return f"BEGIN IMMEDIATE; {self._next().advance}"
 
     def _commit_open(self, connection: Connection, statement: Statement, send: Send) -> Result:
-        """Commit the user's transaction with a token. A failure of the token ends the transaction."""
+        """Commit the user's transaction with a token. A failure of the token ends the transaction.
+
+        The exception is Busy. A transaction that has written holds the write lock, and cannot meet another writer. So
+        this one has written nothing, and is committed without a token.
+        """
         try:
             return self._commit(statement, partial(send, f"{self._next().advance}; "), Result(connection.address))
         except Busy:
             if not self._has_rows(connection, CommitToken(self._session, self._number).is_free):
                 raise
-            # A transaction that wrote something would not meet another writer, so this one leaves nothing in doubt.
             return send()
         except DatabaseError as error:
             if self.in_doubt is None and self._has_no_row(error, connection):
@@ -189,8 +197,8 @@ class ExactlyOnce:
     def _prepare(self, connection: Connection, transaction: Transaction) -> None:
         """Create the table and the session's row if necessary. Raises NotSent, Busy, Refused.
 
-        This runs inside the user's transaction only if that has begun before its database existed. If that transaction
-        is lost, so is the row, and a claim cannot tell its outcome.
+        Normally this runs before the user's transaction begins. It runs inside it only if that transaction began before
+        its database existed. If such a transaction is lost, so is the row, and a claim cannot tell its outcome.
         """
         if self._session:
             return
@@ -201,7 +209,7 @@ class ExactlyOnce:
         self._ensure_table(connection)
         try:
             add_row()
-        except ProgrammingError:  # a load that has just ended has found the table empty, and dropped it
+        except ProgrammingError:  # another client's import or restore has just dropped the empty table
             self._ensure_table(connection)
             add_row()
         self._session = session
@@ -257,8 +265,8 @@ class ExactlyOnce:
     def settle(self, verdict: DatabaseError, cause: str, connect: Callable[[], Connection]) -> Result | None:
         """Settle the transaction in doubt. Returns its result, or None if it was not applied and never will be.
 
-        `connect` makes connections to the leader. Raises `verdict`, the error that caused the doubt, if it stays
-        unknown. Otherwise the notice begins with its `cause`.
+        `connect` makes connections to the leader. `verdict` is the error that caused the doubt, and is raised if the
+        outcome stays unknown. If the transaction was applied, the user gets a notice that begins with `cause`.
         """
         doubt = self.in_doubt
         assert doubt is not None
@@ -281,7 +289,10 @@ class ExactlyOnce:
         return self._result or Result(self._link.address)
 
     def _still_in_doubt(self, verdict: DatabaseError, obstacle: Error) -> DatabaseError:
-        """Keep the doubt for later, and say what has prevented settling it."""
+        """Keep the doubt for later, and return `verdict` with the `obstacle` that has prevented settling it.
+
+        If the database is locked, `lost_locks` gives a better error where a lost connection of ours may hold the lock.
+        """
         link = self._link
         advice = self.postpone() or verdict.advice
         if isinstance(obstacle, Busy):

@@ -54,13 +54,18 @@ _log = Logger(__name__)
 
 
 def undo(log: Log, undone: UndoneChanges, *, partial: bool = False) -> Sequence[str]:
-    """Return the lines of the script. `partial`: undo the rows that allow it, and list the others. Raises Error."""
+    """Return the lines of the script. `partial`: undo the rows that allow it, and list the others. Raises Error.
+
+    A partial script is tried on a copy of the database if it has uncertain checks, or merges rows, which the statement
+    FINDS_MERGED shows. If it fails there, a script without merges is tried. If that does not help, but the script would
+    succeed without its uncertain checks, it gets the advice to check these rows.
+    """
     lines = _write_script(log, undone, partial=partial, may_merge=partial)
     sure = without_uncertain(lines)
     has_uncertain = partial and len(sure) < len(lines)
     if not (has_uncertain or FINDS_MERGED in lines) or _would_succeed(log, undone, lines):
         return lines
-    # A trigger or a constraint may reject an old value beside a later one. That must not cost the other rows.
+    # A trigger or a constraint may reject a merged row. That must not keep the other rows from being undone.
     if FINDS_MERGED in lines:
         plain = _write_script(log, undone, partial=True, may_merge=False)
         if _would_succeed(log, undone, plain):
@@ -76,6 +81,7 @@ def _would_succeed(log: Log, undone: UndoneChanges, lines: Sequence[str]) -> boo
 
 
 def _write_script(log: Log, undone: UndoneChanges, *, partial: bool, may_merge: bool) -> Sequence[str]:
+    """Write the script. `rest` is the log up to its real end, because `log` may be only a part of an archive."""
     _log.debug(
         "undoing %d entries, which changed %d rows and %d definitions",
         len(undone.entries),
@@ -105,7 +111,10 @@ def _write_script(log: Log, undone: UndoneChanges, *, partial: bool, may_merge: 
 
 
 def undo_with_advice(log: Log, undone: UndoneChanges, command: Callable[..., str]) -> Sequence[str]:
-    """The script of a whole undo, which says what to do if it fails. `command` is as for `find_advice`."""
+    """The script of a whole undo, which says what to do if it fails.
+
+    `command` returns the user's command line with the options that it is given, for use in that advice.
+    """
     lines = undo(log, undone)
     with open_rest(log) as rest, open_copy(rest, undone.database, rest.last) as copy:
         advice = find_advice(copy.connection, lines, lambda: undo(log, undone, partial=True), command)

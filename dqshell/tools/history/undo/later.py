@@ -12,6 +12,9 @@ that it is recognizable as an undo (signature.py), or it inserts an id that AUTO
 
 A *step* is a change of one row, with the index of its entry. When two versions of a row are compared, *moving*
 timestamps such as updated_at are ignored, because triggers set them anew (timestamps.py). The main user is identity.py.
+
+A *child* is a row that refers to a *parent* row by a foreign key, which is called a `Reference`. `loosely` turns the
+values of such a key into a form in which they can be compared.
 """
 
 from __future__ import annotations
@@ -37,7 +40,7 @@ from .timestamps import find_timestamps
 
 _Step = tuple[int, Change]  # with its entry
 _Values = tuple[object, ...]  # of a foreign key, as `loosely` returns them
-_MAX_REBUILT_ENTRIES = 50  # the whole database is copied for each
+_MAX_REBUILT_ENTRIES = 50  # `untouched` examines at most so many, because it copies the database for each
 
 
 @dataclass
@@ -91,7 +94,11 @@ class LaterChildren:
 
 
 class LaterEntries:
-    """Reads the log only when asked. `log` must reach to the end. Methods raise Error."""
+    """The changes of the later entries, by table. The log is read only when a table is asked for. Methods raise Error.
+
+    `log` must include the newest entry. `current` is the database after that entry, and `signed` contains the signed
+    entries. An event of the log has `frames`, which are the written pages, if it is a transaction.
+    """
 
     def __init__(self, log: Log, undone: UndoneChanges, current: CurrentDatabase, signed: Signatures) -> None:
         self.last = log.last
@@ -204,7 +211,7 @@ class LaterEntries:
         return self._children[reference].get(loosely(key), LaterChildren())
 
     def untouched(self, entry: int) -> dict[Reference, set[_Values]]:
-        """The values of the foreign keys at this entry, in those tables of which it has written no page.
+        """The values that each foreign key had at this entry, in those child tables that the entry did not write to.
 
         A parent row to which these children refer cannot have been deleted by the entry. The result is empty if that is
         unknown, as before `certain_from`, the first entry whose old values are all known.
@@ -225,7 +232,7 @@ class LaterEntries:
         return self._untouched.get(entry, {})
 
     def _may_be_swap(self, entry: int) -> bool:
-        """Whether it may be the end of a large restore, which replaces tables without writing their pages."""
+        """Whether the entry may be the end of a large restore, which replaces tables without writing their pages."""
         if entry not in self.schema_changes:
             return False
         with open_copy(self._log, self._database, entry - 1) as node:
@@ -247,7 +254,10 @@ def _children_by_key(table: LaterTable, columns: tuple[str, ...]) -> dict[_Value
 
 
 def _note_renumbering(tables: dict[str, LaterTable], entry: int, changes: Iterable[Change]) -> None:
-    """VACUUM or a copy of a table may close the gaps between rowids. Then some seem inserted, and the last deleted."""
+    """Note the tables whose rowids this entry may have renumbered, as VACUUM or a copy of a table does.
+
+    That closes the gaps between rowids. If 1, 3, 4 become 1, 2, 3, then row 2 seems inserted, and row 4 deleted.
+    """
     changes = [change for change in changes if change.table in tables]
     shortened = {change.table for change in changes if change.change == DELETE}
     for change in changes:

@@ -51,7 +51,7 @@ class ParentChecks:
         self._application = application
         self._required: list[tuple[str, Reference, UndoneRow, int]] = []  # name, reference, parent, since
         self._names: dict[tuple[Reference, Sequence[Value], int], str] = {}  # of the parents; "" if none has the key
-        self.needs: list[tuple[str, str]] = []  # the first row of a pair fails if the second does
+        self.needs: list[tuple[str, str]] = []  # (child, parent): if the parent fails a check, so does the child
 
     def depend_on(self, child: str, reference: Reference, key: Sequence[Value], since: int) -> bool:
         """Note that `child` can be undone only if `key` has meant the same parent row from the entry `since` on.
@@ -88,7 +88,11 @@ class ParentChecks:
                 self.depend_on(name, reference, key, max(since, moved_later, *moves))
 
     def checks(self) -> Iterator[tuple[str, Check]]:
-        """Yield the checks of all parent rows that something depends on, each with the name of its row."""
+        """Yield the checks of all parent rows that something depends on, each with the name of its row.
+
+        `end` is the index after the last entry of the log. `parent_break` returns why the key may have passed to
+        another row between two entries, if there is such a reason.
+        """
         end = self._identity.end
         compared = set()
         for name, reference, parent, since in self._required:  # `depend_on_parents` adds to this list

@@ -2,8 +2,9 @@
 
 Triggers and foreign keys can make an undo do more or less than its statements say. Suppose that the undo deletes a
 user, and a trigger counts each deletion in the table `stats`. Then the database is not as it was before, and the script
-lists "stats 1: a trigger or a foreign key changes it, too". A whole undo rolls back then. A partial undo lists its
-findings, too, but rolls back only if it has restored nothing, or if the schema is not the expected one.
+lists "stats 1: a trigger or a foreign key would change this row, too". Such a line is a *finding*. A whole undo rolls
+back if there is any finding. A partial undo, which skips the rows that cannot be undone, lists its findings, too. It
+rolls back only if it has restored nothing, or if the schema is not the expected one.
 
 To notice side effects, temporary triggers record each change of the *watched* tables, which are those that triggers or
 foreign keys may write to. An UPDATE adds two rows to undo_written: the old version with the count -1, and the new one
@@ -17,6 +18,10 @@ In those tables, `what` names a row, and `why` is the finding about it. undo_sta
 changes, and undo_differs those from after them. `plan.changed` has the tables whose rows are undone, and `plan.shadows`
 those in which virtual tables store their data. `plan.first` and `plan.last` are the statements that change the schema
 before and after the rows.
+
+Helpers such as `label`, `exists` and `is_back` (terms.py) return SQL. `with_reason` makes a finding from a row's name,
+a reason, and the SQL condition under which it holds. A *merged* row has later changes in other columns, which stay, so
+only its `merge.columns` get their old values (merges.py).
 """
 
 from __future__ import annotations
@@ -79,7 +84,10 @@ class ResultCheck:
                 yield f"INSERT INTO undo_written(name, count) SELECT {name}, count(*) FROM {identifier(table.name)};"
 
     def _is_counted(self, table: CurrentTable) -> bool:
-        """Whether REPLACE may delete a row of this table unnoticed, because it runs no triggers for that."""
+        """Whether the script counts the rows of this table before and after the changes.
+
+        That is needed where REPLACE may delete a row, because such a deletion fires no trigger.
+        """
         return bool(table.uniques) or table.name in self._plan.growing
 
     def check(self) -> Iterator[str]:
@@ -145,7 +153,10 @@ class ResultCheck:
         )
 
     def _other_rows(self, kind: str = "stamp IS NULL") -> str:
-        """The query for the versions of rows that have come (`net` > 0) or gone, and are not undone."""
+        """The query for the versions of rows that have come (`net` > 0) or gone, except the rows that the undo is for.
+
+        `kind` is a condition on undo_written. By default, it leaves out the moving timestamps.
+        """
         watched = [table_plan for table_plan in self._plan.changed if table_plan.table.name in self._watched]
         ours = [label(table_plan.table, row) for table_plan in watched for row in table_plan.rows]
         names = ", ".join(map(expression, sorted(self._watched)))
@@ -276,7 +287,7 @@ def _rows(count: str) -> str:
 
 
 def _replaced_rows(table: CurrentTable) -> str:
-    """The expression for how many rows a watched table lacks of those that our triggers have counted.
+    """The expression for how many rows REPLACE has deleted: the number that our triggers expect, less the real one.
 
     `watch_tables` has noted the number at the beginning, in a row without a version.
     """

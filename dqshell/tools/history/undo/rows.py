@@ -76,7 +76,8 @@ def read_undone(
 ) -> UndoneChanges:
     """Read these entries. Of a range, take only the transactions of `database` that are not noise.
 
-    Raises InterfaceError if the log does not tell what they have changed.
+    `database` may be None if the entries have changed only one. Raises InterfaceError if the log does not tell what
+    they have changed.
     """
     undone = UndoneChanges(_only_database(log, spans, database))
     named = {first for first, last in spans if first == last}  # these are taken even if they are noise
@@ -114,7 +115,10 @@ def _add_entry(undone: UndoneChanges, by_identity: dict[Hashable, UndoneRow], st
 
 
 def _keep_net_effect(undone: UndoneChanges) -> None:
-    """Set aside what the transactions have changed, and then changed back."""
+    """Set aside what the transactions have changed, and then changed back.
+
+    A row that was deleted and replaced by an equal one is not set aside, because it is another row.
+    """
     rows, undone.rows = undone.rows, []
     for row in rows:
         if row.conflict or _differ(row.before, row.after) or (row.is_replaced and row.after):
@@ -236,7 +240,10 @@ def _sql_of(definition: Fields | None) -> object:
 
 
 def _counter_of(log: Log, database: str, dropped: UndoneRow) -> Iterator[tuple[str, int]]:
-    """Yield the name and the counter of a dropped table, if it had one."""
+    """Yield the name and the AUTOINCREMENT counter of a dropped table, if it had one.
+
+    The counter is read from sqlite_sequence as it was before the first undone entry that changed the definition.
+    """
     with closing(Moment(log, dropped.entry - 1, database)) as moment, closing(rows_at(moment, database)) as rows:
         if counters := rows.schema.all.get(("table", "sqlite_sequence")):
             # SQLite reserves the name sqlite_sequence, so the decoder gets a table of the same shape.

@@ -10,7 +10,8 @@ searched for signs of either. For a file with commas:
     1,\N,C:\Users           signs of both
 
 If the two readings would differ and nothing decides, the file is refused, and the user must choose with an option.
-reading.py is the caller.
+reading.py is the caller. A `FileForm` has what the options and the file's name say about the format. `column` is always
+the separator between fields.
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ def is_like_csv(head: bytes, form: FileForm) -> bool:
     """
     first_line = head.lstrip().split(b"\n", form.skip_lines + 1)[: form.skip_lines + 1][-1]
     names = first_line.rstrip(b"\r").split(b"\t")
-    if all(len(name) > 1 and name[:1] == name[-1:] == b'"' for name in names):  # `export` never does that
+    if all(len(name) > 1 and name[:1] == name[-1:] == b'"' for name in names):  # `export` never quotes all names
         return True
     are_escapes = _are_escapes(head, b"\t", is_quoted=False)
     if are_escapes is not None:
@@ -92,7 +93,10 @@ class _Signs:
         self._are_uncertain = are_escapes is None and not has_path
 
     def check(self, has_nulls: bool) -> None:
-        """Raise InterfaceError if the file can be read in two ways. `has_nulls`: an empty field is NULL."""
+        """Raise InterfaceError if the file can be read in two ways.
+
+        `has_nulls` means that an empty field is NULL, because the user has not chosen a text for NULL with --null.
+        """
         if self._has_null and has_nulls and not self._are_escapes:
             raise InterfaceError(
                 "dqshell cannot tell whether \\N means NULL in this file, because its other backslashes are not "
@@ -143,7 +147,10 @@ def _compile(pattern: bytes, column: bytes) -> re.Pattern[bytes]:
 
 
 def _are_escapes(head: bytes, column: bytes, is_quoted: bool) -> bool | None:
-    """Whether all backslashes are escapes. None if that is uncertain, or if there are none."""
+    """True if the backslashes are escapes, and False if at least one of them cannot be an escape.
+
+    None if there are no backslashes, or only those of _LETTER. In a file with quotes, those of _LETTER count as data.
+    """
     escapes = _ESCAPES_IN_QUOTES if is_quoted else _ESCAPES
     # The head may end in the middle of an escape.
     rest, count = _compile(escapes, column).subn(b"", head.removesuffix(b"\\"))

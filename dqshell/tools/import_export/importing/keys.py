@@ -6,7 +6,8 @@ the unique index does: with its expressions, its collations, and the WHERE of a 
     the key      CREATE UNIQUE INDEX by_mail ON users (lower(mail)) WHERE active
     its match    lower(mail) = lower(NEW.mail) AND active AND NEW.active
 
-Here, a record is a mapping from each column's name to the SQL for its value, such as NEW.mail.
+Here, a record is a mapping from each column's name to the SQL for its value, such as NEW.mail. `read_tree` parses SQL
+into nodes. A node is a token, or a GROUP, which is a pair of parentheses with further nodes `inside`.
 """
 
 from __future__ import annotations
@@ -58,6 +59,7 @@ class TableKeys:
         return self._definition.sql[words[0].begin : words[-1].end]
 
     def _key_of(self, index: Index, sql: str) -> UniqueKey:
+        """The key of a unique index. In `index.columns`, an expression has the name None, so it is taken from `sql`."""
         expressions, condition = _parts_of_index(sql)
         terms = [
             (expressions[place] if name is None else quoted(name), collation.upper())
@@ -66,7 +68,7 @@ class TableKeys:
         return UniqueKey(terms, self._inputs(",".join(term for term, _ in terms)), condition)
 
     def _inputs(self, expression: str) -> list[str]:
-        """The columns that an expression depends on, with those of its formula in place of a generated one."""
+        """The columns that an expression depends on. A generated column is replaced by the columns of its formula."""
         inputs = []
         for name in self._columns_in(read_tree(expression)):
             inputs += self._inputs(self._generated[name]) if name in self._generated else [name]
@@ -96,12 +98,16 @@ class TableKeys:
                 conditions.append(f"({term}) = {values[0]} COLLATE {quoted(collation)}")
             else:
                 conditions.append(f"({term}) COLLATE {quoted(collation)} IN ({', '.join(values)})")
-        if key.condition:  # both must belong into the index
+        if key.condition:  # both the row and the record must meet the condition of the partial index
             conditions += [f"({key.condition})", self.value_of(key.condition, records[0])]
         return " AND ".join(conditions)
 
     def value_of(self, expression: str, record: Mapping[str, str]) -> str:
-        """The SQL that computes an expression from the columns of a record, instead of those of the table."""
+        """The SQL that computes an expression from the columns of a record, instead of those of the table.
+
+        For lower(mail), that is (SELECT lower(mail) FROM (SELECT NEW.mail AS mail) AS users), so the expression itself
+        need not be rewritten.
+        """
         columns = []
         for name in self._columns_in(read_tree(expression)):
             value = self.value_of(self._generated[name], record) if name in self._generated else record[name]

@@ -15,6 +15,9 @@ controllers derive, such as pods, is left to them. A deletion that is still in p
 rebuilt from a raft log. The steps are collected in a Draft, which plans.py completes.
 
 An object `is_terminating` if its deletion has begun, and it still exists. `lasting` leaves out leases and events.
+A `name` is a whole key as text, such as /registry/pods/shop/web-1, and a `key` is the same, split into its parts. A
+"head" is the newest row of a key, and a "claim" is a PersistentVolumeClaim. `draft.present` returns an object as it is
+in the cluster now, or None. `draft.returning` has the steps that bring an object back.
 """
 
 from __future__ import annotations
@@ -71,8 +74,11 @@ def undeletion(
 ) -> Draft:
     """Bring back an object from `source`, which may be `kine` itself, or cancel its deletion.
 
-    `complete_after` returns the revision after which the source has all rows. Unless it `is_last`, the caller can offer
-    a source that reaches further back. `removals` has the rows that the source has only from a log. Raises Error.
+    `complete_after` returns the revision after which the source has all rows. `is_last` is False if the caller can try
+    again with a source that reaches further back. An incomplete container is then always refused.
+
+    A source that was rebuilt from a raft log also has rows that have since left the table. `removals` says, by
+    revision, how each has left: by compaction, or by an SQL DELETE. Raises Error.
     """
     draft = Draft(kine)
     key, present = split(name), draft.present(name)
@@ -88,7 +94,7 @@ def undeletion(
     compacted = {other for other, removal in vanished.items() if removal.is_compaction}
     if key.path in CONTAINERS and (former.since or name in compacted):
         _check_readable(former.state)
-        if former.since <= complete_after() or former.state.is_terminating:  # the source lacks its beginning
+        if former.since <= complete_after() or former.state.is_terminating:  # early rows of the deletion are gone
             what = (
                 f"Kubernetes' compaction has removed a part of the history of {key}, so dqshell cannot bring back all "
                 "of its objects"
@@ -127,7 +133,10 @@ def _check_present(key: ObjectKey, present: ObjectState | None) -> None:
 
 
 def _is_useful_in_part(container: ObjectKey, present: ObjectState | None) -> bool:
-    """Whether to go on without all contents. Cancelling a deletion is urgent, and a definition is of use by itself."""
+    """Whether to go on although some contents of the container cannot be brought back.
+
+    That is so for a definition, which is of use by itself, and for a deletion in progress, which is urgent to cancel.
+    """
     return container.path != NAMESPACES.path or (present is not None and present.is_terminating)
 
 
@@ -162,10 +171,12 @@ def _is_active(row: Row | None) -> bool:
 
 
 def _former(kine: Kine, source: Kine, name: str, present: ObjectState | None) -> _Former | None:
-    """Return the object as it last existed. Another source than the cluster may be from before the deletion.
+    """Return the object as it last existed, or None. The first of these that is found is taken:
 
-    It tries these in turn: for a container that was created again, the earlier one before its deletion; the object that
-    is still alive in another source; the object before its last deletion; and the present one, if it is being deleted.
+    1. if the object was created again, its predecessor before that was deleted
+    2. the living object in a source other than the cluster, because that source may be from before the deletion
+    3. the object before its last deletion
+    4. the present object, if it is being deleted
     """
     if present and not present.is_terminating and (former := _before_deletion(source, name)):
         return former
@@ -184,7 +195,10 @@ def _vanished(source: Kine, removals: Mapping[int, Removal]) -> dict[str, Remova
 
 
 def _missing_tombstone_warnings(draft: Draft, name: str, vanished: Mapping[str, Removal]) -> Iterator[str]:
-    """Yield warnings about what comes back without a tombstone, unless one DELETE took it with the object `name`."""
+    """Yield warnings about the objects that come back although the source has no tombstone for them.
+
+    There is no warning if an SQL DELETE has removed the object `name`, nor for the objects that it removed with it.
+    """
     own = vanished.get(name)
     if own and own.is_compaction:
         yield (
@@ -207,7 +221,7 @@ def _before_deletion(source: Kine, name: str) -> _Former | None:
         if _is_active(row):
             continue  # it was created again after the deletion
         if earliest is not None and row.id != earliest.prev_revision:
-            break  # compacted
+            break  # compaction has removed the row before `earliest`
         earliest = row
         if not is_being_deleted(peek(row.old_value)):
             break
@@ -217,7 +231,7 @@ def _before_deletion(source: Kine, name: str) -> _Former | None:
 
 
 def _states_before(source: Kine, heads: list[NewestRow], since: int) -> Iterator[ObjectState]:
-    """Yield these objects as they were before a revision, or as they are if that is 0."""
+    """Yield these objects as they were before the revision `since`, or as they are in the source if `since` is 0."""
     yield from states(source, [head for head in heads if not since or head.id <= since])
     for head in heads:
         if not since or head.id <= since:
@@ -271,7 +285,10 @@ def _owned(owners: list[ObjectState], candidates: Iterable[ObjectState]) -> Iter
 
 
 def _expected(draft: Draft, source: Kine, former: _Former) -> Iterator[str]:
-    """Yield the keys of the claims that the returning workloads use, and of what a container had just lost."""
+    """Yield the keys that the user may expect to come back, too, so that a warning can name those that do not.
+
+    These are the claims that the returning workloads use, and the contents deleted shortly before their container.
+    """
     for step in draft.returning():
         yield from (name for name in step.references.uses if name.startswith(CLAIMS.prefix))
     if former.state.key.path in CONTAINERS and former.since:
@@ -288,14 +305,17 @@ def _bring_back_companions(draft: Draft, source: Kine, former: _Former, compacte
     `compacted` has the keys whose tombstones the log lacks.
     """
     companions = _companions(draft.kine, source, former)
-    # If the log reaches back to this deletion, those that it lacks were earlier.
+    # If the log has this object's tombstone, then the deletions whose tombstones it lacks came earlier.
     earlier = set() if former.state.name in compacted else compacted
     _bring_back_declared(draft, source, [state for state in companions if state.name not in earlier])
     return [state.name for state in companions if state.name in earlier]
 
 
 def _bring_back_declared(draft: Draft, source: Kine, formers: list[ObjectState]) -> None:
-    """Bring back what controllers would not make again."""
+    """Bring back those of these objects that controllers would not make again.
+
+    A `revision` is here not a row's id, but an object such as a ReplicaSet. It comes back only with its controller.
+    """
     revisions = []
     for former in formers:
         if not is_derived(former, source):
@@ -353,7 +373,10 @@ def _cancel_all(draft: Draft, present: ObjectState) -> None:
 
 
 def _bring_back_claims_of_sets(draft: Draft, source: Kine) -> None:
-    """Bring back the claims of each returning StatefulSet, which would otherwise make empty ones in their place."""
+    """Bring back the claims of each returning StatefulSet, which would otherwise make empty ones in their place.
+
+    A `stem` is the key of such a claim without the number of its pod. A claim comes back only if its volume exists.
+    """
     for stem in [stem for step in draft.returning() for stem in step.references.claim_stems]:
         for head in source.heads(stem):
             present = draft.present(head.name)
