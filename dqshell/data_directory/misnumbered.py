@@ -56,7 +56,7 @@ def find_misnumbered(files: Folder, chosen: Chain, snapshot: Snapshot) -> list[F
 def is_misnumbered(items: Sequence[ReadEntry | None], first: int, snapshot: Snapshot) -> bool:
     """Whether entries that are numbered from `first` on seem to be in the snapshot, but are not."""
     covered = items[: max(snapshot.index + 1 - first, 0)]
-    if any(is_older(theirs, own) for own, theirs in _headers(covered, snapshot)):
+    if any(is_older(in_snapshot, written) for written, in_snapshot in _headers(covered, snapshot)):
         return True
     return _has_false_start(covered, first) and not _has_older_pages(covered, snapshot)
 
@@ -93,7 +93,7 @@ def _has_false_start(items: Sequence[ReadEntry | None], first: int) -> bool:
 
 def _has_older_pages(items: Sequence[ReadEntry | None], snapshot: Snapshot) -> bool:
     """Whether one of these entries writes a header that is older than that of its database in the snapshot."""
-    return any(is_older(own, theirs) for own, theirs in _headers(items, snapshot))
+    return any(is_older(written, in_snapshot) for written, in_snapshot in _headers(items, snapshot))
 
 
 def _headers(items: Sequence[ReadEntry | None], snapshot: Snapshot) -> list[tuple[bytes, bytes]]:

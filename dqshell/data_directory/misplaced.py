@@ -57,7 +57,7 @@ class MisplacedFiles:
         covered = directory.snapshot.index if directory.snapshot else 0
         # A missing closed segment has the entry after the readable log, or the one after the last closed segment.
         closed = max([covered, *(part.last for part in directory.segments if part.closed)])
-        self._wanted = {directory.last.index + 1, closed + 1}
+        self._needed_entries = {directory.last.index + 1, closed + 1}
         self.end = 0  # the last entry of a snapshot or compressed segment that the log needs
 
     def check(self) -> None:
@@ -195,8 +195,10 @@ class MisplacedFiles:
             return
         directory.left_out.append(left_out)
         if segment and is_needed:
-            self._wanted = {index for index in self._wanted if not segment.first <= index <= segment.last}
-            self._wanted.add(segment.last + 1)
+            self._needed_entries = {
+                index for index in self._needed_entries if not segment.first <= index <= segment.last
+            }
+            self._needed_entries.add(segment.last + 1)
             self._report(name, f"the file has {entries(segment.first, segment.last)}", original_name(name) or "")
         elif "/" in name:  # a file in the data directory itself is already listed in `foreign`
             self._note(name, ASIDE, "this file is a segment of a log, but nodes do not read subfolders")
@@ -206,7 +208,7 @@ class MisplacedFiles:
         if segment.last <= self._directory.last.index:
             return
         what = f"the file has {entries(segment.first, segment.last)}"
-        if "/" in segment.file and segment.first not in self._wanted:
+        if "/" in segment.file and segment.first not in self._needed_entries:
             self._note(segment.file, NEWER, what)
         else:
             self._report(segment.file, what, "")
@@ -219,7 +221,7 @@ class MisplacedFiles:
         older term than the entry before it. `items` has the segment's entries by index, with None for a damaged one.
         """
         directory = self._directory
-        index = min((index for index in self._wanted if segment.first <= index <= segment.last), default=0)
+        index = min((index for index in self._needed_entries if segment.first <= index <= segment.last), default=0)
         if not index:
             return False
         for number, item in items.items():

@@ -107,7 +107,7 @@ class FrameReader:
         self._buffer = bytearray()
         self._at = 0  # start of the next frame in the buffer
         self._owed = 0  # bytes of a FILES body that were not taken yet
-        self._fresh = True  # no frame has arrived yet
+        self._awaits_first = True  # no frame has arrived yet
 
     def feed(self, data: bytes | bytearray | memoryview) -> None:
         """Add received data, which is copied."""
@@ -126,23 +126,23 @@ class FrameReader:
             raise LocalProtocolError("the files of the previous response have not been taken")
         buffer, at = self._buffer, self._at
         available = len(buffer) - at
-        if self._fresh and available >= 5:
+        if self._awaits_first and available >= 5:
             _check_stranger(bytes(buffer[:8]))
         if available < 8:
             return None
         words, kind, schema = _decode_header(buffer, at)
         length = words * 8
         if not 0 < length <= _LIMITS.get(kind, 0):
-            raise RemoteProtocolError(_complaint(kind, length, bytes(buffer[at : at + 8]), self._fresh))
+            raise RemoteProtocolError(_complaint(kind, length, bytes(buffer[at : at + 8]), self._awaits_first))
         start = at + 8
         if kind == FILES:
-            self._fresh = False
+            self._awaits_first = False
             self._at = start
             self._owed = length
             return FilesStart(schema, length)
         if available < 8 + length:
             return None
-        self._fresh = False
+        self._awaits_first = False
         self._at = stop = start + length
         return Frame(kind, schema, bytes(memoryview(buffer)[start:stop]))
 

@@ -98,8 +98,8 @@ class MergeStatement(InsertStatement):
         self._merge = merge
         self._assignments = ", ".join(f"{column} = {column}" for column in merge.updated)
         self._unused = set(range(self.width))  # places that have been DEFAULT in all rows so far
-        self._ambiguous: list[int] = []  # places that have had lookalikes
-        self._odd: set[int] = set()  # those of them in which one was a blob or an empty text
+        self._lookalike_places: list[int] = []  # places that have had lookalikes
+        self._blob_or_empty: set[int] = set()  # places in which a lookalike was a blob or an empty text
         self._setups: dict[str, str] = {}  # by the name of the temporary table
 
     def samples(self) -> list[tuple[str, int]]:
@@ -113,31 +113,33 @@ class MergeStatement(InsertStatement):
 
         `_to_send` is the queue of packs of the base class. `_send_next` sends the first one, and removes it.
         """
-        self._ambiguous = sorted(set(self._ambiguous).union(*(pack.lookalikes for pack in self._to_send)))
-        if self._merge.may_try_insert and not self._ambiguous:
+        self._lookalike_places = sorted(set(self._lookalike_places).union(*(pack.lookalikes for pack in self._to_send)))
+        if self._merge.may_try_insert and not self._lookalike_places:
             # A plain INSERT is faster while all rows are new. The trigger takes over at the first pack that fails.
             with suppress(IntegrityError, DataError):
                 super().send(connection, Statement(statement.sql.replace("INTO", "OR ABORT INTO", 1)), reply_timeout)
                 return
         for pack in self._to_send:
             self._unused = {place for place in self._unused if set(pack.values[place :: self.width]) == {DEFAULT}}
-            self._odd.update(place for place, column in pack.lookalikes.items() if any(map(_is_blob_or_empty, column)))
+            self._blob_or_empty.update(
+                place for place, column in pack.lookalikes.items() if any(map(_is_blob_or_empty, column))
+            )
         name = self._incoming
         if name not in self._setups:
             self._setups[name] = self._setup(name)
         # The setup runs each time, because temporary objects end with their connection, and a rollback may undo them.
         connection.exec(self._setups[name], reply_timeout=reply_timeout())
-        row = f"({','.join('?' * (self.width + len(self._ambiguous)))})"
+        row = f"({','.join('?' * (self.width + len(self._lookalike_places)))})"
         sql = f"INSERT INTO {name} VALUES{','.join([row] * self._to_send[0].count)}"
         while self._to_send:
-            self._send_next(connection, sql, self._to_send[0].with_lookalikes(self._ambiguous), reply_timeout)
+            self._send_next(connection, sql, self._to_send[0].with_lookalikes(self._lookalike_places), reply_timeout)
         notes = connection.query(f"SELECT DISTINCT * FROM {_NOTES}", reply_timeout=reply_timeout())
         self._merge.notes.update(word for (words,) in notes.fetchall() for word in str(words).split())
 
     @property
     def _incoming(self) -> str:
         """The name of the temporary table. It changes whenever the trigger needs other steps."""
-        return f"{_INCOMING}_{len(self._unused)}_{len(self._ambiguous)}_{len(self._odd)}"
+        return f"{_INCOMING}_{len(self._unused)}_{len(self._lookalike_places)}_{len(self._blob_or_empty)}"
 
     def _send_literals(
         self, connection: Connection, sql: str, pack: Pack, reply_timeout: Callable[[], Patience]
@@ -159,8 +161,8 @@ class MergeStatement(InsertStatement):
     def _setup(self, name: str) -> str:
         merge = self._merge
         columns = [f"{column} AS {_VALUE}{place}" for place, column in enumerate(merge.columns)]
-        columns += [f"NULL AS {_LOOKALIKE}{place}" for place in self._ambiguous]
-        steps = "; ".join(merge.steps(self._unused, self._ambiguous, self._odd))
+        columns += [f"NULL AS {_LOOKALIKE}{place}" for place in self._lookalike_places]
+        steps = "; ".join(merge.steps(self._unused, self._lookalike_places, self._blob_or_empty))
         return f"""CREATE TEMP TABLE IF NOT EXISTS {name} AS SELECT {", ".join(columns)} FROM {merge.table} LIMIT 0;
             CREATE TEMP TABLE IF NOT EXISTS {_NOTES}(words);
             CREATE TEMP TRIGGER IF NOT EXISTS {name} BEFORE INSERT ON {name} BEGIN {steps}; END;

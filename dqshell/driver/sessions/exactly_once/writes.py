@@ -73,7 +73,7 @@ class ExactlyOnce:
         self._session = ""  # the session's id, once its row exists
         self._number = 0
         self._result: Result | None = None  # the result of the transaction in doubt
-        self._counts = False  # whether its result should have a number of rows, which is lost with the answer
+        self._lacks_row_count = False  # whether its number of changed rows is lost if no answer arrives
 
     # While a statement runs.
 
@@ -183,7 +183,7 @@ class ExactlyOnce:
         token = CommitToken(self._session, self._number)
         self.in_doubt = Doubt(token, statement.sql, self._database, self._link.addresses, members)
         self._result = result
-        self._counts = result is None and statement.changes_rows
+        self._lacks_row_count = result is None and statement.changes_rows
         _log.debug("committing with the token %r", token)
         try:
             answer = send()
@@ -283,7 +283,7 @@ class ExactlyOnce:
             )
         if fate is Fate.NOT_APPLIED:
             return None
-        count = ", but to how many rows is not known" if self._counts else ""
+        count = ", but to how many rows is not known" if self._lacks_row_count else ""
         verb = Statement(doubt.statement).verb
         self._link.listener.notice(f"{cause}; {verb} was in doubt, and was settled: it was applied{count}")
         return self._result or Result(self._link.address)
