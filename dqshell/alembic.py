@@ -1,8 +1,9 @@
 """Let Alembic's migrations do on a cluster what they do on SQLite, which enforces no foreign keys by default.
 
-A batch operation copies a table and drops the old one. With foreign keys, that deletes the rows that refer to it. So
-they are turned off on a connection that migrates. Where that is too late, the driver refuses the DROP TABLE.
-Without them, a DELETE does not cascade, so each commit of such a connection looks for rows without a parent.
+A batch operation copies a table and drops the old one. With foreign keys on, the DROP TABLE deletes the rows that refer
+to the old table. So foreign keys are turned off on a connection that migrates. That is impossible once its transaction
+has written, and the driver then refuses the DROP TABLE. Without foreign keys, a DELETE does not cascade, so each commit
+of such a connection looks for rows without a parent.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ _ORPHANS = (
     "after this migration, %s has %s without a parent in %s. Migrations run without foreign keys, so a DELETE does not "
     "cascade. PRAGMA foreign_key_check lists these rows; delete or update them."
 )
-# The connections and pools that have our listeners. `event.contains` goes by id(), and takes a new one for a freed one.
+# The connections and pools with our listeners. `event.contains` uses id(), so it mistakes a new object for a freed one.
 _listened_to: WeakSet[object] = WeakSet()
 _log = logging.getLogger("alembic.ddl.dqlite")
 _ForSQLite: Any = DefaultImpl.get_by_dialect(SQLiteDialect())  # Alembic's own class, unless the program has another
@@ -51,7 +52,7 @@ class Migrations(_ForSQLite):  # type: ignore[misc]
 def _stop_enforcing(connection: object) -> None:
     """Turn foreign keys off on a connection that migrates, and keep them off until it is discarded."""
     if not isinstance(connection, Connection) or connection.dialect.driver != "dqlite":
-        return  # a script is being written, or it is another database
+        return  # Alembic only writes a script of SQL, or the database is not dqlite
     cursor: Any = connection.connection.cursor()
     if _is_too_late(cursor):
         return
@@ -75,7 +76,7 @@ class _Orphans:
         self._reported: set[tuple[str, str, int]] = set()
 
     def note(self, _: Connection, _cursor: Any, sql: str, *_rest: Any) -> None:
-        self._has_written = self._has_written or Statement(sql).lasts  # it may change the database
+        self._has_written = self._has_written or Statement(sql).lasts  # `lasts`: it may change the database
 
     def warn(self, connection: Connection) -> None:
         if not self._has_written or connection.invalidated:
@@ -108,7 +109,10 @@ def _discard(_: object, record: Any) -> None:
 
 
 def _keep_off(_: Connection, cursor: Any, sql: str, parameters: Any, *_rest: Any) -> tuple[str, Any]:
-    """Many migrations end with PRAGMA foreign_keys=ON. Say in Alembic's log that it has no effect."""
+    """Replace a PRAGMA foreign_keys=ON that comes too late by an empty statement, and warn in Alembic's log.
+
+    Many migrations end with this PRAGMA, although it has no effect once their transaction has written.
+    """
     if "foreign_keys" in sql.lower() and _is_too_late(cursor):
         name, argument = Statement(sql).pragma or ("", None)
         if name == "foreign_keys" and turns_on(argument or ""):

@@ -62,7 +62,7 @@ class Juju(Application):
         elsewhere="its agents' programs, its object store, MongoDB, and the snap's common/agents/*/controller.conf",
     )
     signs = (frozenset(["controller_node"]), frozenset(["change_log", "change_log_namespace"]))
-    noise = ("lease.start", "lease.expiry", "change_log", "change_log_witness")
+    noise = ("lease.start", "lease.expiry", "change_log", "change_log_witness")  # what Juju writes all the time
     secrets = (
         "secret_content.content",
         "secret_backend_config.content",

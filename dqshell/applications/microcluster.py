@@ -59,16 +59,16 @@ class Microcluster(Application):
         member_records=f"{_TRUSTSTORE}/*.yaml",
         elsewhere="the data and settings of the services that it manages",
     )
-    signs = (frozenset([_MEMBERS]), frozenset([_OLD_MEMBERS]))
+    signs = (frozenset([_MEMBERS]), frozenset([_OLD_MEMBERS]))  # either table identifies its database
     noise = (f"{_MEMBERS}.heartbeat", f"{_OLD_MEMBERS}.heartbeat")
     secrets = ("cluster_configs.value",)  # k8sd's, with the keys of its authorities
     member_tables = (_MEMBERS, _OLD_MEMBERS)
     local_list = _TRUSTSTORE
-    manages = True
+    manages = True  # it reverts or breaks if another program changes dqlite's members
     has_heartbeats = True
-    keeps_lost = True
+    keeps_lost = True  # it can remove only members that dqlite lists, so a recovery keeps lost ones as spares
     missing_effect = "may refuse new members for as long as it lists that member"
-    # A removal ends with calls to all members in the truststore. If one fails, only a heartbeat cleans that.
+    # A removal ends with calls to all members in the truststore. If a call fails, the next heartbeat cleans up.
     about_several_removals = "A removal may end with an error about another lost member, but works all the same."
 
     @property
@@ -161,6 +161,7 @@ class Microcluster(Application):
         return self.how_to_run(remove, "another member")
 
     def upgrade_sql(self, tables: Tables, member: ListedMember, newest: ListedMember) -> str:
+        """The SQL that gives a lost `member` the versions of `newest`, so that the others stop waiting for it."""
         table = _members_table(tables)
         columns = ", ".join(member.version)
         newer = f"(SELECT {columns} FROM {table} WHERE id = {newest.row})"
@@ -184,7 +185,11 @@ class Microcluster(Application):
         )
 
     def correct_files(self, recovery: RecoveryFacts, suffix: str) -> list[str]:
-        """Write new addresses wherever microcluster's own recovery does."""
+        """Write the new addresses wherever microcluster's own recovery does. Returns the paths that were changed.
+
+        `recovery.kept` are the members that stay, of which the first is the one whose directory is recovered.
+        `recovery.moved` are those with a new address. The old version of each path is kept with `suffix` added.
+        """
         if not recovery.moved:
             return []
         daemon, truststore, patch = (_state_file(recovery.directory, name) for name in (_DAEMON, _TRUSTSTORE, _PATCH))
@@ -212,6 +217,7 @@ class Microcluster(Application):
                 os.unlink(patch)
 
     def steps_before_start(self, recovery: RecoveryFacts, is_corrected: bool) -> Iterator[NextStep]:
+        """What to do before the recovered member starts. `is_corrected`: `correct_files` has succeeded."""
         first = recovery.kept[0]
         if recovery.moved and not is_corrected:
             where = f"in the state directory of {recovery.named(first)}"
@@ -283,8 +289,8 @@ class _K8sd(Microcluster):
         words = ["/snap/k8s/current/bin/k8sd", "cluster-recover", f"--state-dir={state}"]
         # The root directory of the machine, which is not ours if its disk is mounted here.
         machine = state.removesuffix(usual) if state.endswith(usual) else ""
-        # These releases insist on the directory of k8s-dqlite, and would recover that, too. Later ones have neither
-        # option.
+        # Releases up to 1.35 insist on the directory of k8s-dqlite, and would recover that, too. Later ones have
+        # neither option. An unknown release counts as an old one.
         if _k8s_release(machine) <= (1, 35):
             words += [f"--k8s-dqlite-state-dir={machine}{K8S_DQLITE}", "--skip-k8s-dqlite"]
         return tool_command(*words)

@@ -242,7 +242,12 @@ _START = sum((start * _INVERSE & _MASK_32_BITS) << 64 * lane for lane, start in 
 
 
 class XXH32:
-    """The hash with seed 0 of all that `update` was given."""
+    """The hash with seed 0 of all that `update` was given.
+
+    XXH32 reads *stripes* of 16 bytes, and has one register, or *lane*, for each of a stripe's four u32 words. For each
+    word, it computes `lane = rotate_left(lane + word * _P2, 13) * _P1`. Here, the last multiplication is put off until
+    the next stripe, or until `digest`.
+    """
 
     def __init__(self) -> None:
         self._length = 0

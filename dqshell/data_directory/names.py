@@ -99,7 +99,7 @@ def original_name(name: str) -> str | None:
 
 
 def is_our_copy(name: str) -> bool:
-    """Whether dqshell has given a directory this name, when it replaced a log."""
+    """Whether a directory has a suffix that dqshell adds when it replaces a log, such as .before-DATE-TIME."""
     return bool(_RECOVERY_SUFFIX.search(name))
 
 

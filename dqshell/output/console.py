@@ -95,7 +95,7 @@ class Console(Listener):
         self.is_watching = False  # results follow each other by themselves, so no pager may wait for a key
         self.must_be_fresh = False  # whether stale reads must be detected: see check_reads
         self.lacks: Container[str] = ()  # options that the command does not have, so that no hint names them
-        self.listed: Mapping[int, str] = {}  # addresses by id from a cluster.yaml, until they were compared
+        self.listed: Mapping[int, str] = {}  # addresses by id from a cluster.yaml, until `joined` has compared them
         self._status = ""  # the kind of text in the status line: "waiting", "progress", "writing", or "" for none
         self._writing = ""  # the last text of `writing`
         self._last_detail = ""
@@ -118,7 +118,8 @@ class Console(Listener):
     def attend(self, session: Session) -> None:
         """Tell the environment which session the results come from, so that signals and output take it into account.
 
-        `is_pressed` means that an open read transaction endangers the node, so output must not wait for a slow reader.
+        `in_flight` returns the outcome to report if a signal ends the program during a statement. `is_pressed` tells
+        whether an open read transaction endangers the node, so that output must not wait for a slow reader.
         """
         self.environment.in_flight = session.in_flight
         self.environment.is_pressed = session.holds_snapshot
@@ -213,13 +214,16 @@ class Console(Listener):
         self.write(text + end)
 
     def paragraph(self, text: str, red: str = "") -> None:
-        """Write sentences of our own. Only a terminal gets them in several lines, and the pattern `red` in red."""
+        """Write sentences of our own. On a terminal, they are wrapped, and what matches the pattern `red` is red."""
         if self.on_terminal:
             text = self._for_terminal(text)
         self.write(f"{in_red(text, red) if self.has_colours else text}\n")
 
     def renderer(self, fits: bool = True, red: str = "") -> Renderer:
-        """A renderer for one result set, in the selected mode. If it `fits`, auto keeps to a terminal's width."""
+        """A renderer for one result set, in the selected mode.
+
+        With `fits`, the mode auto keeps to the width of a terminal. What matches the pattern `red` is shown in red.
+        """
         self.settings.max_width = self.environment.width if fits and self.on_terminal else None
         settings = self.settings
         if self._output_file is not None and self._output_file.settings is not None:
@@ -229,7 +233,10 @@ class Console(Listener):
         return self._renderer
 
     def _write_stored(self, text: str) -> None:
-        """Write rows that were held back. Checks for Ctrl-C, because no wait for a node is left to do that."""
+        """Write rows that were held back to measure their columns.
+
+        Ctrl-C is usually noticed while we wait for a node. All rows have arrived by now, so it is checked here.
+        """
         raise_if_interrupted()
         self.write(text)
 
@@ -275,6 +282,7 @@ class Console(Listener):
             self.pass_on()
 
     def pausing(self) -> None:
+        """Write out the rows so far, because the node's next answer is taking long."""
         try:
             if self._renderer is not None:
                 self._renderer.rows(())  # a table may have waited long enough for the widths of its columns
@@ -306,7 +314,7 @@ class Console(Listener):
     def done(self) -> None:
         """End a statement or command: hide waiting messages, and flush the result for people.
 
-        The output file `lasts` for a number of statements and dot-commands (.once), and is then closed.
+        After .once, `output_file.lasts` counts the statements and dot-commands that are left until the file is closed.
         Raises Error if the result went to a file or command that failed.
         """
         self.waiting("")
@@ -370,7 +378,7 @@ class Console(Listener):
             self.tell("detail", message, shown=self._verbosity.verbose)
 
     def debug(self, level: str, line: str, is_repeated: bool) -> None:
-        """Show a line of the debug log. `is_repeated`: its message has come before.
+        """Show a line of the debug log. `is_repeated` says that its message has come before, and is ignored here.
 
         Unlike `say`, it never waits for the reader of the results, which could endanger a node.
         """
@@ -406,7 +414,7 @@ class Console(Listener):
             if self._verbosity.as_json:
                 text = explain_as_json(error, place)
             self.say(text)
-        except Cancelled:  # handle it after the error, so that the exit code stays
+        except Cancelled:  # `note` keeps the interrupt for later, so that the error's exit code stays
             note()
 
     def say(self, text: str, end: str = "\n") -> None:
@@ -477,7 +485,7 @@ class Console(Listener):
             self._show_status("", "waiting")
 
     def stuck(self, message: str) -> None:
-        if self.shows_progress:  # then `waiting` shows it
+        if self.shows_progress:  # the status line of `waiting` shows this message already
             return
         message += ". dqshell keeps waiting. Ctrl-C or SIGTERM ends the wait"
         if "statement_timeout" not in self.lacks:
@@ -492,7 +500,11 @@ class Console(Listener):
             self._show_status(self._writing, "writing")
 
     def writing(self, message: str) -> None:
-        """Show the progress of a file; "" at the end. Results do not clear it, and it returns after other progress."""
+        """Show the progress of writing a file; "" at the end.
+
+        Unlike the line of `progress`, this one is not cleared when results are written. It is shown again when the line
+        of `progress` ends.
+        """
         self._writing = message
         if message or self._status == "writing":
             self._show_status(message, "writing")
@@ -560,7 +572,8 @@ class Console(Listener):
     def ask(self, question: str, answers: Collection[str]) -> str | None:
         """Ask on the terminal. Returns one of the `answers`; "" for any other, and None for Ctrl-D. Raises Cancelled.
 
-        Input that was typed ahead counts only if it is one of the `answers`. Any other is kept for the prompt.
+        Input that was typed ahead counts only if it is one of the `answers`. Other input is kept for the prompt. So is
+        a wrong answer that is more than a word of letters, because it may be SQL.
         """
         keyboard = self.environment.keyboard
         self.say("", end="")  # a pager has the terminal until the user leaves it

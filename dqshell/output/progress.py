@@ -31,7 +31,7 @@ class ProgressLine:
         self._name = name  # of the input or output
         self._unit = unit  # what is counted, such as "statements"
         self._total = total  # the size in bytes; 0 if it is unknown
-        self.passed = 0  # bytes that the caller has counted here; `update` adds them to its `size`
+        self.passed = 0  # bytes that a caller counts in this attribute; `update` adds them to its argument `size`
         self._throttle = Throttle(first=_PROGRESS_AFTER_SECONDS)
 
     def update(self, size: int, count: int) -> None:
@@ -64,7 +64,10 @@ class FileProgress:
 
     @classmethod
     def of(cls, console: Console, file: object, name: str) -> FileProgress | None:
-        """None unless it is a regular file. The reader of a pipe may use the terminal itself, as a pager does."""
+        """The progress line for a file; None if the console shows no progress, or if the file is not a regular one.
+
+        A pipe gets none, because its reader may use the terminal itself, as a pager does.
+        """
         if not console.shows_progress or _regular_size(file) is None:
             return None
         return cls(console, file, name)

@@ -157,7 +157,10 @@ class SessionKeeper:
             self._lock.release()
 
     def leave(self) -> None:
-        """Keep the background from using the session, which will be closed. Does not wait."""
+        """Take the lock and never release it, so that the background stops using the session, which will be closed.
+
+        If the background has the lock for more than a moment, this returns without it.
+        """
         self._lock.acquire(timeout=0.1)
 
     def confirm_reads(self) -> None:
@@ -173,7 +176,7 @@ class SessionKeeper:
                 reason = error.message
         if check is not None:
             check.ask()
-            with self.using(), session.keeper:  # the latter is the driver's own lock, against its threads
+            with self.using(), session.keeper:  # `session.keeper` is the driver's lock against its own threads
                 reason = check.doubt()
         if reason:
             self._announce(f"notice: {outdated(reason)}")
@@ -181,7 +184,9 @@ class SessionKeeper:
     def check_connection(self, view: View, begun: float) -> None:
         """Check the connection after a probe of the cluster that started at `begun`.
 
-        Nothing is done if the session is in use, or was since then, because it may have newer information.
+        Nothing is done if the session is in use, or was used after `begun`, because it may know more than the probe.
+        `session.node` is None while the session is not connected. `session.check` drops a dead connection, and with it
+        an open transaction.
         """
         if not self._lock.acquire(blocking=False):
             return
@@ -236,7 +241,7 @@ class SessionKeeper:
             texts = [f"{node.address}: {node.error or node.said}" for node in view.nodes]
             lines = [line for text in texts for line in wrapped(text, self._width(), "  ", "    ")]
             self._announce_outage("\n".join([f"notice: {problem}", *lines, f"hint: {_KEEPS_TRYING}"]))
-            session.take_cause()  # the notice has told why the connection ended, so the next one need not
+            session.take_cause()  # marks the cause of the loss as reported, so that reconnecting does not repeat it
 
     def _announce_outage(self, text: str) -> None:
         """One message for an outage, however it develops. The toolbar shows the present state."""

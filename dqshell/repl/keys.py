@@ -40,13 +40,19 @@ _HISTORY_KEYS = re.compile(rb"[\x10\x12]|\x1b[\[O]A")  # Ctrl-P, Ctrl-R and Up
 
 
 def key_bindings(reader: KeyReader, is_command: IsCommand, tell: Callable[[str], object]) -> KeyBindings:
-    """The keys in addition to those of prompt_toolkit. `tell` shows a notice."""
+    """The keys in addition to those of prompt_toolkit. `tell` shows a notice.
+
+    `reader` has the keys that wait to be handled, and knows whether the present line was pasted.
+    """
     keys = KeyBindings()
     rule = EnterRule(is_command)
 
     @keys.add("enter", filter=_TYPING)
     def _run(event: KeyPressEvent) -> None:
-        """Run complete input; otherwise start a new line."""
+        """Run complete input; otherwise start a new line.
+
+        If the user has typed a dot-command in the middle of a statement, only that command goes into the history.
+        """
         buffer = event.current_buffer
         text = buffer.text
         if not rule.ends_input(text, reader.is_pasted):
@@ -115,7 +121,8 @@ def _up(event: KeyPressEvent) -> None:
 class _HistoryKeys:
     """Ctrl-P and Ctrl-N. Unlike Up and Down, they visit every entry, whatever was typed before.
 
-    They pass an entry of several lines in one step. Once the user has moved or typed in it, they go through its lines.
+    They skip over an entry of several lines in one step. But once the user has moved the cursor or typed in such an
+    entry, they go through its lines. `_recalled` is the entry as it was recalled, with its cursor, to notice that.
     """
 
     def __init__(self) -> None:
@@ -150,7 +157,11 @@ class _HistoryKeys:
 
 
 def handle_waiting_keys(app: Application[str], reader: KeyReader, waiting: bytearray) -> None:
-    """Begin with the keys that were typed ahead. prompt_toolkit would handle them before it has loaded the history."""
+    """Begin the prompt with the first line of the keys that were typed ahead, which are `waiting`.
+
+    prompt_toolkit handles such keys before it has loaded the history. So if a key of the history is among them, they
+    are fed in later, once the history is loaded.
+    """
     if not _HISTORY_KEYS.search(waiting):
         store_typeahead(reader, reader.next_line())
         return
@@ -164,6 +175,6 @@ def handle_waiting_keys(app: Application[str], reader: KeyReader, waiting: bytea
 
 
 def handle_next_line(app: Application[str], reader: KeyReader) -> None:
-    """Go on with the next waiting line if the keys of this one are handled, and the input needs more."""
+    """Feed in the next line that was typed ahead, if all earlier keys are handled and the input is still incomplete."""
     if not (app.is_done or app.key_processor.input_queue):
         app.key_processor.feed_multiple(reader.next_line())

@@ -30,8 +30,8 @@ OLDEST_RELEASE = "1.9.0"  # the first with all functions that `load` declares
 WITHOUT_VERSION = "before 1.8.0"  # these releases have no function that reports it
 
 # These releases crash on a snapshot of several databases (see driver/quirks/releases.py), or cannot be started again.
-# So take a snapshot every 32,768 changes instead of every 1,024. The longer log takes up to 300 MB of memory. 1.18.1
-# reports 1.18.0.
+# So take a snapshot every 32,768 changes instead of every 1,024. The longer log takes up to 300 MB of memory.
+# 11702 stands for 1.17.2. The release 1.18.1 reports itself as 11800.
 FATAL_SNAPSHOTS = 11700, 11701, 11702, 11800, 11801
 ENTRIES_PER_RARE_SNAPSHOT = 1 << 15
 
@@ -135,8 +135,8 @@ def installed_version() -> str:
 def take_port(address: str) -> socket.socket:
     """Reserve the address among sandboxes while the returned socket is open. Raises NodeError if it is taken.
 
-    dqlite must not find out by itself: it fails with a bare 1 and no message. And if another program starts to listen
-    between its bind and its listen, it waits forever.
+    This is checked here, because libdqlite would fail with the code 1 and no message. And if another program starts to
+    listen between libdqlite's bind and its listen, libdqlite waits forever.
     """
     host, port = address.rsplit(":", 1)
     # An abstract socket is as unique as the port, is freed when the process ends, and disturbs nothing else.
@@ -175,7 +175,11 @@ def undo_truncation() -> None:
 
 
 def add_tls_gate(library: ctypes.CDLL, node: ctypes.c_void_p, address: str, pair: Sequence[str]) -> object:
-    """Put TLS in front of a node before it starts. The returned object must exist as long as the node."""
+    """Put TLS in front of a node before it starts. The returned object must exist as long as the node.
+
+    The gate listens at `address`, and passes connections on to the node, which listens at an abstract socket. The
+    node's own connections go out through the gate, too. `pair` has the paths of the certificate and the key.
+    """
     # At the end, so that nothing there hides a module of the standard library.
     sys.path.append(os.path.dirname(os.path.dirname(os.path.dirname(__file__))))
     from dqshell.sandbox.gate import Gate

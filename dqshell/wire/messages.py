@@ -239,7 +239,11 @@ RESPONSES: dict[int, type[Response]] = {cls.type: cls for cls in Response.__subc
 
 
 def encode(message: Message, schema: int = 0) -> bytes:
-    """Encode a message as a frame. Raises LocalProtocolError."""
+    """Encode a message as a frame. Raises LocalProtocolError.
+
+    `schema` is the version of the message's layout, which goes into the frame's header. A request with ManyParams needs
+    schema 1, in which the number of parameters takes four bytes instead of one.
+    """
     body = message.encode_fields()
     return framing.encode_frame(message.type, schema, body + bytes(-len(body) % 8))
 

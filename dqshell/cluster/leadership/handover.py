@@ -49,7 +49,7 @@ _log = Logger(__name__)
 _POLL_SECONDS = 0.002  # seconds between two questions to the same node
 _NODE_ANSWER_SECONDS = 1.0
 _SETTLED_AFTER_SECONDS = 0.3  # seconds after which an unchanged answer is final
-_MAX_UNWATCHED_SECONDS = 1.0  # before the first probe, that may still count as time without a leader
+_MAX_UNWATCHED_SECONDS = 1.0  # a new leader that is first seen later than this may have led for long
 _LATE_ELECTION_SECONDS = 3.0  # seconds in which the leadership may still move after a failed request
 _LEARN_MEMBERS_SECONDS = 2.0  # seconds for the new leader to learn the members
 _NO_VOTER = "server ID is not valid"  # libraft's message (RAFT_BADID) before it does anything
@@ -92,10 +92,10 @@ def hand_over(
 ) -> float | None:
     """Send the request, then wait until the new leader and a majority of the voters say that it leads.
 
-    Returns the milliseconds from the request until it led. None if that was not seen, or if the request failed, and it
-    leads all the same.
+    Returns the milliseconds from the request until the new leader led. Returns None if that moment was not seen, or if
+    the request failed but the leadership moved all the same.
 
-    First, the node has up to 2 s to learn the members. Everything after that may take `target.patience` seconds.
+    First, the next leader has up to 2 s to learn the members. Everything after that may take `target.patience` seconds.
 
     Raises LeaderElsewhere, TimedOut, AdministrationFailed, Refused (the node is no longer a voter), TransferWithheld,
     Abandoned (interrupted after the request), and errors from the connection to the leader before the request.
@@ -146,8 +146,11 @@ def hand_over(
 def _request(
     plan: TransferPlan, handover: HandoverRisk, connection: Connection, timeout: float
 ) -> OutcomeUnknown | None:
-    """Ask the leader to hand over. Returns its error if the leadership may move all the same: old servers may even
-    crash after they have handed it over."""
+    """Ask the leader to hand over. Returns None if it reports success. Raises Refused if the next leader is no voter.
+
+    An error after which the leadership may still move is returned, not raised. Old servers may even crash after they
+    have handed it over.
+    """
     assert plan.next_leader.id is not None  # voters always have an id
     _log.info("asking %s to transfer the leadership to %s", plan.leader.address, plan.next_leader.address)
     begun = clock.monotonic()
@@ -165,8 +168,8 @@ def _request(
 def _wait_until_informed(address: str, members: list[ServerInfo], target: Target) -> None:
     """Wait until the node at `address` lists the same members.
 
-    If it takes the leadership while it stores a change of them, it leads without that change, although the other nodes
-    have it, permanently (libraft before 0.18, appendFollowerCb).
+    If a node takes the leadership while it is storing a change of the members, it loses that change for good, although
+    the other nodes have it (libraft before 0.18, appendFollowerCb).
     """
     deadline = Deadline(min(target.patience, _LEARN_MEMBERS_SECONDS))
     try:
@@ -186,6 +189,9 @@ def _wait_until_it_leads(
     The `deadline` was set at the request. `refusal`: the old leader's error, if any. Even then, the leadership may
     move, so it is watched for up to 3 s more. The request is *denied* if the leader has answered that the transfer
     failed. After any other error, an election that is under way is awaited until the `deadline`.
+
+    Raises LeaderElsewhere if a majority has named another node for _SETTLED_AFTER_SECONDS, unless the request was
+    denied. Raises the error of `_did_not_arrive` when the time is over.
     """
     wanted = plan.next_leader.address
     is_denied = isinstance(refusal, AdministrationFailed)

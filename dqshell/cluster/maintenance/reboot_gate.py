@@ -69,7 +69,8 @@ def check_once_marked(admin: ClusterAdmin, node: Member) -> None:
 def _wait_for_heartbeats(admin: ClusterAdmin, node: Member) -> None:
     """Wait until each other member has answered a new heartbeat. Raises Refused.
 
-    After a quick reboot, a member is still online by a heartbeat from before, and offline a few seconds later.
+    Right after a quick reboot, the application may still count a member as online because of a heartbeat from before
+    the reboot. A few seconds later, that heartbeat may be too old, and the member counts as offline.
 
     A member's `silence` is the seconds since its last answer. If that is less than we have waited, the answer is new.
     """
@@ -87,6 +88,7 @@ def _wait_for_heartbeats(admin: ClusterAdmin, node: Member) -> None:
 
 
 def _objections(admin: ClusterAdmin, node: Member) -> Iterator[str]:
+    """Yield a reason for each member other than `node` that is not in service, for dqlite or for the application."""
     members = admin.known_members()
     shutting_down = perhaps_shutting_down(members)
     states = {one.address: one.application_state for one in admin.view.nodes}

@@ -8,7 +8,9 @@ _CURES lists the possible repairs. All combinations of those that apply are trie
 
 A member is `silent` if it does not answer but may be running, and `unusable` if it answers but cannot be asked, as when
 it rejects our certificate. It is `cut_off` if it is a voter that answers but does not name the leader, and `replaced`
-if another node runs at its address. `plan.leaves` is the id of the member that goes down after the steps.
+if another node runs at its address. It is `drained_here` if this user has drained it on this machine, and its `marker`
+is its drain marker, which it loses when it restarts. `plan.leaves` is the id of the member that goes down after the
+steps, and `plan.again(members)` makes the same plan for other members.
 """
 
 from __future__ import annotations
@@ -31,8 +33,11 @@ class _Action(NamedTuple):
 
 
 class _Cure(NamedTuple):
-    """The action for the members that have one kind of trouble. `cured` returns such a member afterwards, or None if
-    it is gone."""
+    """The action for the members that have one kind of trouble.
+
+    `concerns` tells whether a member has that trouble, and `text` has {} for the addresses of those that do. `cured`
+    returns such a member as it is afterwards, or None if the action removes it.
+    """
 
     text: str
     concerns: Callable[[Member], bool]
@@ -120,9 +125,10 @@ def _fewest_actions(plan: Plan) -> Sequence[_Action]:
 
 
 def voters_in_the_way(plan: Plan) -> list[Member]:
-    """The voters that may be gone for good, if their removal would make a refused promotion safe.
+    """The absent voters, if the plan promotes a node and would be safe once they are removed; otherwise none.
 
-    A machine that is switched off is silent. One that was drained is expected back.
+    They may be gone for good. Silent voters count, because a machine that is switched off is silent. Drained voters do
+    not count, because they are expected back.
     """
     absent = [one for one in plan.before if (_is_down(one) or one.silent) and not one.drained]
     gone = [one for one in absent if one.role == VOTER and one.id != plan.leaves]

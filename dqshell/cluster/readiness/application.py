@@ -24,7 +24,7 @@ from ..status.poller import ClusterPoller
 from ..status.target import Target
 from .upgrade import must_wait
 
-# For some heartbeats, which come every 10 s, or for go-dqlite to adjust the roles, every 30 s.
+# Long enough for several heartbeats, which come every 10 s, and for go-dqlite to adjust the roles, every 30 s.
 APPLICATION_WAIT_SECONDS = 35.0
 _POLL_SECONDS = 0.5
 
@@ -66,9 +66,12 @@ def wait_after_restore(database: str, target: Target, listener: Listener) -> Non
 def _wait(target: Target, listener: Listener, addresses: Collection[str], must_be_new: bool) -> None:
     """Poll the table of members until the application counts none of these as offline. Raises TimedOut, NoLeader.
 
-    With `must_be_new`, also wait for a heartbeat that is younger than this wait. If none comes, or the table cannot be
-    read, or a half-done upgrade keeps the members from serving (`must_wait`), the wait ends without an error. With
-    `must_be_new`, a warning then says what was not checked.
+    With `must_be_new`, also wait until each has answered a heartbeat since this wait began. A member's `silence` is the
+    seconds since its last answer.
+
+    The wait ends without an error if no such heartbeat comes, if the table cannot be read (`found.unchecked` says why),
+    or if a half-done upgrade keeps all of these members from serving (`must_wait`). With `must_be_new`, a warning then
+    says what was not checked.
     """
     application = target.network.application
     if application is None or not application.has_heartbeats:

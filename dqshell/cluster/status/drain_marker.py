@@ -11,7 +11,7 @@ A marker is a number in DETAILED_DRAIN_MARKERS, with three parts:
 
     minute  when it was set, counted modulo about a year
     user    the first letters of the user's name
-    run     0 for `drain`; a random number for a rolling restart, which tells two that begin together apart
+    run     0 for `drain`; for a rolling restart, a random number that tells it from another one of the same minute
 """
 
 from __future__ import annotations
@@ -89,7 +89,11 @@ def read_marker(connection: Connection) -> DrainMarker | None:
 
 
 def marker_in(weight: int) -> DrainMarker | None:
-    """The drain marker in a weight as the node reports it, if there is one."""
+    """The drain marker in a weight as the node reports it, if there is one.
+
+    A weight can also hold a restart marker, which says that the node must be restarted. `split_weight` takes that off,
+    and returns DRAINED_WEIGHT for every drain marker. That constant also serves as the mask for a drain marker's bits.
+    """
     shown, _ = split_weight(weight)
     if shown != DRAINED_WEIGHT:
         return None

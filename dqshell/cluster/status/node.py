@@ -112,7 +112,11 @@ class Node:
 
     @property
     def restart_reason(self) -> str:
-        """Why it must be restarted before it leads again; "" if nothing is known against it."""
+        """Why it must be restarted before it leads again; "" if nothing is known against it.
+
+        COMMITTING is set during a large commit, so it does not count while the node still leads. CUT_RESULT means that
+        a client has left a query open on the node, or on dqlite 1.18.2 (KEEPS_TRANSACTIONS) perhaps a transaction.
+        """
         mark = self.restart_mark
         if mark is None or (mark is RestartMark.COMMITTING and self.claims_to_lead):
             return ""
@@ -130,7 +134,10 @@ class Node:
 
     @property
     def absence(self) -> str:
-        """The words after the address of a node that is not online, such as "does not answer". It may well answer."""
+        """The words after the address of a node that is not online, such as "does not answer".
+
+        Such a node may still answer, for example to reject our certificate.
+        """
         if self.is_replaced:
             return "is lost to this cluster"
         answer = answer_in(self.error)
@@ -142,7 +149,10 @@ class Node:
 
     @property
     def refuses_connections(self) -> bool:
-        """Stricter than `Absent.refused_or_closed`, because a node that closes connections may still vote."""
+        """Whether its machine refuses our connection, so that nothing listens at its address.
+
+        A node that accepts connections and closes them does not count, because it may still vote.
+        """
         cause = None if self.error is None else self.error.__cause__
         return isinstance(cause, OSError) and cause.errno == ECONNREFUSED
 
@@ -184,9 +194,10 @@ class Node:
 class View:
     """The cluster as its nodes describe it at one moment. Members come first, in the order of the leader's list.
 
-    `authority`: the node whose list is used: the leader, or else the node that most lists have as a voter.
-    `application`: what runs the nodes. `names`: returns its names for them, by address, and may ask the leader for
-    that. `via`: the tunnels through which they were asked.
+    `authority` is the node whose list of members is used: the leader, or else the node that most lists have as a voter.
+    `application` is the program that runs the nodes, if it is known. `names()` returns the application's names for the
+    nodes, by address, and may ask the leader for them. By default, it returns no names. `via` has the tunnels through
+    which the nodes were asked.
     """
 
     def __init__(self, nodes: Sequence[Node], authority: Node | None = None) -> None:

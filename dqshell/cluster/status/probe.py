@@ -51,7 +51,11 @@ _ASK_AGAIN_SECONDS = 1.0
 
 
 class NodeProbe:
-    """Asks one node in its own thread, and puts itself into `done`. `seconds`: how long that took; None until then."""
+    """Asks one node in its own thread, fills in `node`, and then puts itself into the queue `done`.
+
+    `seconds` is how long that took, and None until then. After the question for the leader, the other requests are sent
+    together (`foresee`), so that they take only one round trip.
+    """
 
     def __init__(
         self, address: str, network: Network, timeout: float | None, done: Inbox, with_release: bool = False
@@ -103,9 +107,10 @@ def probe_nodes(
 
     Never fails: a node that does not answer is returned with an error. The listener hears the answers.
 
-    `silence`: nodes that did not answer earlier; new ones are added. Without `wait_rule`, wait for all nodes. If no
-    node answers, ask the members that `network` remembers. `with_releases`: also find out each node's release.
-    `cluster`: the one that is meant, if not that of `addresses`. It follows the members that a confirmed leader lists.
+    `silence` has the nodes that did not answer earlier, which are not waited for again. This call adds to it. Without
+    `wait_rule`, wait for all nodes. If no node answers, ask the members that `network` remembers. `with_releases`: also
+    find out each node's release. `cluster` says which cluster is meant, by default that of `addresses`. If a majority
+    confirms the leader, `cluster` is updated with the leader's list of members.
     """
     network = network or Network()
     silence = {} if silence is None else silence
@@ -192,8 +197,10 @@ class _Round:
         self._deadline: Deadline | None = None  # None until the wait rule is satisfied
 
     def view(self, addresses: Sequence[str]) -> tuple[View, Census]:
-        """What these nodes say, and all members that they name. If none of them is a member, the known ones are
-        asked."""
+        """Ask these nodes, and all members that they name. Returns the view, and who belongs to the cluster.
+
+        If none of these nodes is a member of the cluster, its known addresses are asked, too.
+        """
         census = self._census
         self._ask_and_wait(addresses)
         if not census.own:
@@ -203,10 +210,10 @@ class _Round:
             self._follow_lists()
             self._ask_and_wait(())
         view = _merged(self._heard, census.members)
-        # While the named servers are of two clusters, neither is the one that is meant.
+        # `agrees_with` is false if the user's servers are of two clusters. Then neither list of members is stored.
         if view.leader is not None and view.leader_is_confirmed and census.agrees_with(view.leader.members):
             census.tell_members(view.leader.members)
-            # Leaders do not update spares, whose lists therefore go on naming nodes that were removed.
+            # Leave out removed nodes that are down. Spares still list them, because leaders do not update spares.
             view.nodes = [
                 node for node in view.nodes if node.role is not None or node.is_online or node.address in addresses
             ]
@@ -253,7 +260,11 @@ class _Round:
             self._pending[address] = NodeProbe(address, self._network, self._timeout, self._done, self._with_releases)
 
     def _still_silent(self, address: str) -> Error | None:
-        """The error of a node that has delayed us before, unless it has answered in the background since."""
+        """The error of a node that has delayed us before, unless it has answered in the background since.
+
+        Returns None if the node is to be asked as usual. If its probe in the background has failed, a new one is
+        started.
+        """
         if address not in self._silence:
             return None
         error, probe = self._silence[address]
@@ -320,7 +331,10 @@ def once_led(more: float = 0.0) -> WaitRule:
 
 
 def once_heard(wanted: str, lenient: bool) -> WaitRule:
-    """A rule that stops when the member `wanted` (see View.find) has answered."""
+    """A rule that stops when the member `wanted` (see View.find) has answered.
+
+    With `lenient`, the beginning of an address or an id is enough to name it.
+    """
 
     def wait_rule(heard: Sequence[Node], waiting: Sequence[Node]) -> float | None:
         leader = leader_of(heard)

@@ -32,13 +32,13 @@ class ApplicationList:
 class Target:
     """The cluster of a command.
 
-    addresses     where to start
-    cluster       which cluster is meant: that of these addresses, until its members are known
+    addresses     the nodes that are asked first
+    cluster       identifies the cluster: by its members once they are known, and until then by these addresses
     network       connects to the nodes
     wait          seconds to wait for a leader; see also `patience`
     listed        addresses by id, if they come from a cluster.yaml
     silence       nodes that have not answered this command; see probe.py
-    cut_off       voters that do not name the leader, with the time that each has to hear of it
+    cut_off       voters that do not name the leader, each with the deadline until which we wait for that
     application_list
                   the application's own list of members, as this command has last read it; see application_members.py
 
@@ -104,13 +104,17 @@ class Target:
 
     @property
     def patience(self) -> float:
-        """The seconds for a change to take effect. Unlike `wait`, they are never too few for a healthy cluster."""
+        """The seconds for a change to take effect.
+
+        This is usually `wait`. But a `wait` near 0 only means not to wait for an election, so then it is the timeout of
+        one step.
+        """
         return self.limits.patience
 
     def session(self, database: str | None, listener: Listener, **options: Any) -> Session:
-        """A session on a database of this cluster. Commands make none in another way, so that no setting is forgotten.
+        """A session on a database of this cluster, with the user's settings. `options` for Session override them.
 
-        `options` are passed to Session, and take the place of the settings.
+        Commands make all their sessions here, so that no setting is forgotten.
         """
         from ...driver import Session
 

@@ -56,7 +56,7 @@ def nodes(call: Call, *, watch: float | None, exec: str | None) -> None:
     if watch is None:
         if exec is not None:
             raise ConfigurationError("--exec needs --watch")
-        from ...monitoring.node_table import show_nodes  # `leader` does without the applications
+        from ...monitoring.node_table import show_nodes  # it loads the applications, which `leader` need not
 
         show_nodes(call.console, call.target)
         return
@@ -97,7 +97,7 @@ def leader(call: Call, *, id: bool, expected: str | None, fresh: bool, wait: flo
     `nodes` shows it. If no member has that name, the exit code is 2.
     """
     console, target = call.console, call.target
-    patient = wait is not None
+    patient = wait is not None  # with --wait, also wait if no node answers yet
     leadership = probe_majority(console, target)
     if (fresh or call.must_be_fresh or expected is not None) and not leadership.leader_is_confirmed:
         from ...cluster.status.waiting import wait_for_confirmed_leader
@@ -266,7 +266,7 @@ def health(
         text = [checked.examination.line(on_terminal=False)]
     else:
         text = health_check.in_words(checked, console, bool(verbose))
-    columns = list(row)  # formats without names get no further column
+    columns = list(row)  # the next two fields are only for formats that name each field, such as JSON
     row["write_succeeded"] = checked.write_time is not None if write else None
     row["local_write"] = checked.local_write.as_json() if checked.local_write else None
     return CommandResult([row], columns, text, wraps=not quiet, exit_code=exit_code, red=BAD_VERDICT)

@@ -74,8 +74,8 @@ def _with_databases(call: Call, advice: str) -> str:
 def _lacks_node(call: Call, words: Sequence[str]) -> bool:
     """Whether the words of `dump` leave out the node.
 
-    A single word that is no address, as in `dump m2`, counts as a node only if a database is configured, and has
-    another name.
+    A single word that is no address, as in `dump m2`, may be a node or a database. It counts as a node only if a
+    database is configured, and the word is not the name of that database.
     """
     if len(words) != 1:
         return not words

@@ -75,13 +75,13 @@ def _query_all(call: Call, all_models: Sequence[JujuModel], query: str) -> ExitC
             if names.count(model.name) > 1:  # models of different owners may have the same name
                 label = model.full_name
             known = call.known_databases()
-            # A reader creates nothing, and a model without tables must not end the query of the others.
+            # create=None overrides create = false, with which a model without tables would end the whole command.
             with call.target.session(model.database, console, readonly=True, create=None, databases=known) as session:
                 try:
                     table.add(label, session, query)
                 except ProgrammingError as error:
                     failures.append(f"{label}: {error.message}")
-                if call.must_be_fresh:
+                if call.must_be_fresh:  # the setting `fresh`: rows that may be stale are an error
                     session.confirm()  # raises unless the rows are known to be current
                 elif doubt := session.doubt():
                     console.notice(f"the rows of {label} may be out of date: {doubt}")

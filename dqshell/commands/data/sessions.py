@@ -62,7 +62,7 @@ def sessions(call: Call, named: str | None = None, *, expire: float | None, remo
         call.changes = "sessions"  # so that read-only settings refuse it
     database = chosen_database(call, named, "sessions", "DATABASE", *typed_options(call, "expire", "remove"))
     console = call.console
-    # This creates nothing, so a database without tables is no error, even with create = false.
+    # create=None overrides the setting create = false, because here a database without tables is no error.
     with call.target.session(database, console, create=None, databases=call.known_databases()) as session:
         rows = []
         if session.run(TABLE_EXISTS).fetchall():
@@ -134,7 +134,7 @@ def settle(call: Call) -> ExitCode:
     targets: dict[str, Target] = {}
     rows: list[list[Cell]] = []
     worst = ExitCode.OK
-    doubts, flaws = kept.doubts()
+    doubts, flaws = kept.doubts()  # `flaws` has an error for each file of the journal that cannot be read
     try:
         for doubt in doubts:
             if chosen is not None and not set(chosen.addresses) & set(doubt.addresses):
@@ -149,7 +149,7 @@ def settle(call: Call) -> ExitCode:
                 problem = on_one_line(error.message)
                 worst = ExitCode.UNKNOWN  # the worst result: it may have been applied, or not
             else:
-                if fate is Fate.UNTOLD and not kept.has(doubt):  # UNTOLD: the row no longer tells
+                if fate is Fate.UNTOLD and not kept.has(doubt):  # UNTOLD: the session's row no longer shows the outcome
                     console.notice(f"another program has settled this transaction in the meantime: {describe(doubt)}")
                     continue
                 outcome = fate.value

@@ -37,7 +37,10 @@ class JujuModel:
 
 
 def application_with_models(application: Application | None, databases: Sequence[str] = ()) -> Application | None:
-    """This application, if it has models. For None, one with models whose main database is among `databases`."""
+    """Return `application` if it has models, and otherwise None.
+
+    If no application is given, look for a known one with models whose main database is among `databases`.
+    """
     if application:
         candidates = [application]
     else:
@@ -69,7 +72,10 @@ def why_none(application: Application, target: Target, console: Console) -> str:
 
 
 def application_of_model(name: str, cluster: str | None, directory: str | None) -> Application | None:
-    """The application of which `name` may be a model, by the cluster's name, or else by the path of its directory."""
+    """The application of which `name` may be a model, by the cluster's name, or else by the path of its directory.
+
+    Returns None if that application has no models, or if `name` is already the name of one of its databases (`uses`).
+    """
     application = applications.by_name(cluster)
     if application is None and directory:
         application = applications.by_path(applications.PLAIN, directory)
@@ -106,7 +112,8 @@ def in_directory(name: str, application: Application, directory: str, console: C
 def choose(name: str, models: Sequence[JujuModel], console: Console, is_guess: bool) -> str:
     """The database of the model with this name, or else the name itself. Raises InterfaceError.
 
-    NAME, OWNER/NAME and model-NAME are accepted, as in Juju's own shell.
+    NAME, OWNER/NAME and model-NAME are accepted, as in Juju's own shell. `is_guess` says that the word may not be meant
+    as a database at all, so no notice is shown if no model has this name.
     """
     matches = [model for model in models if name in (model.name, model.full_name)]
     if not matches:

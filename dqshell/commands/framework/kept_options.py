@@ -29,11 +29,11 @@ _FILES = ("cert", "key", "ca", "pin")
 _TO_CLUSTER = ("cluster", "servers", "via", "transport", *_FILES, "server_name", "insecure")
 _SHORT_OPTIONS = {"cluster": "-C", "servers": "-s", "cert": "-c", "key": "-k"}
 
-# These read --directory beside the cluster. The other commands that have the option read it in place of the cluster.
+# These commands read both --directory and the cluster. All others read --directory in place of the cluster.
 _EXAMINE_BOTH = ("health", "report", "compare")
 _READ_BOTH = (*_EXAMINE_BOTH, "kube undelete")
 
-# How a command that reads only files is told a directory. -C finds only that of an application.
+# Placeholders for the directory of commands that read only files. With -C, only an application's directory is found.
 _DIRECTORY_WORDS = {"inspect": ["DATA_DIR"], "recover": ["DATA_DIR"], "history": ["--directory", "DATA_DIR"]}
 
 
@@ -65,7 +65,8 @@ def missing_options(choices: UserChoices, words: Sequence[str]) -> list[str]:
     """The options to add to the words of a command of dqshell.
 
     `choices` has what the user has chosen in this run. `choices.connected` are the servers that `.connect` has gone to,
-    if any. A suggested command that does not take "servers" reads only files.
+    if any. A suggested command that does not take "servers" reads only files. `wanted` collects the values by option.
+    Of these, the options are added that the command `takes`, and that are not among the suggestion's `own`.
     """
     name, takes, own, arguments, repairs = _parse(tuple(words))
     if "--help" in words or name.startswith("config"):
@@ -87,6 +88,7 @@ def missing_options(choices: UserChoices, words: Sequence[str]) -> list[str]:
 
 
 def _is_profile(name: str | None) -> bool:
+    """Whether this name after -C is that of a built-in application, such as lxd."""
     from ...applications import PROFILES  # most advice does without them
 
     return any(profile.name == name for profile in PROFILES)
@@ -135,7 +137,10 @@ def _names_another_cluster(own: Mapping[str, Any], way: Mapping[str, Any]) -> bo
 
 
 def _reads_same_files(running: str, suggested: str, own: Mapping[str, Any]) -> bool:
-    """Whether --directory means to the suggested command what it means to the one that runs."""
+    """Whether --directory means the same to the `suggested` command as to the `running` one.
+
+    `own` has the options that the suggestion already has.
+    """
     if suggested == running:
         return True
     if running in _READ_BOTH or suggested in _EXAMINE_BOTH:
@@ -144,6 +149,7 @@ def _reads_same_files(running: str, suggested: str, own: Mapping[str, Any]) -> b
 
 
 def _database_of_kubernetes(choices: UserChoices) -> str | None:
+    """The --database for a `kube` command: the user's, or else the database in use unless it is the default."""
     from ..kube.options import DATABASE  # only advice about Kubernetes needs it
 
     return choices.options.get("database") or (None if choices.opened == DATABASE else choices.opened)
@@ -159,7 +165,7 @@ def _words(option: str, value: Any) -> Iterator[str]:
 
 
 def can_be_shown(value: str) -> bool:
-    """Whether a setting has neither a secret nor a pipe in it."""
+    """Whether a setting can be repeated in a command as it is: it has no secret, and does not name a pipe."""
     if value.startswith(servers.SCHEME):
         return _shown_dsn(value, None) == value
     return _shown_file(value) == value

@@ -32,7 +32,10 @@ _LINES_PER_LIST = 5
 
 
 def aligned(tables: Sequence[Sequence[Sequence[str]]], width: int | None) -> Iterator[str]:
-    """Yield tables with common columns, each after an empty line. The first column has names, which are cut to fit."""
+    """Yield tables with common columns, each after an empty line. The first column has names, which are cut to fit.
+
+    The other columns have numbers, and are aligned to the right. Without a `width`, nothing is cut.
+    """
     widths = [max(map(len, column)) for column in zip(*(row for table in tables for row in table), strict=True)]
     if width is not None and widths:
         numbers_width = sum(size + 2 for size in widths[1:])
@@ -127,7 +130,7 @@ def watch_writes(console: Console, kine: Kine, interval: float, is_for_a_person:
             else:
                 console.line(_as_json(sample))
                 console.flush()
-                # This waits for no event, so it ends early only if the reader of our output has gone.
+                # Sleep until the next sample. With the event mask 0, only a closed pipe ends this wait early.
                 is_over = clock.wait(environment.stdout.fileno(), 0, next_sample.left)
             if is_over:
                 return

@@ -71,7 +71,10 @@ def config(call: Call) -> CommandResult:
 
 
 def _setting_lines(rows: Sequence[Row], folder: str, width: int) -> Iterator[str]:
-    """Each value beside its key, with its origin unless it is the default. Keys without a value share a line."""
+    """Each value beside its key, with its origin unless it is the default. Keys without a value share a line.
+
+    `folder` is left out of the paths in the origins.
+    """
     for section, members in groupby(rows, lambda row: row["section"]):
         lines, unset = [], []
         for row in members:
@@ -174,6 +177,7 @@ def profiles(call: Call) -> None:
 
 
 def _has_data(call: Call, profile: Profile) -> bool:
+    """Whether the application has a data directory on this machine. If so, it matters why its cluster was not found."""
     try:
         return bool(profile.data_directories(call.environment.variables))
     except (NotInstalled, AccessDenied):

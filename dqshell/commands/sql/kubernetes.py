@@ -58,7 +58,10 @@ def _warn(console: Console, session: Session, dangers: Sequence[Danger]) -> bool
 
 
 def warn_of_import(console: Console, session: Session, table: str, updates: bool = False) -> None:
-    """Warn before an import into Kubernetes' database, whose transactions hold the write lock. Raises Error."""
+    """Warn before an import into Kubernetes' database, whose transactions hold the write lock. Raises Error.
+
+    `updates` says that the import may also change existing rows, which Kubernetes would not notice.
+    """
     if (session.database == _USUAL_DATABASE or fold(table) == "kine") and is_kubernetes(session):
         from ...tools.kube.guards import LOCKS, REWRITES
 
@@ -68,7 +71,8 @@ def warn_of_import(console: Console, session: Session, table: str, updates: bool
 class KubernetesGuard:
     """Warns before a statement breaks Kubernetes, and asks on a terminal. A script gets each warning once.
 
-    Other databases pay one query, and only if a statement names `kine` or takes the write lock in advance.
+    It takes one query to find out whether a database is Kubernetes'. That query is made only if the database has
+    Kubernetes' usual name, or if a statement uses `kine`, or takes the write lock in advance (BEGIN IMMEDIATE).
     """
 
     def __init__(self, console: Console) -> None:
@@ -111,6 +115,7 @@ class KubernetesGuard:
         return known == (session, True)
 
     def _dangers(self, statement: Statement, holds_lock: bool) -> list[Danger]:
+        """The warnings for a statement: that Kubernetes will miss its change, and that it keeps the write lock."""
         from ...tools.kube import guards
 
         dangers = []
@@ -123,8 +128,8 @@ class KubernetesGuard:
     def _ask_database(self, statement: Statement, session: Session) -> None:
         """Record whether the database is Kubernetes'.
 
-        If the query fails, the statement is sent anyway, and meets the problem itself. But an error that the connection
-        does not survive is raised, unless it has only cut off our read.
+        If our query fails, the error is usually ignored: the user's statement is sent, and meets the problem itself.
+        The error is raised only if it has ended the connection (`survives` is false), and is not a mere ReadCutOff.
         """
         try:
             self._known = session, is_kubernetes(session)

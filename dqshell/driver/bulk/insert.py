@@ -41,23 +41,25 @@ class Bulk:
     """Inserts rows into one table. Call `add` for each row and `flush` at the end; rows are applied only when flushed.
 
     `table` and `columns` are SQL, quoted if necessary. Without `columns`, each row has `width` values, one for each
-    column. `around`: the SQL before and after the rows, instead of `table` and `columns`. `defaults`: by position,
-    the SQL that replaces the value DEFAULT in a row. `merge` replaces all of these, for rows that the table may have.
+    column. Instead of `table` and `columns`, `around` may give the SQL before and after the rows. `defaults` has, by
+    position, the SQL that replaces the value DEFAULT in a row. If the table may already have some of the rows, give a
+    `merge` (see merge.py) in place of all these arguments.
 
     `rows` and `size` (in bytes) limit a batch. A batch with bad rows is applied in several transactions. `reject` is
     called for each row that cannot be inserted, after its transaction is applied. Without `reject`, the first such row
-    raises an error: the rows before it are applied, the rows after it are not. A COMMIT without an answer is an
-    error, unless the session has commit tokens.
+    raises an error: the rows before it are applied, the rows after it are not. A COMMIT without an answer is an error,
+    unless the session can find out its outcome (exactly_once).
 
-    With the `references` of a table to itself, the rows of a batch may come in any order. If rows before a bad one need
-    rows after it, none of that batch is applied. If a deferred foreign key fails the COMMIT of such a batch, it is
-    inserted once more, and `has_orphan` is asked after each statement whether one of its rows lacks a parent.
+    `references` are the foreign keys of the table to itself. With them, the rows of a batch may come in any order. If
+    the load stops at a bad row, and rows before it refer to rows after it, none of that batch is applied. If a deferred
+    foreign key fails the COMMIT of such a batch, it is inserted once more, and `has_orphan` is asked after each
+    statement whether one of its rows lacks a parent.
 
     Counters:
 
         applied     rows that are certainly in the table, or went through the view if it `is_view`
         not_new     good rows that were not inserted, because of `merge`, a conflict clause or a trigger
-        settled     both of these, and rejected rows
+        settled     the sum of `applied`, `not_new`, and the rows that were given to `reject`
         pending     rows that wait to be sent
         doubtful    rows after the settled ones whose COMMIT had no answer
         stopped_at  the bad row that raised the error
@@ -133,7 +135,10 @@ class Bulk:
                 return
 
     def add(self, row: Row, origin: object = None) -> None:
-        """Add a row. Raises as `flush` does if this completes a batch."""
+        """Add a row. Raises as `flush` does if this completes a batch.
+
+        `origin` says where the row came from, such as its line. It is reported with the row if that is rejected.
+        """
         self._rows.append(row)
         self._origins.append(origin)
         self.pending += 1
@@ -220,7 +225,10 @@ class Bulk:
             raise without_statement(error) from None
 
     def _commit_halves(self, packs: Sequence[Pack], error: Error) -> None:
-        """Find the bad rows by halves if they end the transaction, or fail its COMMIT, as deferred foreign keys do."""
+        """Commit each half of these rows by itself, until the bad rows are found.
+
+        This is needed if a bad row ends the whole transaction, or fails its COMMIT, as with a deferred foreign key.
+        """
         if len(packs) > 1:
             middle = len(packs) // 2
             halves = packs[:middle], packs[middle:]
@@ -268,6 +276,11 @@ class Bulk:
                 _log.info("a batch was lost with its transaction (code %s), and is sent again", error.code)
 
     def _attempt(self, batch: Batch, careful: bool) -> None:
+        """Insert the batch in one transaction, and count its rows. Raises Error, BadRow.
+
+        If a table refers to itself and the COMMIT fails, the batch is inserted once more with a `check`. The batch
+        calls that function after each statement, so that the rows without a parent are found.
+        """
         try:
             with self._session.atomic(write=True, meanwhile=self._meanwhile) as block:
                 batch.insert(careful)

@@ -24,7 +24,7 @@ _MAX_CYCLE_VALUES = 16_000
 
 
 class SelfReference(NamedTuple):
-    """A foreign key: the values at the `child` places of a row are at the `parent` places of another."""
+    """A foreign key, as positions of columns: a row's values in `child` equal its parent row's values in `parent`."""
 
     child: Sequence[int]
     parent: Sequence[int]
@@ -33,9 +33,13 @@ class SelfReference(NamedTuple):
 class ParentsFirstBatch(Batch):
     """A batch that inserts parents first if the order of the file fails. A row is known by its index in the batch.
 
+    The rows come in `packs`, each of which has the rows for one INSERT. `_positions` has, for each row, the number of
+    its pack and its place in that pack.
+
     A row is "bad" if the server rejects it. With `careful`, a Batch searches for the bad rows, and records them in
-    `bad`; without, the first one raises BadRow. While it reorders, this class searches in both cases, but without
-    `careful` it gives up after MAX_CAREFUL_BATCH_ROWS bad rows. If the load `stops`, it ends at the first bad row.
+    `bad`. Without `careful`, the first bad row raises BadRow. While this class reorders, it always searches, but
+    without `careful` it gives up after MAX_CAREFUL_BATCH_ROWS bad rows. `stops` means that the load ends at the first
+    bad row.
 
     These attributes are those of Batch:
 
@@ -82,7 +86,10 @@ class ParentsFirstBatch(Batch):
         self.bad = bad
 
     def _insert_first(self, count: int, careful: bool) -> bool:
-        """Insert so many rows. Returns False, and leaves none of them, if a bad one stops the load. Raises BadRow."""
+        """Insert the first `count` rows of the batch, with parents before their children. Raises BadRow.
+
+        If a bad row stops the load, all of these rows are rolled back, and False is returned.
+        """
         self.sent = self.inserted = 0
         self.bad = {}
         parents = [[parent for parent in of_row if parent < count] for of_row in self._parents[:count]]
@@ -152,7 +159,10 @@ def _statements(parents: Sequence[Sequence[int]], insert: InsertStatement) -> It
 
 
 def _groups(parents: Sequence[Sequence[int]], largest: int) -> Iterator[list[int]]:
-    """The smallest groups of rows that need no row of a later group. Only a cycle makes one of several rows."""
+    """Split the rows into the smallest groups that need no parent from a later group.
+
+    Only a cycle makes a group of several rows. It is cut off at `largest` rows.
+    """
     order = list(_parents_first(parents))
     ranks = {row: rank for rank, row in enumerate(order)}
     begin = needed = 0

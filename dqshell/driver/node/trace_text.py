@@ -92,7 +92,10 @@ def _failure(failure: messages.Failure, with_values: bool) -> str:
 
 
 def _rows(body: bytes, with_values: bool) -> str:
-    """Even the names of columns can be values, as in SELECT 'secret'."""
+    """The number of rows in an answer. The names of the columns are shown only `with_values`, like the rows.
+
+    Even a name can be a value, as in SELECT 'secret'.
+    """
     decoder = RowDecoder()
     rows, _ = decoder.decode(body)
     text = counted(len(rows), "row")
@@ -102,7 +105,7 @@ def _rows(body: bytes, with_values: bool) -> str:
 
 
 def _fields(fields: dict[str, object]) -> str:
-    """Ids of nodes are hexadecimal, and roles have names, as everywhere else."""
+    """The fields of a message as NAME=VALUE. Ids of nodes are hexadecimal, and roles have names, as everywhere else."""
     shown = {name: value for name, value in fields.items() if name not in _CONSTANT}
     if isinstance(id := shown.get("id"), int):
         shown["id"] = f"{id:x}"

@@ -10,14 +10,14 @@ checkpoint, which it makes when its WAL has 1,000 pages. No request shows either
 danger out in two cases, unless auto_vacuum is on, with which any transaction can shrink the database:
 
     never vacuumed  Each CREATE and each VACUUM counts in the schema's version, and that equals the number of objects.
-                    After our own ALTER or DROP, it is higher by a multiple of _VERSIONS_PER_LEAP (see
-                    sessions/schema_changes.py).
-    1,000 pages     VACUUM writes every page that remains, and a database grows by writing pages. So there was a
-                    checkpoint, unless a reader held it up. Only a leader has readers. But a follower may not have
-                    come that far yet (see tools/backups/followers.py).
+                    ALTER and DROP would spoil that. So after them, dqshell sets the version to the number of objects
+                    plus a multiple of _VERSIONS_PER_LEAP, which is a "leap" (see sessions/schema_changes.py).
+    1,000 pages     The database has at least that many. VACUUM writes every page that remains, and a database grows by
+                    writing pages. So there was a checkpoint, unless a reader held it up, and only a leader has readers.
+                    But a follower that lags may not have reached that checkpoint (see tools/backups/followers.py).
 
-From _MAX_WAL_PAGES on, no reader can have held it up: with such a WAL, the node would not have survived our
-question (releases.DIES_OF_READERS).
+If the database has _MAX_WAL_PAGES or more, no reader can have held the checkpoint up. With a WAL that long, the leader
+would have crashed instead of answering us (releases.DIES_OF_READERS).
 """
 
 from __future__ import annotations
@@ -65,7 +65,10 @@ def next_version(row: Sequence[object]) -> int:
 
 
 def how_to_rule_out_lag() -> str:
-    """A node gets the leadership only if it has the whole log. Nothing else shows that without a copy."""
+    """The advice on how to make sure that followers do not lag, without asking them for a copy.
+
+    Only the quorum check shows that, because a node gets the leadership only if it has the whole log.
+    """
     prove = shell_command("dqshell", "health", "--prove")
     return f"To check first that the voters have caught up, run `{prove}`. A stand-by cannot be checked"
 

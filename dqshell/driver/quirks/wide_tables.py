@@ -41,7 +41,11 @@ def views_and_wide_tables(schema: str) -> str:
 
 
 class WideTables:
-    """The rows of `views_and_wide_tables` for the `schemas` of one connection. Names are folded."""
+    """The views and the wide tables in the `schemas` of one connection. Names are folded to lower case.
+
+    `add` is called with each row of `views_and_wide_tables`. A table is "wide" if it may have too many columns, or long
+    names. A view counts as wide only if its own SQL is long, but any view may read a wide table.
+    """
 
     def __init__(self, schemas: Sequence[str]) -> None:
         self.views: set[str] = set()
@@ -74,7 +78,10 @@ class WideTables:
         return any(name in tables or name in self.views for name in map(folded_name, words))
 
     def long_names(self, sql: str, ask: Callable[[str], Page]) -> list[str] | None:
-        """The names of the columns of a query, if they fill a page and can be found. Raises DatabaseError."""
+        """The names of the columns of a query, if they fill a page and can be found. Raises DatabaseError.
+
+        `ask` runs a query on the server, to get the columns of the tables that `sql` reads.
+        """
         if not self.may_give_long_names(sql):
             return None
         from ...sqltext.target import tables_read  # most queries do without it
@@ -94,7 +101,10 @@ class WideTables:
 
 
 def _names_on_this_machine(sql: str, tables: dict[tuple[str, str], list[str]]) -> list[str]:
-    """Returns no names if the query is wrong, or needs more than these tables."""
+    """The names of a query's columns, as the local SQLite gives them with empty versions of these `tables`.
+
+    Returns no names if the query is wrong, or needs more than these tables.
+    """
     import sqlite3
 
     from .expressions import names_of

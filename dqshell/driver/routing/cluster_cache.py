@@ -7,9 +7,9 @@ Later commands of the same user need two things that earlier ones have found out
 
 Each fact is one line, and the newest line wins. A cluster has no id, so a line names it by its members, and
 cluster_identity.py decides whether they are those of the cluster in question. This line says that a cluster of two has
-the database "shop":
+the database "shop", whose name is written in hexadecimal:
 
-    1@10.0.0.1:9001,51ee8ebedc411332@10.0.0.2:9001 6b3873
+    1@10.0.0.1:9001,51ee8ebedc411332@10.0.0.2:9001 73686f70
 
 If such a file is lost, its facts are fetched from the cluster again.
 """
@@ -82,7 +82,8 @@ class Remembered:
     10.0.0.1:9001 1@10.0.0.1:9001,51ee8ebedc411332@10.0.0.2:9001
 
     So a cluster is found even if the only server that was named is down. As long as one of the named servers answers,
-    this is not used: that server may belong to a new cluster now. The known `databases` follow each change.
+    the remembered members are not used, because that server may belong to a new cluster now. "Servers" are the
+    addresses that the user has named. `databases` is told of each change of the members.
     """
 
     def __init__(self, path: str, databases: Databases | None = None) -> None:
@@ -104,7 +105,10 @@ class Remembered:
                 self._databases.follow(members)
 
     def end(self, kept: Sequence[ServerInfo]) -> None:
-        """Forget the cluster of these members, which a recovery has taken out of it."""
+        """Forget the old cluster after a recovery. `kept` are the members that the recovery has kept.
+
+        The newest line wins. So each set of servers that led to these members gets a new line without other members.
+        """
         addresses = [member.address for member in kept]
         named = {tuple(sighting.servers) for sighting in self._sightings(addresses)}
         for servers in sorted(named.union((address,) for address in addresses)):
@@ -123,7 +127,8 @@ class Remembered:
         There is one exception: a cluster may still list a server that has since been seen in another cluster. Then
         the members of that other cluster are returned.
 
-        `newest` is the newest line that mentions them, and `direct` the newest one for which they were named.
+        `newest` is the newest line that mentions one of the servers, perhaps only as a member. `direct` is the newest
+        line that was written when the user had named these servers.
         """
         sightings = self._sightings(servers)
         newest = next(sightings, None)
@@ -143,7 +148,7 @@ class Remembered:
         for line in reversed(self._file.read()):
             named, _, listed = line.partition(" ")
             words = listed.split(",")
-            # Only one of the servers that were named then is known to lead here. Others may be of another cluster.
+            # All servers of the line must be ours, because perhaps only one of them has led to these members.
             is_named = set(named.split(",")) <= set(servers)
             is_listed = any(word.partition("@")[2] in servers for word in words)
             if (is_named or is_listed) and (members := _as_members(words)):
@@ -173,7 +178,8 @@ class Databases:
     def has(self, name: str, members: Sequence[ServerInfo]) -> bool:
         """Whether the cluster with these members is known to have the database.
 
-        Those of applications always exist, and may be too large to copy.
+        The databases of known applications count as existing unless they are `doubted`, because a check may copy the
+        database, and these may be too large for that.
         """
         if name in self.surely_there(members):
             return True
@@ -209,7 +215,7 @@ class Databases:
         self._add(members, _DELETED + name.encode("utf-8", "surrogateescape").hex())
 
     def follow(self, members: Sequence[ServerInfo]) -> None:
-        """Take note of the present members, so that the names stay known however many are replaced in turn."""
+        """Take note of the present members, so that the names stay known even if all are replaced in turn."""
         before, _ = next(self._history(members), (members, ""))
         if keys(before) != keys(members):
             self._add(members, _CHANGED)

@@ -29,7 +29,7 @@ from .network import Network
 _log = Logger(__name__)
 
 VOTER_TIMEOUT = 2.0  # seconds to wait for the voters, unless the user has given a longer timeout
-VOTE_BEFORE_READ_SECONDS = 0.5  # seconds to wait for them while a query waits, too, and the time that connecting takes
+VOTE_BEFORE_READ_SECONDS = 0.5  # seconds to wait for the voters while a query is held back, plus time to connect
 QUICK_ANSWER_SECONDS = 0.2  # less than it takes to elect another leader
 _HEAD_START_SECONDS = 0.02  # seconds before more voters than necessary are asked
 _LOCK_WAIT_SECONDS = 0.5  # other writers hold the lock much shorter
@@ -50,7 +50,8 @@ class Voters:
     def ask(self, seconds: float | None = None, search: Search | None = None) -> Vote:
         """Ask whether a majority follows the leader. Does not wait for the answers, which may take `seconds`.
 
-        The `search` that found the leader has asked some of the voters already.
+        `search` is the search that has just found the leader, if any. It has asked some of the voters already, and
+        their answers count.
         """
         return Vote(self, self._members, seconds, search)
 
@@ -163,8 +164,9 @@ class ReadCheck:
     Create it, call `ask`, then `doubt`. The first and last steps use the connection. `ask` does not, so it may run in
     another thread. Raises DatabaseError if the connection fails.
 
-    A server that keeps transactions (see KEEPS_TRANSACTIONS) cannot tell that it has led the whole time. There, a vote
-    must come before each query, and this checks only that no transaction hides anything.
+    dqlite 1.18.2 keeps databases and transactions open when it loses the leadership (KEEPS_TRANSACTIONS), so it cannot
+    tell that it has led the whole time. There, a vote must come before each query. This check then adds only that no
+    write transaction was left open, because that would hide later commits from all readers.
     """
 
     def __init__(self, connection: Connection, kind: Releases, voters: Voters) -> None:

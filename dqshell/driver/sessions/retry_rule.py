@@ -4,14 +4,15 @@ outcome.py makes sure that nothing is applied twice. This module makes sure that
 node, such as a join of two huge tables, is never sent to the next leader. A cluster of three does not survive the loss
 of a second node. The statement that a node had when it fell silent is called the "suspect".
 
-A statement is cleared without further checks if
+A statement may be retried without further checks if
 
     - the node has answered it, even with an error, or answers again;
     - the node has closed the connection at once, or its machine has never acknowledged the request;
     - the same statement, or the batch before it, has just finished quickly (see evidence.py).
 
-Otherwise it is retried only if an upper bound of its work is small (see bound/). What has no bound counts as long.
-A crash is for node/crashes.py to judge, unless the guards against crashes were off (`unsafe`).
+Otherwise it is retried only if an upper bound of its work is small (see bound/). A statement for which no bound can be
+found counts as long. Whether a statement has crashed its node is judged by node/crashes.py. But if the guards against
+crashes were off (`unsafe`), any statement during which the node went away is a suspect, and is not retried.
 
 A large load can end a node although each of its statements is harmless. That is not the fault of the load alone, so it
 is only held back until the cluster can afford another failure (see large_loads.py).
@@ -79,10 +80,13 @@ class RetryRule:
         self._unsafe = unsafe
         self._quick = QuickRuns()
         self._changes = Changes()
-        self._has_changes = False  # the transaction, after the last statement that has succeeded
+        self._has_changes = False  # whether the transaction had changes after the last successful statement
 
     def succeeded(self, statement: Statement, params: Params | BulkWork, had_changes: bool, has_changes: bool) -> None:
-        """Follow the transaction. `has_changes`: it has some after the statement."""
+        """Record the writes of the open transaction, which an estimate of later statements must take into account.
+
+        `has_changes` is whether the transaction has changes after this statement.
+        """
         self._note_lost_changes(had_changes)
         if had_changes and statement.control in (ROLLBACK, ROLLBACK_TO):
             self._quick.forget()
@@ -93,7 +97,7 @@ class RetryRule:
             self._changes.add(statement, _parts(statement, params))
 
     def _note_lost_changes(self, had_changes: bool) -> None:
-        """A transaction may also end by an error, or with its connection.
+        """Notice that a transaction's changes are gone, as after an error or a lost connection.
 
         Statements that were quick with its changes may be slow without them, so `_quick` forgets them.
         """
@@ -232,7 +236,12 @@ def _parts(statement: Statement, params: Params | BulkWork) -> Sequence[tuple[st
 
 
 def _may_have_been_running(error: DatabaseError, connection: Connection, statement: Statement) -> bool:
-    """Whether the node may have been kept busy by what it was sent."""
+    """Whether the node may have been kept busy by what it was sent.
+
+    Even if the statement itself was NotSent, the node may have been running a query that was sent before it: one of our
+    own (`query_sql`), or one that was sent in advance (`queries_ahead`). A node that went away counts only if it had
+    been silent for QUICK_SECONDS.
+    """
     if isinstance(error, ConnectionDropped) or connection.was_unacknowledged:
         return False
     if isinstance(error, NotSent):
@@ -261,7 +270,7 @@ def _next_leader(lost: Link) -> Iterator[Query]:
 
 
 def _why_long(link: Link, suspect: Suspect) -> str:
-    """Why it may run for long; "" if it cannot. Raises NoLeader."""
+    """Why the suspect may run for long, as estimated on the next leader; "" if it cannot. Raises NoLeader."""
     from ..bound.verdict import Verdicts  # only a failure needs it
 
     try:

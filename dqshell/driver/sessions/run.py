@@ -7,7 +7,7 @@ was not is run on the next leader, but only if the cluster caused the failure.
       sending.py        makes one attempt, and knows at each moment how far the statement has come
       outcome.py        has the rules: what an error means, and whether another attempt is safe
       retry_rule.py     forbids another attempt if the statement may have stopped its node
-      settling.py       applies them after the last attempt, and brings the session's state up to date
+      settling.py       applies the rules after the last attempt, and brings the session's state up to date
 
 For example, if an INSERT is refused because its node has lost the leadership, it is sent to the next leader. If the
 connection breaks after it was sent, the caller gets OutcomeUnknown. `Session.run` makes one `Run` for each statement.
@@ -108,7 +108,7 @@ class Run:
                 raise self.settlement.after_unexpected(error) from error  # from one of those clauses
             if not is_from_program(error):
                 raise
-            if values is None and isinstance(error, Exception):  # the parameters have raised it
+            if values is None and isinstance(error, Exception):  # the program's parameters raised it; nothing was sent
                 raise
             verdict = self._interrupted(has_succeeded=result is not None)
             raise with_outcome(error, verdict)  # noqa: B904, because it sets the cause
@@ -135,7 +135,11 @@ class Run:
             self._state.transaction.offer(self._statement)  # a new BEGIN, for example, ends that state
 
     def _on_a_leader(self, params: Params | BulkWork) -> Result:
-        """Try one leader after another, as long as it is certain that nothing was applied."""
+        """Try one leader after another, as long as it is certain that nothing was applied.
+
+        Two things must allow each retry. `retries` decides by the error and the time that is left, and `_attempts`
+        objects if the statement may have stopped its node.
+        """
         state, sender = self._state, self._sender
         retries: Retries | None = None
         while True:
@@ -168,7 +172,8 @@ class Run:
         LoadStopped.
 
         During a large load, `state.load` may demand a pause. It is made between transactions, before a statement that
-        `lasts`: one that may change something beyond the connection, or begins or ends a transaction.
+        `lasts`: one that may change something beyond the connection, or begins or ends a transaction. `then` ends the
+        notice that the user gets if a new connection has to be made.
         """
         state, statement = self._state, self._statement
         state.temporary.check(statement)
@@ -227,6 +232,11 @@ class Run:
     # The end of the statement.
 
     def _after_success(self, result: Result, params: Params | BulkWork) -> None:
+        """Bring the session's state up to date after the statement has succeeded.
+
+        `state.load` measures a large load, `state.commits` measures the size of each transaction, and `state.temporary`
+        keeps track of temporary tables, which are lost with the connection.
+        """
         state, statement = self._state, self._statement
         state.counters.succeeded(statement, result)
         state.retry_rule.succeeded(statement, params, self._sender.had_changes, state.transaction.has_changes)
@@ -274,7 +284,10 @@ class Run:
         return phase is not Phase.UNSENT or isinstance(error, MemoryError)
 
     def _interrupted(self, has_succeeded: bool) -> Error:
-        """The outcome after the program has raised, for example in a signal handler."""
+        """The outcome after the program has raised, for example in a signal handler.
+
+        If the statement had already been committed, the error says that it was applied (`interrupted_behind`).
+        """
         if has_succeeded and self._statement.lasts and not self._state.transaction.in_progress:
             return interrupted_behind(self._statement.sql)
         verdict = self.settlement.after_interrupt(self._sender.phase)

@@ -75,7 +75,8 @@ class Settlement:
     def after_error(self, error: DatabaseError, is_taken_back: bool = False) -> DatabaseError:
         """The error to report for a statement that gets no further attempt.
 
-        `is_taken_back`: the caller rolls back whatever remains of it.
+        `is_taken_back` says that the caller will roll back whatever the statement has changed, as a bulk insert does.
+        Then the user need not hear of rows that stay, or of a transaction that has ended.
         """
         state, statement = self._state, self._sender.statement
         # These three describe the transaction as the statement found it.
@@ -84,7 +85,7 @@ class Settlement:
         was_open = state.transaction.is_open
 
         state.drop_if_closed(error)
-        state.commits.settled(Outcome.UNKNOWN)  # if a large commit had no answer, marks its node or warns of it
+        state.commits.settled(Outcome.UNKNOWN)  # after an unanswered large commit: warn, or mark the node for restart
         if isinstance(verdict, (Busy, NotSupportedError, ProgrammingError)) and not is_taken_back:
             state.transaction.changed_nothing(self._sender.had_changes)
         if isinstance(verdict, Busy):
@@ -94,8 +95,8 @@ class Settlement:
         elif state.link.connection is not None:
             state.commits.finish(state.link.connection)  # rows that stay after FAIL were committed
 
-        # Under FAIL, a statement keeps the rows that it changed before the error. But they end with a transaction that
-        # was rolled back, and so with the one that `once` puts around a single statement.
+        # Under FAIL, a statement keeps the rows that it changed before the error. They are gone if its transaction
+        # was rolled back. With exactly_once, even a single statement runs in a transaction that is rolled back.
         may_stay = state.transaction.is_open if was_open else self._once is None
         is_about_a_row = isinstance(verdict, IntegrityError) or (was_open and is_wrong_type(verdict))
         if may_stay and is_about_a_row and statement.changes_rows and not is_taken_back:
@@ -119,6 +120,7 @@ class Settlement:
         return how_to_find_out(shell_command, may_arrive, link.database, node, needs_restart(link.members, link.kind))
 
     def _after_busy(self, verdict: Busy) -> Busy:
+        """Add advice on how to get the write lock, and the cause if it is known. Subclasses of Busy get none."""
         link = self._state.link
         if type(verdict) is not Busy:
             return verdict
@@ -174,9 +176,10 @@ class Settlement:
         return self._once is not None and self._once.in_doubt is not None
 
     def resolve_doubt(self, error: DatabaseError) -> Result | None:
-        """Look for the token. Returns the result if it was applied, and None if it was not, and can be run again.
+        """Find out from its token whether the unanswered commit was applied. If so, return the statement's result.
 
-        Raises an error if it cannot. The outcome is unknown only if no leader could be asked in time.
+        Returns None if it was not applied, and the statement may be run again. Raises an error if it was not applied,
+        but must not be run again. Raises with an unknown outcome only if no leader could be asked in time.
         """
         assert self._once is not None
         state, sender = self._state, self._sender
@@ -185,7 +188,7 @@ class Settlement:
         was_open = state.transaction.is_open
         _log.info("a commit with a token is in doubt after %s; settling it through the next leader", error.for_log)
         state.lose(error)
-        cause = state.link.take_cause()  # for the message below that has the outcome
+        cause = state.link.take_cause()  # why the connection ended; it is reported together with the outcome
         state.transaction.ended()
         outcome = Outcome.UNKNOWN
         try:
@@ -236,7 +239,7 @@ class Settlement:
         advice = self._once.postpone() if self._once is not None else None
         if advice is not None:  # a commit with a token is in doubt
             phase = Phase.COMMITTING
-        # The answer is still to come, and would be taken for that of the next statement.
+        # Drop the connection if an answer is still to come, because it would be taken for that of the next statement.
         if phase is not Phase.UNSENT or not state.link.is_open:
             state.drop("interrupted", quietly=True)
         if phase is Phase.COMMITTING:

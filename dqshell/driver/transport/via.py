@@ -55,7 +55,7 @@ class Via:
         return cls(routes)
 
     def as_members(self, addresses: Iterable[str]) -> list[str]:
-        """These addresses, with the end of each tunnel replaced by its member."""
+        """These addresses, with the local end of each tunnel replaced by the address of its member."""
         members = {address: member for member, address in self.routes.items() if address not in self.routes}
         return list(dict.fromkeys(members.get(address, address) for address in addresses))
 
@@ -76,7 +76,11 @@ class Via:
         return Stream(self.connect(member, deadline))
 
     def marking(self, dial: Dial) -> Dial:
-        """Like `dial`, but the streams know whether they go through a tunnel."""
+        """Wrap `dial`, so that a stream through a tunnel knows that, and gives fitting advice when it ends.
+
+        `if_ended` is the advice for a connection that the peer closes. `mismatch_if_ended` is its short form, which
+        suspects missing TLS. That guess is dropped, because the tunnel may be the cause.
+        """
 
         def marked(member: str, deadline: float) -> Stream:
             stream = dial(member, deadline)
@@ -89,7 +93,10 @@ class Via:
         return marked
 
     def advice(self, members: Sequence[str], answering: Iterable[str]) -> str:
-        """How to reach all `members`, if only tunnels and unlisted addresses are `answering`; otherwise ""."""
+        """The commands that give each of the `members` a tunnel; "" if there is no sign that tunnels are missing.
+
+        The sign is that some address is `answering`, but none of the members that are dialled directly.
+        """
         answering = list(answering)
         missing = [member for member in members if member not in self.routes and not member.startswith(("unix:", "@"))]
         if not answering or not missing or any(address in missing for address in answering):
@@ -114,4 +121,4 @@ def _is_free(port: int, taken: Iterable[str]) -> bool:
     with suppress(OSError), socket.socket() as sock:
         sock.bind(("127.0.0.1", port))
         return True
-    return port > _FIRST_PORT + 1000  # this machine lets us bind nothing
+    return port > _FIRST_PORT + 1000  # after so many failures, assume that we may bind no port, and end the search

@@ -114,7 +114,7 @@ class ArchiveStore:
         path = self._path_of(name)
         with explained("write", path):
             with suppress(FileNotFoundError):
-                os.unlink(path)  # a merged segment
+                os.unlink(path)  # a segment that was merged into another may still have this name
             with AtomicFile(path) as atomic:
                 pack(atomic.file, size, pieces, marks, outline)
                 atomic.publish()
@@ -129,9 +129,12 @@ class ArchiveStore:
     ) -> None:
         """Write entries from one of the node's segments as a new file: after the last one, or into a gap.
 
-        `marks` are earlier ones for the same file. Raises Error, and Damaged if an entry cannot be parsed.
-        `mark.since` is the first entry that `mark.sum` covers. `crc` is the checksum of the whole batch, and `total`
-        that of the mark."""
+        The file gets a mark for its last entry, with this `time`. `marks` are put before that one. Raises Error, and
+        Damaged if an entry cannot be parsed.
+
+        Two checksums are computed. `crc` covers all entries, and goes into the header of their batch in the segment.
+        `total` covers the entries from `since` on, and goes into the mark.
+        """
         # The mark gets a checksum of all entries since the last one that has changed a database. If none of these has,
         # it continues the checksum of the mark before them.
         since, total = entries[0].index, 0
@@ -179,7 +182,11 @@ class ArchiveStore:
         return os.stat(self._path_of(name)).st_size
 
     def tidy(self) -> None:
-        """Merge small segments, and remove those that were merged a while ago."""
+        """Merge small segments, and remove those that were merged a while ago.
+
+        Only the small segments at the end of the log are merged, and only once they are many, or large together. The
+        parts stay on the disk for a while, but `files.segments()` no longer lists them.
+        """
         small: list[ClosedSegment] = []
         size = 0
         segments = self.files.segments()
@@ -238,7 +245,9 @@ class ArchiveStore:
     def _base_for(self, time: float) -> int:
         """The entry of the last snapshot that is older than this time, or 0.
 
-        One wrong timestamp must not remove recent history. So the segments before the snapshot must be that old, too.
+        One wrong timestamp must not remove recent history. So the snapshot must also come before `first_young`, the
+        entry of the first mark that is newer than `time`. Marks in the future are ignored, and SLACK_SECONDS allows for
+        clocks that differ.
         """
         first_young = END_INDEX
         for segment in self.files.segments():

@@ -1,8 +1,8 @@
 """Read the rows of a file in a form that a server stores with the same types and bytes.
 
 A restore sends the values as parameters of INSERTs. But the protocol ends a text at a NUL, and has only UTF-8. So in a
-column where that would change a value, texts travel as blobs, or are "packed". A first byte tells them from real blobs,
-and the INSERT takes it off again:
+column where that would change a value, the values are "packed": texts travel as blobs. An added first byte, t or b,
+tells texts from real blobs, and the INSERT takes it off again:
 
     in the file           sent as           stored as
     the text a, NUL, b    x'74610062'       the text a, NUL, b
@@ -89,6 +89,7 @@ class FileValues:
                 self._scan_typed_column(table.name, column)
 
     def _scan_typed_column(self, table: str, column: Column) -> None:
+        """Check a BOOLEAN, date or time column, and add it to `converted` or `harmful` if it belongs there."""
         value = quoted(column.name)
         harmful_types = "'real', 'blob'"
         if column.type.upper() == "BOOLEAN":
@@ -112,7 +113,10 @@ class FileValues:
         return f"CASE {column} {' '.join(cases)} ELSE {column} END" if cases else ""
 
     def insert(self, table: str, columns: Sequence[str], encoding: str, prefix: str) -> tuple[str, str]:
-        """The SQL before and after the `rows` of a table, in a database with this encoding and `prefix` of names."""
+        """The SQL before and after the `rows` of a table.
+
+        `encoding` is that of the database that is restored into. `prefix` is put before the table's name there.
+        """
         # A new virtual table puts some rows into its shadow tables, which the file's rows replace.
         verb = "REPLACE" if table in self._shadows else "INSERT"
         into = f"{verb} INTO {quoted(prefix + table)}({','.join(columns)})"
@@ -141,9 +145,10 @@ class FileValues:
                 ) from None
 
     def changed_columns(self, table: str, ask: Callable[[str], Value]) -> Iterator[str]:
-        """The columns of a restored table that lack some of their texts with a NUL. `ask` runs a query on the server.
+        """The columns in which the restored table has another number of texts with a NUL than the file has.
 
-        In a numeric column, newer versions of SQLite store a text of digits and a NUL as a number.
+        That can happen in a numeric column, where newer versions of SQLite store a text of digits and a NUL as a
+        number. `ask` runs a query on the server.
         """
         for column, count in self._with_nul.get(table, {}).items():
             if ask(f"SELECT {_COUNT_NUL.format(column)} FROM {quoted(table)}") != count:

@@ -58,7 +58,12 @@ class _NodeCopy(DatabasePages):
         begun: Callable[[], object] = bool,
         options: CopyOptions | None = None,
     ) -> None:
-        """Make a new copy. The arguments are those of `fetch`, and it raises the same."""
+        """Replace the content by a new copy from the node of this connection. Raises Error, as `fetch` does.
+
+        If `leader_of` is given, the node must first be confirmed as the leader of that cluster. `begun` is called as
+        soon as the node has made its copy, which may be long before all of it has arrived. The default, `bool`, does
+        nothing. `has_it` tells `fetch` that the node has sent this database before, so its name needs no check.
+        """
         has_it = bool(self.hashes)
         self.hashes = array("q")
         self.clear()
@@ -120,10 +125,10 @@ class NodeComparison:
         return [address for address in with_data if address != self._first_leader]
 
     def compare(self, address: str) -> ComparisonResult:
-        """Compare one of the others with the leader. If it leads by now, compare the first leader with it.
+        """Compare a node of `others` with the leader. If that node leads by now, compare the original leader with it.
 
-        A node that lags behind has `wait` seconds to catch up. Raises Error if the leader cannot be asked, or has no
-        such database.
+        A node that lags behind has the target's `patience`, usually the seconds of --wait, to catch up. Raises Error if
+        the leader cannot be asked, or has no such database.
         """
         deadline = Deadline(self._target.patience)
         while True:
@@ -244,7 +249,7 @@ class NodeComparison:
             if leader is None:
                 take()
             else:
-                # `take` runs as soon as the leader has made its copy, before that has arrived.
+                # The local function `take` is the callback `begun`: it copies the node right after the leader's copy.
                 leader.take(self._leader, self._database, self._progress, self._target, take, self._options)
         return has_leader
 
@@ -262,9 +267,14 @@ class _Behind(_NotCopied):
 
 
 def _may_overwrite_first_page(evidence: Evidence, node: _NodeCopy, leader: _NodeCopy) -> bool:
-    """Whether a test write is allowed, although it replaces the node's first page.
+    """Whether a test write is allowed, although it replaces the node's first page with the leader's.
 
-    If that page differs, it must not be the only evidence, and both databases must have the size that it records.
+    `evidence.odd` has the pages that differ between the two. `evidence.lasting` has those of them that the leader has
+    not changed during the comparison, and only these count against the node.
+
+    If page 1 is not odd, the write is allowed. If it is odd, the write is refused in two cases: if page 1 is the only
+    lasting page, because the write would erase the only evidence; and if the two copies have different numbers of
+    pages, because page 1 records that number.
     """
     if 1 not in evidence.odd:
         return True
@@ -272,7 +282,10 @@ def _may_overwrite_first_page(evidence: Evidence, node: _NodeCopy, leader: _Node
 
 
 def _longer_pause(pause: float, time_left: float) -> float:
-    """The next pause for a node that lags: each copy keeps it busy. The next round must still end near the deadline."""
+    """The next pause for a node that lags. It doubles, because each copy keeps that node busy.
+
+    It is limited so that the next round still ends near the deadline.
+    """
     longest = max(time_left / _COPIES_PER_ROUND, _COPY_PAUSE_SECONDS)
     return min(2 * pause, longest)
 
@@ -317,5 +330,5 @@ def _errors_of_node() -> Iterator[None]:
         raise _Behind("it lacks recent transactions") from None
     except Error as error:
         if not may_ask_another(error) or (isinstance(error, DumpUnsafe) and not error.is_temporary):
-            raise  # it holds for all nodes
+            raise  # the request may have crashed the node, or would be unsafe on any node
         raise _NotCopied(error.message) from None

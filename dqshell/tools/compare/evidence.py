@@ -13,13 +13,14 @@ The pages that differ in the first two copies are *odd*. No page becomes odd lat
 For example, if the pages are A B X on the node and A B C on the leader, page 3 is odd. It is cleared if the node's
 next copy is A B D, or if the leader's is A B X. If no odd page is left, the node is the SAME.
 
-An odd page is *lasting* if the leader, too, still has it as in its first copy.
-Only lasting pages count against the node: of a page that keeps changing, it may hold a version that we never saw.
+An odd page is *lasting* if the leader has not changed it either since its first copy. Only lasting pages count against
+the node. If the leader keeps changing a page, the node may hold a correct version of it that none of our copies shows.
 
 A lasting page looks the same whether the node has lost a change or still waits for it. A *test write* tells which,
 because a node that has applied it has applied everything before it (see cluster/readiness/catch_up.py). It is made only
 for a node that is *suspect*: lasting pages have survived several rounds in which the node was up to date, or the time
-is over and the node is not catching up. A *round* is one more copy from the leader, with some from the node.
+is over and the node is not catching up. A *round* is one more copy from the leader, with some from the node. The node
+is *up to date* if it has applied the test write, or has a page that the leader has written since its first copy.
 
     suspect  test write   further condition                             verdict
     no                    there is time left                            COPY_AGAIN
@@ -77,6 +78,11 @@ class Evidence:
 
     `has_leader`: whether the node knew a leader at its last copy. If not, it receives no transactions, so it is called
     neither the same nor different. `free_pages`: returns the pages that are free in the leader's latest copy.
+
+    `_signs` has what the writes of other clients show about the node's lag. The node `is_catching_up` if it has just
+    written a page that the leader has had from the beginning. `rounds_with_new_page` counts the rounds in which it had
+    a recent page of the leader with a content that no earlier round had seen. Enough of those prove that it does not
+    lag.
     """
 
     def __init__(self, node: Hashes, leader: Hashes, has_leader: bool, free_pages: Callable[[], Iterable[int]]) -> None:
@@ -103,7 +109,7 @@ class Evidence:
         return self._test_write is WriteOutcome.APPLIED or self._signs.has_recent_page
 
     def add_copy(self, node: Hashes, has_leader: bool) -> None:
-        """Clear the pages that the node has written again. One that is gone from it was not written, and stays odd."""
+        """Clear the odd pages that the node has written again. A page that its new copy lacks stays odd."""
         self.has_leader = has_leader
         now = {number: _hash_of(node, number) for number in self.odd}
         self.odd = {number: page for number, page in now.items() if page in (None, self.odd[number])}

@@ -33,7 +33,10 @@ class ColumnFindings(IntEnum):
 
 
 class Conditions(NamedTuple):
-    """The SQL for the values of each type to look for in a column, which is written as {0}."""
+    """SQL conditions for the numbers, texts and blobs to look for in a column.
+
+    {0} stands for the column. The default "0" is false, and so finds nothing.
+    """
 
     number: str = "0"
     text: str = "0"
@@ -52,7 +55,11 @@ class Conditions(NamedTuple):
 
 
 class WholeTexts:
-    """Runs a query so that its texts arrive whole. If none has a NUL, the original query is run."""
+    """Runs a query so that its texts arrive whole. If no text has a NUL, the original query is run.
+
+    The constructor already makes the search. `reader` is a session, or a local copy of the database. `conditions` has,
+    for each column, the other values that the search is to look for.
+    """
 
     def __init__(
         self, reader: Queryable, sql: str, names: Sequence[str], conditions: Sequence[Conditions] = ()
@@ -81,7 +88,11 @@ class WholeTexts:
         return [{found for found in ColumnFindings if found in flags} for flags in seen]
 
     def _search(self) -> str:
-        """A query with the same columns, whose rows have each of a column's ColumnFindings at least once."""
+        """A query with the same columns, whose rows have each of a column's ColumnFindings at least once.
+
+        Older servers (RUNS_ALONE) answer nobody else while they run a statement. A server `needs_cleanup` if each query
+        on it must be read to its end, so its result is kept short with DISTINCT.
+        """
         tests = list(map(Conditions.test, self._conditions, self._places))
         flags = ", ".join(f"{test} AS _" for test in tests)  # each message repeats the names
         any_flag = joined(" OR ", tests)
@@ -93,7 +104,7 @@ class WholeTexts:
         return f"{self._query.select(f'DISTINCT {flags}')} WHERE {any_flag}"
 
     def run(self) -> Result:
-        """Run the query, whose rows are for `pages`."""
+        """Run the query. Read the result through `pages`, because its texts may be hex digits."""
         if not self.cut:
             return self._reader.run(self._query.sql)
         values = self._places.copy()
@@ -102,7 +113,10 @@ class WholeTexts:
         return self._reader.run(self._query.select(", ".join(f"{value} AS _" for value in values)))
 
     def pages(self, result: Result, form: Callable[[], Any]) -> Iterator[list[tuple[Value, ...]] | str]:
-        """Return the pages of the result: lists of rows, or text as from `Result.pages_made_by`."""
+        """Return the pages of the result, each as a list of rows.
+
+        If no column has a NUL, a page may instead be text that is ready for output, in the format that `form` returns.
+        """
         if not self.cut:
             return result.pages_made_by(form)
         return (list(map(self._with_whole_texts, page)) for page in result.pages)

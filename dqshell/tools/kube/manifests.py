@@ -43,7 +43,7 @@ _STAGES = {
 }
 _STAGE_OF = {name: stage for stage, names in _STAGES.items() for name in names.split()}
 
-# Resources whose data no owner can make again.
+# These are exported even if a controller owns them, because it could not make their data again.
 _WITH_DATA = ("secrets", "configmaps", "persistentvolumeclaims", "persistentvolumes")
 # Fields of the metadata, annotations and labels that the old cluster has added.
 _OF_THE_SERVER = (
@@ -110,7 +110,7 @@ def _has_finished(job: Object) -> bool:
 def make_portable(obj: Object) -> None:
     """Remove what the old cluster has added to an object, or has allocated for it."""
     metadata, spec = obj["metadata"], dig(obj, "spec", of=dict)
-    # This comes first, because the fields that are removed next tell who has chosen the address.
+    # Drop a Service's address unless something relies on it. `keeps_address` reads fields that are removed below.
     if (obj["apiVersion"], obj["kind"]) == ("v1", "Service") and address_of(obj) and not keeps_address(obj):
         _remove(spec, "clusterIP", "clusterIPs")
     _remove(obj, "status")
@@ -125,7 +125,7 @@ def make_portable(obj: Object) -> None:
             _remove(dig(spec, "claimRef", of=dict), "uid", "resourceVersion")
             # The old cluster may still use the same storage, while a trial of the new one is deleted.
             spec["persistentVolumeReclaimPolicy"] = "Retain"
-        case "snapshot.storage.k8s.io/v1", "VolumeSnapshotContent":  # the same
+        case "snapshot.storage.k8s.io/v1", "VolumeSnapshotContent":  # for the same reasons as a PersistentVolume
             _remove(dig(spec, "volumeSnapshotRef", of=dict), "uid", "resourceVersion")
             spec["deletionPolicy"] = "Retain"
         case "v1", "Secret" if obj.get("type") == "kubernetes.io/service-account-token":
@@ -162,7 +162,8 @@ def export(
 ) -> ExportResult:
     """Write a file for each resource and namespace into a new directory, which only its owner can read.
 
-    The directory gets its name when it is complete. Raises Error.
+    `services` are needed in advance, for example to tell which Endpoints a controller makes. The directory gets its
+    name when it is complete. Raises Error.
     """
     try:
         if os.path.lexists(path) and (not os.path.isdir(path) or os.listdir(path)):

@@ -57,7 +57,12 @@ class KubeVerdict:
 
 
 def judge(kine: Kine, usage: Usage, contents: ValueFindings, is_running: bool) -> KubeVerdict:
-    """Run the remaining checks, and list the causes. `is_running`: it is a cluster, not a file. Raises Error."""
+    """Run the remaining checks, and list the causes. `is_running`: it is a cluster, not a file. Raises Error.
+
+    A "claim" is a PersistentVolumeClaim. If one is being deleted, its volume may be erased when its last pod ends, and
+    `rescues` says how to prevent that. Kubernetes renews its leases all the time, so their last renewal (`leases.time`)
+    shows whether it still runs, and serves as the present time of the data.
+    """
     has_revisions = bool(usage.compaction.revision)
     leases = lease_activity(kine.query)
     stalls = [leases.silence(time()) if is_running else None, stalled_watch(kine) if has_revisions else None]
@@ -113,6 +118,10 @@ def _damage(contents: ValueFindings) -> Iterator[Cause]:
 
 
 def _stuck(stuck: StuckNamespaces) -> Iterator[Cause]:
+    """The causes for namespaces that stay Terminating, and for APIServices that do not answer (`stuck.apis`).
+
+    `stuck.undiscovered` has the namespaces that wait for such an API. `stuck.others` has the rest, with their reasons.
+    """
     if stuck.undiscovered or stuck.apis:
         yield _unavailable_api(stuck)
     for name, reason in islice(stuck.others.items(), MAX_SINGLE_FINDINGS):
@@ -234,6 +243,11 @@ def _compaction(usage: Usage) -> Iterator[Cause]:
 
 
 def _load(usage: Usage) -> Iterator[Cause]:
+    """The causes for a high rate of writes, and for keys that have a large share of all rows.
+
+    `writers` counts the recent writes by program. UNNAMED and DELETIONS stand for writes whose program is not known.
+    Each `head` in `usage.busiest` describes one of the keys with the most rows.
+    """
     writers = usage.activity.writers
     if usage.rate is not None and usage.rate >= _BUSY_WRITES_PER_SECOND:
         finding = f"Kubernetes is busy, with {usage.rate:,.0f} writes a second."
@@ -257,7 +271,7 @@ def _load(usage: Usage) -> Iterator[Cause]:
 
 
 def _how_to_shrink(kind: Releases | None) -> str:
-    """`kind`: that of the leader; None for a file."""
+    """The cure for free pages. `kind` is the range of releases that the leader may run, or None for a file."""
     if kind is not None and kind.may(CANNOT_SHRINK):
         return (
             "VACUUM would remove the free pages, but dqshell refuses it on this server. It needs dqlite 1.18.2 or "

@@ -64,16 +64,21 @@ def unknown_files(directory: DataDirectory) -> list[FileFinding]:
 
 
 def belongs_to_app(directory: DataDirectory, owner: Owner) -> bool:
-    """Whether the program is made with go-dqlite's app, also if both of its files are gone.
+    """Whether the program is made with go-dqlite's app, also if info.yaml and cluster.yaml are gone.
 
-    BOOTSTRAP_ID is the id that go-dqlite gives the first node of a cluster.
+    `owner` is what the directory's files say about its node. Its kind is APP if app's files are there, and its id is 0
+    if no file tells it. In that case, the signs of app are a cluster.crt, or a member with BOOTSTRAP_ID, the id that
+    go-dqlite gives the first node of a cluster.
     """
     has_traces = "cluster.crt" in directory.foreign or any(member.id == BOOTSTRAP_ID for member in directory.members)
     return owner.kind == APP or (not owner.id and has_traces)
 
 
 def check_both_missing(directory: DataDirectory, owner: Owner, member: StoredMember | None) -> Iterator[Diagnosis]:
-    """Yield a note if both files are missing. That may be no damage: a copy need not have them."""
+    """Yield a note if info.yaml and cluster.yaml are both missing. That may be no damage: a copy need not have them.
+
+    `member` is the node that the directory belongs to, if known. The first node gets no note.
+    """
     is_first_node = member is not None and member.id == BOOTSTRAP_ID
     if owner.kind != APP and belongs_to_app(directory, owner) and not is_first_node:
         finding = FileFinding("", "missing", f"there is neither {INFO} nor {CLUSTER}")
@@ -88,7 +93,10 @@ def check_both_missing(directory: DataDirectory, owner: Owner, member: StoredMem
 def check_app_files(
     directory: DataDirectory, member: StoredMember | None, shown: str, application: Application
 ) -> Iterator[Diagnosis]:
-    """Compare the files with the log. `member`: the node that the directory belongs to, if known."""
+    """Compare the files with the log. `member`: the node that the directory belongs to, if known.
+
+    `shown` is the directory's path as it is to appear in a suggested command.
+    """
     if INFO not in directory.foreign and CLUSTER not in directory.foreign:
         return
     remedies = {INFO: _info_remedy(member), CLUSTER: _cluster_remedy(directory.members)}
@@ -105,7 +113,7 @@ def check_app_files(
             means = "The program does not start, or finds no node."
             yield Diagnosis(FileFinding(name, "corrupt", str(flaw)), means, *remedy)
         except OSError as error:
-            if is_about_this_process(error):
+            if is_about_this_process(error):  # we lack the permission, descriptors or memory
                 raise
             finding = FileFinding(name, "unreadable", f"it cannot be read: {reason_of(error)}")
             yield Diagnosis(finding, "dqshell has not checked this file.", *remedy)

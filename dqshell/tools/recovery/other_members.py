@@ -55,7 +55,7 @@ class MemberAnswers:
 
     @property
     def addresses_in_use(self) -> set[str]:
-        """Those of the members that answer, and all that they list."""
+        """The addresses of the members that answer, and all addresses in their lists of members."""
         return {*self.answering, *(member.address for node in self.members for member in node.members)}
 
     @property
@@ -66,7 +66,7 @@ class MemberAnswers:
                 return f"{node.address} leads"
         for node in self.members:
             voters = {member.address for member in node.members if member.role == VOTER}
-            if node.address not in voters:  # what other nodes know may be old
+            if node.address not in voters:  # only voters count, because the knowledge of other nodes may be old
                 continue
             if node.named_leader and node.named_leader not in self.stopped:
                 return f"{node.address} {node.said}"
@@ -166,18 +166,27 @@ def _has_answered(node: Node) -> bool:
 
 
 def _knowledge(node: Node) -> int:
-    """How much its answer tells about a node, as a rank."""
+    """A rank for how much an attempt has found out about a node. Higher is better.
+
+    3: it has answered our questions. 2: it has rejected us. 1: something has answered in another way. 0: nothing has
+    answered, or it wants TLS, which the attempt did not use.
+    """
     if _has_answered(node):
         return 3
     answer = answer_in(node.error)
     if isinstance(answer, Rejected):
         return 2
     if answer is None or (node.error is not None and isinstance(node.error.__cause__, PeerSpeaksTls)):
-        return 0  # a way with TLS tells what is behind it
+        return 0  # an attempt with TLS may find out more
     return 1
 
 
 def _classify(nodes: Collection[Node], known: Collection[tuple[int, str]]) -> MemberAnswers:
+    """Sort the nodes by their answers. `known` has the id and the address of each member in our data.
+
+    A node belongs to this cluster if it lists one of these members. A node that answers, but lists no members at all,
+    is left out. `Absent` sorts the nodes that are `listening` by their errors.
+    """
     answers = MemberAnswers()
     for node in nodes:
         if node.error is None or _has_answered(node):

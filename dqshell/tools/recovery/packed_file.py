@@ -13,8 +13,8 @@ empty one:
 Format 1 has none of the last three. Then the content follows, compressed as by xz, which has checksums of its own.
 Without dqshell, `sed '1,/^$/d' NAME.packed | xz -d` unpacks it.
 
-Each transaction writes whole pages, which hardly differ from those before. gzip looks back 32 KB, and rarely finds
-them: its files are up to 20 times larger.
+xz is used because each transaction writes whole pages, which hardly differ from their earlier versions. gzip looks back
+only 32 KB, so it rarely finds those versions, and its files are up to 20 times larger.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ class TimeMark:
     entry: int  # its index
     time: float  # in seconds since 1970
     term: int  # of this entry
-    since: int  # the first entry that `sum` covers; it has changed a database
+    since: int  # the first entry that `sum` covers: normally the last one up to `entry` that changed a database
     sum: int  # a checksum of the data of all entries from `since` to `entry`
 
 
@@ -178,7 +178,10 @@ def _decompress_parts(file: BinaryIO) -> Iterator[bytes]:
 
 
 class _Unpacking(RawIOBase):
-    """The content of a file with checksums for its parts."""
+    """The content of a packed file, which is unpacked part by part as far as it is read.
+
+    Each part is compared with its checksum in the header, and is then appended to `content`.
+    """
 
     def __init__(self, file: BinaryIO, head: FileHeader, content: BinaryIO) -> None:
         self._head = head

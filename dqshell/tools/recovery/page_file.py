@@ -78,7 +78,7 @@ class PageFile:
             try:
                 written = os.pwrite(self.file.fileno(), data, offset)
             except OSError as error:
-                if isinstance(self.file.name, str):  # a temporary file has no name
+                if isinstance(self.file.name, str):  # the name of a temporary file is only its descriptor, a number
                     raise MachineError(f"cannot write {self.file.name}: {reason_of(error)}") from None
                 raise scratch_error(error) from None
             offset += written
@@ -86,7 +86,7 @@ class PageFile:
         self.end = max(self.end, offset)
 
     def finish(self) -> None:
-        """Truncate the file to the database's size, and leave WAL mode, because there is no WAL."""
+        """Truncate the file to the database's size, and set its header to rollback mode, because there is no WAL."""
         self.flush()
         self.file.truncate(min(self.size, self.end))
         self.put(b"\1\1", JOURNAL_MODE_OFFSET)

@@ -32,7 +32,8 @@ _LISTENING = "0A"  # a state in /proc/net/tcp
 def running_directory(view: View, address: str, servers: str, given: str = "") -> str:
     """The directory of the member with this address; "" if it is not found, or cannot be read.
 
-    `servers`: that setting, which may name a cluster.yaml. `given`: a directory that the user has named.
+    `servers` is the user's setting of that name. If it names a cluster.yaml, the folder of that file is a candidate.
+    `given` is a directory that the user has named.
     """
     node = next((one for one in view.nodes if one.address == address), None)
     if node is None or view.via.routes:  # behind a tunnel, the same address is another node
@@ -47,8 +48,9 @@ def running_directory(view: View, address: str, servers: str, given: str = "") -
 def _candidates(view: View, node: Node, servers: str, given: str) -> Iterator[str]:
     """Yield the directories that may be the node's, the surest first.
 
-    Those of the process at its address come first. The known paths follow, unless one is only a copy
-    (`runs_elsewhere`).
+    The directories of the process at the node's address come first. Then come `given`, the application's directory and
+    the folder of `servers`. Each of these counts only if its files name the node, it is not a mere copy of a node on
+    another machine (`runs_elsewhere`), and some node runs on it (`why_running`).
     """
     of_application = directory_of_application(view)
     if process := _process_at(node.address):
@@ -66,6 +68,7 @@ def _candidates(view: View, node: Node, servers: str, given: str) -> Iterator[st
 
 
 def _belongs_to(directory: str, node: Node) -> bool:
+    """Whether the files in a directory name this node: its address, and its id if they have one (0 if not)."""
     if not os.access(directory, os.R_OK):
         return False
     owner = owner_at(directory)
@@ -113,11 +116,12 @@ def _open_files(process: str) -> dict[str, str]:
 
 
 def _directories_in_use(process: str) -> list[str]:
+    """The directories in which a process has dqlite's lock file or an open segment open."""
     directories = set()
     for descriptor, path in _open_files(process).items():
         directory, name = os.path.split(path)
         with suppress(OSError):
-            # A container has its own paths.
+            # In a container, the path may mean another file than it does for us. `samefile` rules that out.
             if (name == LOCK or open_segments([name])) and os.path.samefile(descriptor, path):
                 directories.add(directory)
     return sorted(directories)

@@ -80,8 +80,10 @@ class SavedMember:
     def flaws(self) -> dict[str, Flaw]:
         """The flaws of the saved keys, their certificates, and the vital files. Raises OSError, MachineError.
 
-        A file that is only named like a key may be any secret of a program that we do not know, so it counts only if it
-        is damaged.
+        `misfits` finds the keys that do not belong to their certificates. Besides, a file is checked if its name tells
+        what it must contain (`has_known_form`). It is "in use" if it is vital, or is half of a pair such as server.crt
+        and server.key. Any other .key file may be some secret of a program that we do not know, so it is reported only
+        if it is empty or damaged.
         """
         paths = set(self.paths)
         found = misfits(self.contents)
@@ -143,7 +145,10 @@ def _decode(packed: bytes) -> SavedMember:
 
 
 def lacking_files(application: Application, saved: SavedMember | None) -> list[str]:
-    """The files of a member that an archive does not have, or has only in an unusable state."""
+    """The files of a member that an archive does not have, or has only in an unusable state.
+
+    If the archive has saved no member, or one of another kind of application, these are all the needed files.
+    """
     if saved is None or saved.application.files != application.files:
         return application.files.absent([])
     return [*saved.absent, *saved.withheld, *saved.unusable()]

@@ -40,10 +40,11 @@ _FIRST_DATA_WAIT_SECONDS = 3.0
 
 
 def await_members(admin: ClusterAdmin, absent: Collection[str] = ()) -> list[Member]:
-    """The members. All but the `absent` ones are needed, so from now on each gets the whole --timeout.
+    """Probe the members, and give those that are slow or not ready some time. Returns the members.
 
-    `policy.awaited` has the nodes that get that time. A member is `replaced` if another node seems to answer at its
-    address.
+    All but the `absent` ones are needed. So they are added to `policy.awaited`, the nodes that get the whole --timeout
+    to answer, and the probe is repeated if one of them has failed with less time. A member looks `replaced` by another
+    node while it has no data, so such a member is given a few seconds, too.
     """
     _, members = admin.members()
     addresses = {one.address for one in members}.difference(absent)
@@ -69,7 +70,7 @@ class Planner:
     """Keeps the order and the findings in `state` up to date. Its methods raise Refused.
 
     A node goes down only while all others are up and undrained. That is more than the quorum needs. But a node that is
-    down may be that of another rolling restart, which has no other way to show itself.
+    down may be in its turn of another rolling restart, which we could not notice in any other way.
 
     absent     the nodes that were down or drained at the start, if the user has chosen to do without them
     lead_once  the nodes on dqlite 1.18.2
@@ -98,7 +99,11 @@ class Planner:
         admin.policy.former_leaders = state.former_leaders  # the same set, so that each transfer adds to the state
 
     def foresee(self) -> Schedule:
-        """Put the nodes in order, and plan all drains. That of an unfinished turn may have to be done again."""
+        """Put the nodes in order, and plan all drains.
+
+        An interrupted run may have left a turn unfinished. If that turn was still DRAINING, its drain is planned again.
+        If it had come further, the plans assume that its node has restarted and is undrained.
+        """
         state, turn = self._state, self._state.turn
         self._notice_other_leader()
         members = self._admin.known_members()
@@ -152,7 +157,7 @@ class Planner:
             raise error.amended(advice=f"{error.advice} --force does not wait for other members.") from None
 
     def learn_from(self, plan: Plan) -> None:
-        """Keep what a drain has shown, for the next ones. It may have failed."""
+        """Keep the leader and the results of the quorum check from a drain, even a failed one, for the next drains."""
         state, leader = self._state, self._admin.view.leader
         if leader is not None:
             state.leader = leader.address
@@ -190,12 +195,16 @@ class Planner:
         return self._state.heard if self._checks else None
 
     def _put_in_order(self, members: Members, pending: set[str]) -> None:
+        """Set `state.order` for the `pending` nodes. A node whose drain is unfinished comes first.
+
+        A new order is made only if the old one lacks a pending node, or if a pending node is marked for a restart.
+        """
         state, turn = self._state, self._state.turn
         first = []
         if turn is not None and turn.phase is TurnPhase.DRAINING:
             first = [turn.address]
         pending = pending.difference(first)
-        # An order is made for the quorum checks that came before, so it stays as long as it can.
+        # Keep the old order if possible, because it fits the quorum checks that were already made.
         order = [address for address in state.order if address in pending]
         has_urgent = any(one.needs_restart and one.address in pending for one in members)
         if has_urgent or set(order) != pending:
@@ -219,10 +228,10 @@ class Planner:
         state.order = []
 
     def _forget_checks_without_new_voters(self, members: Members) -> None:
-        """Forget each check in which one of the present voters did not name the leader, if the application chooses
-        roles.
+        """Forget the checks that were made before the application promoted one of the present voters.
 
-        Only voters name the leader. So a check says nothing about a node that the application has promoted since.
+        A check records only the voters that named its leader, so it says nothing about a node that was promoted later.
+        It is kept only if it has all online voters whose roles the application chooses (`is_managed`).
         """
         state = self._state
         voters = {one.address for one in members if one.is_managed and one.role == VOTER and one.online}

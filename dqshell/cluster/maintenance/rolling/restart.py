@@ -39,7 +39,8 @@ _FAILURE_GRACE_SECONDS = 10.0  # seconds for which a node may still go down afte
 class Restart:
     """The restart in one `turn`. Close it afterwards.
 
-    `record`: that of the node's drain. `sighting`: what the last poll of the node has shown.
+    `record` is what the drain has saved about the node, such as the weight to restore. `sighting` is what the last poll
+    has shown: the node is UNCHANGED if it still answers with its marker, and RESTARTED if it answers without it.
 
     The command is never ended by us, not even at the time limit: it may be halfway through an upgrade, or between
     stopping the node and starting it.
@@ -64,7 +65,10 @@ class Restart:
         self._watch.close()
 
     def begin(self, command: str) -> None:
-        """Note that the restart may be asked for from now on. Raises Refused if it could not be recognised."""
+        """Save that the restart may be asked for from now on. `command` is the user's restart command, or "".
+
+        Raises Refused unless the node answers with its drain marker, because only the marker's loss shows a restart.
+        """
         turn = self._turn
         if self._watch.poll() is not Sighting.UNCHANGED:
             raise Refused(
@@ -144,7 +148,7 @@ class Restart:
         return ""
 
     def _remember(self, weight: int) -> None:
-        """A weight that the node's program has set at its start is the one to restore."""
+        """If the node's program has set a weight at its start, record it as the weight that the undrain restores."""
         if weight and self._record is not None:
             self._record.weight = weight
             self._record.save()
@@ -199,6 +203,7 @@ class Restart:
         self._listener.warning(text)
 
     def _give_up_if_failed(self) -> None:
+        """Raise an Error if the command has failed, and the node still runs unchanged after the grace period."""
         if self._grace is None or self.sighting is not Sighting.UNCHANGED:
             return
         if self._grace.has_passed:

@@ -1,11 +1,14 @@
 """Order the nodes of a rolling restart, and plan the drain of each, with pure functions over plain data.
 
-Before a voter goes down, a quorum check may have to show that the others can commit without it, by making them lead in
-turn (see leadership/quorum_check.py). Each election pauses the writes, so the order is chosen to need few of them.
-Where no quorum checks are needed, the leader comes last, so the leadership moves once.
+To drain a node is to prepare the cluster for its absence. Before a voter goes down, a quorum check may have to show
+that the others can commit without it, by making them lead in turn (see leadership/quorum_check.py). A node that gets
+elected has all committed changes, and it reaches each voter that then names it as the leader. Each election pauses the
+writes, so the order is chosen to need few of them. Where no quorum checks are needed, the leader comes last, so the
+leadership moves once.
 
-A check needs a majority of voters that have led, and have not restarted since. So all checks share one such group, and
-each replaces only the member that goes down, by one that is done. With five voters, of which a leads:
+A check needs a majority of voters that have led, and have not restarted since. To save elections, each check reuses
+this group from the check before. If a member of the group goes down next, a node that has already restarted takes its
+place, and only that node has to lead. With five voters, of which a leads:
 
     restart  group    the leadership moves
     e        a b c    a -> b -> c
@@ -17,11 +20,12 @@ each replaces only the member that goes down, by one that is done. With five vot
 That is one election for each voter, and no node leads twice without a restart in between, as dqlite 1.18.2 demands.
 The member that has led longest ago always leaves the group first, so what is known about the group stays recent.
 
-The node of this machine comes last even if it leads, because its reboot ends the run. With three voters, it then leads
-once more if it may, which shows that it reaches the node that has restarted meanwhile.
+The node of this machine comes last even if it leads, because its reboot ends the run. With three voters, it then has to
+lead again in the second check, except on 1.18.2 (see `plan_drain`).
 
 The order also avoids dead connections. A node notices that another has restarted only when it sends to it, and loses
-that message. If this is a vote, nobody leads for seconds. Here each next leader finds a majority that is not affected.
+that message. If the lost message is a vote, nobody leads for seconds. In this order, each next leader can be elected by
+a majority that has no dead connection to it.
 """
 
 from __future__ import annotations
@@ -60,7 +64,11 @@ class Schedule:
 
 
 def order_nodes(members: Members, pending: Collection[str], checks: bool, own: str = "") -> list[str]:
-    """The order for the `pending` nodes. `own`: the node on this machine, whose restart may end the run."""
+    """The order in which the `pending` nodes restart. `checks` is whether quorum checks are made.
+
+    `own` is the node on this machine, whose restart may end the run. It comes last, unless it is marked
+    for a restart (`needs_restart`) and checks are needed, because the checks cannot use it until it has restarted.
+    """
     leader = next(one for one in members if one.leads)
     needs_checks = checks and quorum_check.is_needed(plans.drain(members, leader), leader)
     # These come first, because no quorum check can use them as they are. Besides, a command that ruins its node should
@@ -76,7 +84,7 @@ def order_nodes(members: Members, pending: Collection[str], checks: bool, own: s
         followers = _with_last(followers[::-1], own)
         outside_group = max(len(followers) - (QuorumState(members).quorum - 1), 0)
         order = [*unusable, *followers[:outside_group], leader.address, *followers[outside_group:]]
-        if not any(one.needs_restart and one.address == own for one in members):  # the checks could not use it
+        if not any(one.needs_restart and one.address == own for one in members):
             order = _with_last(order, own)
     return [address for address in order if address in pending]
 
@@ -96,8 +104,9 @@ def plan_drain(
 
     Raises Refused if it is dangerous, or if a check is impossible.
 
-    `heard` maps each node that has led in a check to the voters that named it. A member is `avoided` if it should not
-    lead (again), and `is_managed` if its application chooses the roles.
+    `heard` maps each node that has led in a check to the voters that named it as their leader. A node in `heard` need
+    not lead again, so removing it from there makes it lead if the check needs it. A member is `avoided` if it should
+    not lead (again), and `is_managed` if its application chooses the roles.
     """
     node = next(one for one in members if one.address == order[0])
     plan = plans.drain(members, node, later=[one.id for one in members if one.address in order])
@@ -106,7 +115,7 @@ def plan_drain(
     if heard is None or not quorum_check.is_needed(plan, node):
         return plan
     if node.leads:
-        # No other node is known to reach the one that restarted last. So those that may lead again have to do so.
+        # Only this leader is known to reach the node that restarted last. So the others must lead again, if they may.
         heard = {one.address: heard[one.address] for one in members if one.avoided and one.address in heard}
     # Rely on those that will stay up longest. Of the restarted ones, take the earliest: the others have started since,
     # so none has a dead connection to it, on which its vote would be lost.
@@ -130,7 +139,11 @@ def foresee(
     heard: Mapping[str, set[str]] | None,
     lead_once: Collection[str],
 ) -> Schedule:
-    """All drains, if each goes as planned. `lead_once`: the nodes on dqlite 1.18.2. Raises as `plan_drain` does."""
+    """Plan all drains, assuming that each goes as planned. Raises Refused.
+
+    `order` has the nodes that are still to restart, and `restarted` those that are done. `heard` is explained in
+    `plan_drain`. `lead_once` has the nodes on dqlite 1.18.2, which must restart before they lead a second time.
+    """
     everyone = {one.address for one in members}
     known = None if heard is None else dict(heard)
     drains = {}
@@ -163,13 +176,17 @@ def _after_restart(plan: Plan, former_leaders: Collection[str]) -> list[Member]:
 
 
 def as_restarted(member: Member) -> Member:
-    """The member as it will be after a restart."""
+    """The member as it will be after a restart, which also removes its drain marker."""
     avoided = "" if member.avoided == FORMER_LEADER else member.avoided
     return member.changed(online=True, cut_off=False, drained=False, marker=None, needs_restart=False, avoided=avoided)
 
 
 def transfer_to_best(members: Members) -> TransferStep | None:
-    """The transfer to a voter that is of a better class than the leader, and may lead; None if there is none."""
+    """The transfer to a voter that may lead, and is clearly better than the leader; None if there is none.
+
+    `leader_class` ranks a voter by whether it should not lead, by its place among the preferred leaders, and by whether
+    it is far away. A lower class is better.
+    """
     leader = next(one for one in members if one.leads)
     best = best_leader(members)
     if best is None or best.avoided or best.drained or leader_class(best, members) >= leader_class(leader, members):

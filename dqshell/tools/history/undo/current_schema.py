@@ -59,7 +59,7 @@ class CurrentTable:
     columns: dict[str, WritableColumn]  # by name
     keys: tuple[str, ...]  # the columns of the primary key
     is_keyed_by_rowid: bool
-    rowid: str  # a name for the rowid, if the table has one that no column represents; otherwise ""
+    rowid: str  # the name by which SQL reads the rowid; "" if the table has no rowid, or if a column is its alias
     uniques: tuple[dict[str, str], ...]  # for each unique index that covers all rows, the collation of each column
 
     @cached_property
@@ -174,7 +174,7 @@ class CurrentDatabase:
 
     @cached_property
     def references(self) -> list[Reference]:
-        """All foreign keys whose table exists."""
+        """All foreign keys whose parent table exists, and has a column for each column of the key."""
         references = []
         names = {fold(name): name for name in self.names()}
         for key in self.schema.foreign_keys():
@@ -189,7 +189,10 @@ class CurrentDatabase:
     def find(
         self, table: CurrentTable, columns: Sequence[str], values: Sequence[Value]
     ) -> tuple[int | None, Fields] | None:
-        """Find a row by the values of some columns. Returns its rowid, if no column has that, and all its values."""
+        """Find a row by the values of some columns. Returns its rowid and all its values, or None if there is none.
+
+        The rowid is None if the table has none, or if a column is its alias.
+        """
         # As literals, because sqlite3 cannot bind a text that is not UTF-8.
         where = " AND ".join(
             f"{quoted(name)} = {expression(value)}" for name, value in zip(columns, values, strict=True)
@@ -221,12 +224,17 @@ class CurrentDatabase:
         return False
 
     def reached(self, statement: str) -> tuple[set[str], set[str]]:
-        """Return the tables that a statement may write to: through triggers; and directly or through foreign keys."""
+        """Return two sets of tables that a statement may write to.
+
+        The first has those that triggers write to. The second has those that the statement writes to directly, or
+        through the actions of foreign keys.
+        """
         writes = self.writes(statement)
         by_triggers = {write.table for write in writes if write.is_triggered}
         return by_triggers, {write.table for write in writes if not write.is_triggered}
 
     def writes(self, statement: str) -> set[PossibleWrite]:
+        """The changes that a statement may make. If it cannot be compiled, any table may be written by a trigger."""
         found = set()
 
         def note(action: int, table: str | None, column: str | None, _database: object, trigger: str | None) -> int:

@@ -46,7 +46,8 @@ class IdentityBreak(NamedTuple):
 class RowIdentity:
     """Follows rows through the entries that are not undone. Methods raise Error.
 
-    `since` and `until` are entries, and only those strictly between them count. `end` follows the log's last entry.
+    `since` and `until` are numbers of entries, and only the entries strictly between them count. `end` is the number
+    after the log's last entry. A `Change` has no `before` if it inserts a row, and no `after` if it deletes one.
     """
 
     def __init__(self, later: LaterEntries, current: CurrentDatabase) -> None:
@@ -87,7 +88,7 @@ class RowIdentity:
         return None
 
     def is_gone(self, row: UndoneRow) -> bool:
-        """Whether a later entry has deleted the row that the transactions have left."""
+        """Whether a later entry has deleted this row, after the last undone transaction that changed it."""
         steps = self._later.table(row.table).of(row, row.changes[-1][0], self.end)
         return any(change.after is None for _, change in steps)
 
@@ -143,7 +144,10 @@ class RowIdentity:
         return bool(natural_keys(table, before)) or not self._is_below_another(table, before[table.keys[0]])
 
     def _is_below_another(self, table: CurrentTable, id: Value) -> bool:
-        """Whether a row with a greater id has been there all the time. Only the next few are looked at."""
+        """Whether a row with a greater id has been there all the time, so that SQLite cannot have reused `id`.
+
+        That is a present row which neither an undone nor a later entry has changed. Only the next 10 ids are tried.
+        """
         column = identifier(table.keys[0])
         sql = f"SELECT {column} FROM {identifier(table.name)} WHERE {column} > ? ORDER BY 1 LIMIT 10"
         changed = self._later.table(table.name).rows
@@ -153,7 +157,11 @@ class RowIdentity:
         )
 
     def has_untouched_child(self, table: CurrentTable, entry: int, update: Change) -> bool:
-        """Whether a row that this entry has not changed refers to the updated row, which rules out its deletion."""
+        """Whether a row that this entry has not changed refers to the updated row, which rules out its deletion.
+
+        `untouched` has the values of each foreign key at that entry, for the tables that the entry has not written to.
+        `loosely` makes values equal that SQLite may find equal, such as 5 and '5'.
+        """
         return any(
             reference.parent == table.name and loosely(key) in keys
             for reference, keys in self._later.untouched(entry).items()
@@ -162,7 +170,11 @@ class RowIdentity:
 
 
 def _seeming_returns(later: LaterTable, steps: Sequence[tuple[int, Change]]) -> list[int]:
-    """The entries that have inserted a deleted row's key again, if in the end it came back with all its values."""
+    """The entries that may have put a deleted row back: those among `steps` that insert a row with its key.
+
+    The list is empty unless the row existed at first, and has come back with all its values in the end. `later.lasting`
+    returns the insertions and deletions that no later step has reversed.
+    """
     if steps and steps[0][1].before and not later.lasting(steps, _comes_or_goes):
         return [entry for entry, change in steps if change.before is None]
     return []
@@ -182,7 +194,10 @@ def possible_id_reuse(entry: int) -> IdentityBreak:
 
 
 def may_be_another(table: CurrentTable, before: Fields | None, after: Fields | None) -> bool:
-    """Whether two versions with the same key may be two rows, to judge by their values alone."""
+    """Whether two versions with the same key may be two rows, to judge by their values alone.
+
+    They may if the key is a single integer, some value has changed, and none of the natural keys has stayed the same.
+    """
     if not before or not after or len(table.keys) != 1 or not isinstance(before.get(table.keys[0]), int):
         return False
     # A column that one of them lacks was added, dropped or renamed.

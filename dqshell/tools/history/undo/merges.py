@@ -39,7 +39,7 @@ _MAX_SHOWN_VALUES = 4  # of the columns that would be set back, and again of the
 
 
 class MergedColumns(NamedTuple):
-    """The columns that a row gets back if others have changed since."""
+    """The columns of a row that are set back if the row is merged."""
 
     columns: set[str]  # these are set back; none of them may have changed since
     triggered: set[str]  # triggers also set these, such as a version; each is set back only if it is unchanged since
@@ -51,7 +51,11 @@ def is_merged(table: CurrentTable, row: UndoneRow) -> str:
 
 
 class MergeFinder:
-    """Finds the `rows` of a plan that may be merged with later changes, and writes the conditions for that."""
+    """Finds the `rows` of a plan that may be merged with later changes, and writes the SQL conditions for that.
+
+    Unless `is_on`, it finds none. A row's `before` has its values before the undone transactions, and `after` its
+    values after them. `application` is needed only to hide its secrets in messages.
+    """
 
     def __init__(
         self,
@@ -78,7 +82,7 @@ class MergeFinder:
 
         Only a row that was merely updated can be merged, and only if the log shows no later change of these columns.
         `timestamps.moving` are columns like updated_at that triggers set, and `timestamps.others` are all other columns
-        that triggers set. The latter are among the `columns` only if nothing else was updated.
+        that triggers set. The `others` are among the `columns` only if nothing else was updated.
         """
         ours = [change for _, change in row.changes]
         if not all(change.before and change.after for change in ours):
@@ -99,7 +103,11 @@ class MergeFinder:
         return dict(self._later.table(row.table).of(row, row.entry, self._later.last + 1))
 
     def condition(self, table: CurrentTable, row: UndoneRow) -> str:
-        """The condition that one of the `rows` has changed since, but only in other columns."""
+        """The condition that one of the `rows` has changed since, but only in other columns.
+
+        The row must still have the values that the undone transactions gave to the merged columns. `companions` are the
+        columns that share a unique index or a foreign key with a merged column, and must be unchanged, too.
+        """
         columns = self.rows[row].columns
         # To set back a part of a unique value or of a foreign key could make one that never existed.
         keys: list[Collection[str]] = [*table.uniques, *self._foreign_keys(table)]
@@ -114,7 +122,11 @@ class MergeFinder:
         return [reference.columns for reference in self._current.references if reference.child == table.name]
 
     def checks(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
-        """Check that one of the `rows`, if it is merged, is not another row with the same id."""
+        """Check that one of the `rows`, if it is merged, is not another row with the same id.
+
+        Each Check has a message, and the SQL condition under which the script reports it. None is needed unless the key
+        is a single integer that SQLite may reuse.
+        """
         (column, id), *more = key_of(table, row).items()
         if table.has_autoincrement or more or not isinstance(id, int):
             return
@@ -126,7 +138,7 @@ class MergeFinder:
             f"this row was changed after entry {self._later.last}, where the log ends, so another row may have taken "
             "its id"
         )
-        if column == table.rowid:  # VACUUM changes such rowids, and the version
+        if column == table.rowid:  # VACUUM changes rowids that are no column; the schema version reveals it
             yield Check(too_late, f"{merged} AND (SELECT * FROM pragma_schema_version) != {self._current.version}")
         signs = " OR ".join(self._signs_of_identity(table, row, column)) or "0"
         may_be_another = f"{merged} AND NOT {exists(table.name, f'{has_key(table, row)} AND ({signs})')}"
@@ -148,7 +160,7 @@ class MergeFinder:
         old = only(change.before, table.columns.keys() - set(table.keys))
         set_back = [name for name in old if name in self.rows[row].columns]
         others = [name for name in old if name not in set_back]
-        # What differs now comes first, or another row could agree with all that is shown of a wide one.
+        # Only a few values are shown. Those that have changed come first, because they tell two rows apart.
         changed = _updated_by(self._later_changes(row).values())
         keys = {name for key in natural_keys(table, old) for name in key}
         others.sort(key=lambda name: (name not in changed, name not in keys))

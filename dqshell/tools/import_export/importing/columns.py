@@ -67,7 +67,8 @@ class ColumnChoice:
     """Chooses the columns for one import.
 
     In its methods, `known` has the columns of the table, or is None if the table is missing. `obstacles` has, for each
-    new column that holds mostly numbers, a value such as 'n/a' or 007 that makes it TEXT all the same.
+    new column that holds mostly numbers, a value such as 'n/a' or 007 that makes it TEXT all the same. A Record is a
+    pair of its line number and its content.
     """
 
     def __init__(self, plan: ImportPlan, table: TargetTable, loader: FileLoader, console: Console) -> None:
@@ -77,7 +78,7 @@ class ColumnChoice:
         self._table = table
         self._loader = loader
         self._console = console
-        # Opening a file notes in its form what was detected. To find the types, it is opened again from the start.
+        # `plan.form` is the file's format. Opening the file changes it, so keep the original to open the file again.
         self._form_as_given = copy(plan.form)
 
     def with_header(self, records: Records, known: Columns | None, source: ImportSource) -> Chosen:
@@ -177,7 +178,11 @@ class ColumnChoice:
         return [by_name[name] for name in folded]
 
     def _create(self, names: Sequence[str], source: ImportSource, by_record: bool = False) -> Columns:
-        """Create the table. With `by_record`, the names come from a record, which the next run must skip."""
+        """Create the table, and return its columns.
+
+        `by_record` says that the names come from the first record, although -H was not given. The loader then creates
+        the table, because its advice for resuming the import must skip that record.
+        """
         check_column_count(len(names))
         names, _ = column_names(names)
         types, obstacles = self._types(names, source, by_record or self._plan.header)
@@ -198,7 +203,7 @@ class ColumnChoice:
         if obstacles:
             self._explain_texts({names[place]: value for place, value in sorted(obstacles.items())})
         elif is_detected and not set(types) <= {"TEXT", ""}:
-            how = "use" if self._loader.resuming else "use the import subcommand with"  # .import has no `resuming`
+            how = "use" if self._loader.resuming else "use the import subcommand with"  # only .import lacks `resuming`
             self._console.notice(f"the types are guessed; to keep digits as texts, {how} `--types text`")
         return list(zip(names, types, strict=True))
 
@@ -249,8 +254,9 @@ class ColumnChoice:
     def _detect_types(self, width: int, source: ImportSource, has_header: bool) -> ColumnTypes:
         """Find the types of a new table's columns from all values, for which the file is read once in advance.
 
-        `has_gaps`: an empty text among numbers counts as a missing number. That holds if the file's writer may not tell
-        the two apart, unless --null or a mark of `export` (EXACT) does.
+        With `has_gaps`, an empty text among numbers counts as a missing number. That is assumed if the program that
+        wrote the file may write NULL and an empty text alike. It is not assumed if --null says how NULL is written, or
+        if `export` has marked the file as EXACT.
         """
         plan = self._plan
         if not plan.form.has_only_texts:
@@ -307,7 +313,8 @@ def _describe_columns(names: Sequence[str], types: Sequence[str]) -> str:
 def _are_columns(names: Sequence[str], columns: Columns) -> bool:
     """Whether the names are those of different columns of the table, in any order, so that they are a header.
 
-    They need not name all columns, because a shorter record cannot be a row. But a single word may be a title.
+    They need not name all columns, because a record with too few fields cannot be a row anyway. But a single name
+    counts only for a table with one column, because a line with one word may be the title of the file.
     """
     named = set(map(fold, names))
     known = {fold(name) for name, _ in columns}

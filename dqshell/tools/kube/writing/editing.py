@@ -7,6 +7,10 @@
 Decoding a protobuf value and encoding it again would lose the fields that a newer Kubernetes has added. So only the
 messages along the path are taken apart, and the contents of all other fields are copied as they are.
 
+A protobuf value begins with the bytes PROTOBUF. An "envelope" follows: a message whose field 1 has the object's
+apiVersion and kind, and whose field 2 has the object itself. The "table of types" (see protobuf.py) tells the number of
+each field that has a known name.
+
 Each function raises Undecodable for a value that it cannot decode. A value in CBOR becomes JSON, because the API server
 reads both.
 """
@@ -40,7 +44,10 @@ def with_field(value: bytes, path: Path, content: str | int | list[str] | None) 
 
 
 def with_field_of(value: bytes, path: Path, other: bytes) -> bytes:
-    """Return the value with a field as another value has it. It stays as it is if the two are stored differently."""
+    """Return `value` with the field at `path` copied from `other`.
+
+    `value` is returned unchanged if the two differ in their encoding or their API version.
+    """
     if _form(value) != _form(other):
         return value
     if not value.startswith(PROTOBUF):
@@ -120,6 +127,7 @@ def _contents(type: str, message: bytes, path: Path) -> list[Any]:
 
 
 def _edited(type: str, message: bytes, path: Path, contents: list[Any]) -> bytes:
+    """The message with `contents` in the field at `path`. It stays as it is if the table of types lacks that field."""
     number, inner_type = _find_field(type, path[0])
     if not number:
         return message

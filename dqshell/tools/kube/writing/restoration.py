@@ -12,7 +12,8 @@ Only what users declare is restored. Derived objects, such as the pods of a Depl
 (see declared.py). Revisions, such as ReplicaSets, come back only with their owner. Nodes are neither added nor removed,
 and a volume that may hold data is not deleted. The steps are collected in a Draft, which plans.py completes.
 
-The `object` of a state is empty if its value cannot be decoded, because it is encrypted or damaged.
+An ObjectState is an object as one of the two tables has it. Its `object` is empty if its value cannot be decoded,
+because it is encrypted or damaged.
 """
 
 from __future__ import annotations
@@ -58,7 +59,10 @@ class _Pair:
 
 
 def restoration(kine: Kine, source: Kine, namespace: str | None) -> Draft:
-    """Make all objects, or one namespace with its volumes, as they are in `source`. Raises Error."""
+    """Make all objects, or one namespace with its volumes, as they are in `source`. Raises Error.
+
+    `kine` is the table of the running cluster, and `source` is that of the backup.
+    """
     return _Restoration(kine, source, namespace).run()
 
 
@@ -98,7 +102,11 @@ class _Restoration:
         return self._namespace in (None, _namespace_of(key)) or key.path == VOLUMES.path
 
     def _is_own_volume(self, pair: _Pair) -> bool:
-        """Whether a volume belongs to what is restored. With a namespace, no other one may have claimed it since."""
+        """Whether a volume belongs to what is restored.
+
+        If only one namespace is restored, the volume must have a claim of that namespace in the backup, and must not
+        have a claim of another namespace now.
+        """
         if self._namespace is None:
             return True
         own = f"{CLAIMS.prefix}{self._namespace}/"
@@ -156,7 +164,12 @@ class _Restoration:
                 self._draft.create(pair.wanted, None, pair.load)
 
     def _change(self, present: ObjectState, wanted: ObjectState, load: Callable[[], bytes]) -> None:
-        """Set an object back that is in both tables. An `edit` makes the new value from the present one."""
+        """Set an object back that is in both tables. An `edit` makes the new value from the present one.
+
+        A value that cannot be decoded is replaced as a whole. Claims, volumes and nodes get only some fields back. Any
+        other object gets the backup's value, except for its status and the `kept` fields. A volume that had the reclaim
+        policy Retain in the backup gets that policy again (`to_retain`).
+        """
         edit: Edit
         kept = self._kept_fields(present)
         if not (present.object and wanted.object):
@@ -214,6 +227,7 @@ def _namespace_of(key: ObjectKey) -> str:
 
 
 def _is_same_object(present: ObjectState, wanted: ObjectState) -> bool:
+    """Whether both have the same uid, or are one of the default roles, classes and rules of every cluster."""
     if not (present.object and wanted.object):
         return True  # nothing tells that it is another one
     # The defaults of another cluster have other uids. To replace them would take the controllers' rights for a moment.
@@ -242,7 +256,10 @@ def _set_back(load: Callable[[], bytes], kept: tuple[Path, ...], present: bytes)
 
 
 def _side_by_side(kine: Kine, source: Kine, is_in_scope: Callable[[ObjectKey], bool]) -> Iterator[_Pair]:
-    """Yield each key that either table has."""
+    """Yield each key that either table has, except for leases and events, which `lasting` leaves out.
+
+    A `head` is the newest row of a key.
+    """
 
     def rows(table: Kine) -> Iterator[tuple[Kine, NewestRow, ObjectState]]:
         heads = (head for head, key in lasting(table.heads(ROOT)) if is_in_scope(key))
