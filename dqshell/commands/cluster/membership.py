@@ -108,33 +108,33 @@ def add(call: Call, address: str, *, id: str | None, role: str | None) -> Comman
       dqshell add 10.0.0.4:9001 --id 4711 --role voter
     """
     new = SPARE if role is None else _role(role)
-    number = None if id is None else identity(id)
+    node_id = None if id is None else identity(id)
     check_address(address)
     admin = call.admin()
     admin.check_addition()
     view, members = admin.members()
     newcomer = _probe(address, admin)
-    if number is None:
-        number = _known_identity(newcomer, admin)
-    there = next((found for found in members if address == found.address or number == found.id), None)
-    if there is not None and (there.address, there.id) != (address, number):
+    if node_id is None:
+        node_id = _known_identity(newcomer, admin)
+    existing = next((found for found in members if address == found.address or node_id == found.id), None)
+    if existing is not None and (existing.address, existing.id) != (address, node_id):
         raise Refused(
-            f"{there.address} is already a member, with the id {there.id:x}",
-            advice=f"If that node is gone for good, remove {there.address} first.",
+            f"{existing.address} is already a member, with the id {existing.id:x}",
+            advice=f"If that node is gone for good, remove {existing.address} first.",
         )
-    if there is not None:  # an earlier run may have ended between the two steps
-        return _assign(admin, members, there, there.role if role is None else new)
+    if existing is not None:  # an earlier run may have ended between the two steps
+        return _assign(admin, members, existing, existing.role if role is None else new)
     _check_in_no_other_cluster(newcomer, view)
     absent = view.absent([newcomer])
-    plan = plans.add(members, number, address, new, newcomer.is_online, bool(absent.silent), bool(absent.unusable))
+    plan = plans.add(members, node_id, address, new, newcomer.is_online, bool(absent.silent), bool(absent.unusable))
     admin.show_plan(plan)
     if admin.dry_run:
         return admin.planned(plan, node=address)
-    admin.approve(plan, f"Add {address} as a {ROLE_NAMES[new]}, with the id {number:x}", admin.summary(plan))
+    admin.approve(plan, f"Add {address} as a {ROLE_NAMES[new]}, with the id {node_id:x}", admin.summary(plan))
     if newcomer.is_online:
         newcomer = _probe_newcomer_again(address, admin)
     admin.perform(plan)
-    _forget_drain(admin, Member(number, address, new, weight=newcomer.weight, online=newcomer.is_online))
+    _forget_drain(admin, Member(node_id, address, new, weight=newcomer.weight, online=newcomer.is_online))
     return admin.conclude(f"{address} is a {ROLE_NAMES[new]}", members, planned=plan.after, node=address)
 
 
