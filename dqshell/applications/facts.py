@@ -42,7 +42,7 @@ class UpgradeRequest:
 class Heartbeat:
     """How long ago a member has last answered the application's heartbeat. All values are seconds."""
 
-    age: float  # by the leader's clock, or by that of this machine if it is later
+    age: float  # by the leader's clock, or by this machine's clock if that one is ahead
     threshold: float  # the age from which the application counts the member as offline
     clock_offset: float = 0.0  # how far the clock of this machine is ahead of the leader's
 
@@ -104,19 +104,22 @@ class ListedMember:
     address: str
     id: int | None = None  # dqlite's id for it, if the application goes by that
     is_pending: bool = False  # it has begun to join, and not finished
-    # Numbers that grow with the schema and the API, by column; all members must have the same.
+    # Its versions of the schema and of the API, by the name of their column. All members must have the same.
     version: Mapping[str, int] = field(default_factory=dict)
-    certificate: str = ""  # its own, as PEM; "" if unknown
+    certificate: str = ""  # the member's certificate, as PEM; "" if unknown
     fingerprint: str = ""  # the SHA-256 of that certificate, if the list has that instead
     roles: frozenset[int] = frozenset()  # the numbers of the roles that the application gave it
-    row: int = 0  # its id in the application's table
+    row: int = 0  # the id of its row in the application's table of members
     silence: float | None = None  # seconds since it last answered a heartbeat, by the leader's clock
     state: MemberState = MemberState()  # whether it is evacuated or offline, and its failure domain
     role: int | None = None  # its role in dqlite, if the list has a copy of that
 
     @property
     def is_overdue(self) -> bool:
-        """Whether it is offline by the leader's clock alone, which is the one that matters to the application."""
+        """Whether it is offline by the leader's clock alone, which is the one that matters to the application.
+
+        `state.is_offline` differs in that it goes by this machine's clock if that one is ahead.
+        """
         heartbeat = self.state.heartbeat
         return heartbeat is not None and (self.silence or 0.0) >= heartbeat.threshold
 
@@ -161,7 +164,10 @@ class TrustTable:
         return all(columns.issubset(tables.get(table, ())) for table, columns in self.columns.items())
 
     def certificate_sql(self, row: str) -> str:
-        """The expression for the certificate that the application accepts for the row with this alias, or NULL."""
+        """The expression for the certificate that the application accepts for the row with this alias, or NULL.
+
+        With a `CertificateLink`, that is the newest linked certificate, but only if it has the row's fingerprint.
+        """
         link = self.certificate
         if isinstance(link, str):
             return f"{row}.{link}"
@@ -181,7 +187,10 @@ class TrustTable:
 
 @dataclass(frozen=True)
 class IdentityColumns:
-    """Where an application's database says who its members are. Their own files must agree with that."""
+    """The tables in which an application's database says who its members are.
+
+    The files on each member's machine, such as its certificate, must agree with these tables.
+    """
 
     table: str  # with the columns id, name and address, and those of `ListedMember.version`
     trust: tuple[TrustTable, ...]  # the layouts in the application's releases, the newest first

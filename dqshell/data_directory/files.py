@@ -48,7 +48,10 @@ class Folder:
         return os.path.basename(os.path.realpath(self.path))
 
     def names(self) -> list[str]:
-        """The names of all files, sorted. Raises OSError."""
+        """The names of all files, sorted. Raises OSError.
+
+        An entry that is no ordinary file is listed, too, if a node would read a file of that name.
+        """
         with os.scandir(self.path) as entries:
             return sorted(entry.name for entry in entries if _may_be_file(entry) or is_read_by_nodes(entry.name))
 
@@ -122,7 +125,8 @@ class HeldFolder(Folder):
     takes.
 
     The node fills one open segment after another. So find their ends from the last to the first: if one contains
-    anything, the ones before it are complete. Otherwise, entries between two segments could be missing.
+    anything, the ones before it are complete. In the opposite order, a segment could still grow after its end was
+    noted, and the entries between that end and the next segment would be missing.
     """
 
     def __init__(self, path: str) -> None:
@@ -204,8 +208,8 @@ class _Part(io.RawIOBase):
 def neighbour(directory: str, name: str) -> str:
     """The path of a file that an application keeps beside its data directory.
 
-    If the directory is a link to another disk, the file is beside the link. If the user has made a link to the
-    directory, it is beside that.
+    If `directory` is a symbolic link, there are two cases. The application may use the link, which leads to another
+    disk; then the file is beside the link. Or the user has made the link; then the file is beside the real directory.
     """
     beside_link = os.path.join(os.path.realpath(os.path.dirname(os.path.abspath(directory))), name)
     if os.path.islink(os.path.abspath(directory)) and os.path.exists(beside_link):

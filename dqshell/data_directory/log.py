@@ -63,14 +63,14 @@ class LogReader:
     def __init__(self, files: Folder, chain: Chain, report: Callable[[FileFinding], None], take: Take) -> None:
         self.files = files
         self.chain = chain
-        self.covered = chain.covered
+        self.covered = chain.covered  # the index of the last entry that a snapshot covers
         self.report = report
         self.take = take
         self.next = 0  # the index of the next entry
         self.term = 0  # the term of the last entry that was read
-        self.ended = False  # entries are only counted, not taken: for a while, or for good once a needed one is lost
+        self.ended = False  # while True, entries do not go to `take`; it stays True once a needed entry is lost
         self.segments: list[Segment] = []
-        self.before: list[Segment] = []  # older ones, before a gap
+        self.before: list[Segment] = []  # the segments of `chain.older`
         self.file = ""  # the segment that is being read
         self.repeats = RepeatFinder(files)
         self.lost: Counter[str] = Counter()  # transactions after the end of the readable log, by database
@@ -124,7 +124,8 @@ class LogReader:
             self.ended = True
 
     def read_closed(self, segment: ClosedSegment) -> None:
-        """Read a closed segment. It has no free space, and it is damaged if its name says another number of entries.
+        """Read a closed segment. Unlike an open one, it has no zeros at its end. It is damaged if it has more or fewer
+        entries than its name says.
 
         `segment` may be only a part of its file: `skipped` entries come before it, and if it `is_cut`, others follow.
         """
@@ -198,8 +199,8 @@ class LogReader:
     def read_open(self, file: str) -> None:
         """Read an open segment. It was allocated in advance, so zeros follow the last batch.
 
-        A node drops everything from the first damaged batch on: an incomplete write, but also undamaged batches after
-        it. So any damage is reported, and the entries from there on are counted as lost.
+        A node drops everything from the first damaged batch on, whether that is only an incomplete last write, or
+        undamaged batches follow it. So any damage is reported, and the entries from there on are counted as lost.
         """
         self.file = file
         first = self.next
@@ -231,7 +232,7 @@ class LogReader:
             has_ended = self.ended
             self.ended = True  # so that the remaining entries are counted, and not taken
             if isinstance(error, (OSError, CutOff)):  # the rest of the file is unreadable or missing
-                self.next += 1
+                self.next += 1  # count one lost entry, because their number is unknown
                 self.may_go_on = True
             else:
                 self.count_rest(file, error)
@@ -247,7 +248,7 @@ class LogReader:
                 self.take_all(source, error.batch)
                 offset = error.batch.end
             else:
-                self.next += 1
+                self.next += 1  # the damaged batch counts as one entry
                 # Without a sound header, the length of the batch is unknown. So search for the next one.
                 offset = find_batch(source, error.at + 8, self.term)
             for batch in read_batches(source, offset):

@@ -8,7 +8,7 @@ only if chance hardly explains them. With a letter for each entry:
 
     closed segment    open segment    result
     A B C D E         A B C           a repeat: it begins where a segment begins, and has nothing else
-    A B C D E         B C D E F       a repeat: four entries that the log has only once are equal. F continues the log
+    A B C D E         B C D E F       a repeat: B to E match, and each occurs only once in the log. F is new
     A B A B A         B A B           no repeat: the log has each of these entries several times
 
 log.py reports a repeat as damage, and skips its entries.
@@ -56,7 +56,11 @@ class RepeatFinder:
         self._seen[batch.crc] = file
 
     def find(self, name: str, source: ByteSource, log: Sequence[str]) -> RepeatedPart | None:
-        """Compare an open segment with the `log`: the segments before it."""
+        """The part of the open segment `name` that repeats entries of the `log`; None if there is none.
+
+        `log` has the names of the segments before it. `own` are the open segment's entries, and `known` those of the
+        log around the place that it seems to repeat. The match starts at `known[begin]`, and has `count` entries.
+        """
         file = self._similar_segment(source)
         if file not in log:
             return None
@@ -74,12 +78,12 @@ class RepeatFinder:
         pairs = list(zip(own, known[begin:], strict=False))
         count = next((place for place, (ours, theirs) in enumerate(pairs) if ours != theirs), len(pairs))
 
-        # A copy begins where a segment of the log begins, and has nothing else.
+        # The first case in the table at the top: the open segment is an earlier copy of a segment of the log.
         if begin in starts and count == len(own):
             return RepeatedPart(starts[begin], count, goes_on=False)
         if sum(occurrences[entry] == 1 for entry in own[:count]) < _MIN_EQUAL_ENTRIES:
             return None
-        # If a program repeats a cycle of transactions, the same entry precedes the match and the open segment.
+        # If the entry before the match equals the log's last entry, a program is only repeating a cycle of writes.
         if begin and known[begin - 1] == self._fingerprints(log[-1])[-1]:
             return None
         return RepeatedPart(file, count, goes_on=count < len(own) and begin + count == len(known))
@@ -102,7 +106,7 @@ class RepeatFinder:
         return known, starts
 
     def _similar_segment(self, source: ByteSource) -> str:
-        """The segment that has one of the first batches of this one, too; or ""."""
+        """The name of a segment of the log that has one of the first batches of `source`, too; or ""."""
         with suppress(Damaged):
             for batch in islice(read_batches(source), _MAX_TRIED_BATCHES):
                 if batch.end - batch.at > _MIN_PAGE_BYTES and batch.crc in self._seen:

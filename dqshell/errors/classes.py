@@ -107,7 +107,10 @@ class OperationalError(DatabaseError):
 
 
 def how_to_wait() -> str:
-    """The first part of the advice for Busy."""
+    """The first part of the advice for Busy.
+
+    The way to wait longer depends on the command that is running. `choices` has that command's name and options.
+    """
     choices = writer().choices
     if "wait" not in choices.options or choices.command == "sql":  # also the library, the sandbox, and `errors`
         way = f"use `{shell_command('dqshell', 'sql', '--busy-timeout', 'SECONDS')}`"
@@ -163,8 +166,11 @@ ANSWERS_NOTHING = "the node answers nothing else until the statement ends or you
 def interrupted(
     loss: str, *, but: str = "", node: str | None = None, statement: str | None = None, runs: bool = False
 ) -> Interrupted:
-    """The error for an interrupt. `loss` is not empty if a transaction ended with it; `runs`: the server is still
-    working."""
+    """The error for an interrupt.
+
+    `loss` is not empty if a transaction ended with the interrupt. `but` is a detail to add to the message. `runs` says
+    that the server is still working on the statement.
+    """
     advice = TransactionLost.advice if loss else None
     error = Interrupted("interrupted", node=node, statement=statement, advice=advice).amended(detail=but)
     if runs:
@@ -198,7 +204,8 @@ class PartlyDone(OperationalError):
 def partly_done(error: Error | Cancelled, partial: Partial, advice: str | None = None) -> Error:
     """The error for work of several steps, of which some were applied before `error` stopped it.
 
-    If its class says that nothing was changed, it becomes PartlyDone, so that nobody runs the whole work again.
+    If the exit code of `error` says that nothing was changed, it becomes PartlyDone, so that nobody runs the whole work
+    again.
     """
     if isinstance(error, Cancelled):
         error = Interrupted("interrupted")
@@ -306,7 +313,8 @@ def how_to_find_out(
     """The advice after an unknown outcome; docs/guides/scripts.md explains each step. `command` is `shell_command`.
 
     `may_arrive`: the node may still lead, and the request may be in the network, in a proxy, or unread in its socket.
-    `is_only_voter`: or a transfer is no way for another reason, as on dqlite 1.18.2.
+    `is_only_voter` is true whenever the node must be restarted in place of a transfer: with one voter, or on dqlite
+    1.18.2.
     """
     lead = "The change was not repeated. To find out whether it was applied, run:"
     steps = [command("dqshell", "health", "--write", "--", database)]

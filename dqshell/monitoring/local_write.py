@@ -7,8 +7,9 @@ A write is committed once a majority has it, so its success says nothing about a
         milliseconds, problem = prove_write(...)
         local.wait(milliseconds, 2.0)
 
-That write changes nothing, so it looks like those of earlier runs, which a node that lags may still be receiving. It
-counts only if it arrives at once, and alone. Otherwise a second test write decides, which has a new schema version.
+That write changes nothing, so it looks like those of earlier runs, which a node that lags may still be receiving. So it
+counts only if it is the only new transaction in the log right after the commit. If it is not, a second test write
+decides, which can be recognized because it raises the schema version.
 """
 
 from __future__ import annotations
@@ -72,7 +73,10 @@ class LocalWrite:
             self._why_unchecked = f"{self._directory}: {reason_of(error)}"
 
     def wait(self, write_ms: float, seconds: float) -> HealthFindings:
-        """Wait for the write, which has just been committed, and took `write_ms`. Raises Interrupted, Abandoned."""
+        """Wait for the write, which has just been committed, and took `write_ms`. Raises Interrupted, Abandoned.
+
+        If a second test write is needed, the node gets `seconds` to store it.
+        """
         committed = clock.monotonic()
         try:
             if self._tail is not None:
@@ -99,6 +103,7 @@ class LocalWrite:
         return findings
 
     def _stores_another(self, seconds: float) -> bool:
+        """Make a second test write, and tell whether the node stores it. `target` is a copy with its own `wait`."""
         target = self._context.target.reached_through(self._context.target.addresses)
         target.wait = seconds
         return has_stored_test_write(self.address, self._database, self._directory, target, self._context.console)

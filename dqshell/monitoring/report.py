@@ -2,7 +2,7 @@
 
 `dqshell report` is run when something is broken, so each section stands alone: if no node answers, the data directory
 is still described. `Report._lines` lists the sections. The page must come quickly, so large databases and directories
-are not read in full, and no further one is begun after five seconds.
+are not read in full. After five seconds, the remaining databases and directories are only named.
 """
 
 from __future__ import annotations
@@ -128,6 +128,7 @@ class Report:
 
     @cached_property
     def _examination(self) -> Examination:
+        """The checks of `health`. They read the data of a stopped node on this machine only if that is quick."""
         timeout = self._context.target.network.brief(STEP_TIMEOUT_SECONDS)
         scope = CheckScope(directory=self._directory, reads_stopped_node=self._is_quick_to_read(), timeout=timeout)
         return Examination(self._context, self._view, gather(self._context, self._view, scope))
@@ -161,7 +162,7 @@ class Report:
         if remarks:
             yield ""
         for label, text in remarks:
-            if text in self._examination.tests_not_made:  # their options are those of `health`, not of `report`
+            if text in self._examination.tests_not_made:  # these remarks name options of `health`, which `report` lacks
                 text = text.replace(" (--", " (health --")
             text = _OPTIONS_OF_A_RESTART.sub(
                 " ... (the options are left out of this report; `health` shows the whole command)", text
@@ -304,7 +305,7 @@ class Report:
 
 
 def _too_large(place: DataPlace) -> bool:
-    """Whether reading a directory would take too long."""
+    """Whether reading a directory would take too long. One inside an archive has no `path`, and is not measured."""
     if not place.path:
         return False
     size = sum(entry.stat().st_size for entry in os.scandir(place.path) if entry.is_file(follow_symlinks=False))

@@ -60,7 +60,7 @@ def watch(context: CommandContext, interval: float, command: str | None, cluster
     """Show the cluster as it changes, with a probe every `interval` seconds, until the user stops.
 
     A terminal without cursor control gets a line of text for each change. If there is a `command`, it is run for each
-    event of the `cluster`; see OnEvent.
+    event; see OnEvent. `cluster` is the name or the servers of the cluster, as the user gave them.
     """
     console, target = context.console, context.target
     environment = console.environment
@@ -99,7 +99,7 @@ def watch(context: CommandContext, interval: float, command: str | None, cluster
                 is_over = screen.show_until(next_probe)
             else:
                 _show_as_lines(console, events)
-                # Whether the reader of our output has left, which a quiet cluster would never show.
+                # Wait, and notice if our output's reader leaves. In a quiet cluster, no failed write would show it.
                 is_over = clock.wait(environment.stdout.fileno(), 0, next_probe.left)
             if is_over:
                 return
@@ -119,13 +119,19 @@ class _Watcher:
         self._target.cluster.witness = None  # that one belongs to the session
         self._console = console
         self._notice = notice
-        self._poller = ClusterPoller(self._target, console, with_releases=True)  # asked once for a connection
+        self._poller = ClusterPoller(self._target, console, with_releases=True)  # each connection is asked once
 
     def probe_quickly(self, seconds: float) -> View:
+        """Probe the cluster. If another one has taken its place, say so, and follow that from now on.
+
+        A node `is_stranger` if its list of members is not that of the known cluster. If a named server is a stranger,
+        and no node lists the known cluster, the named servers are probed anew, as by a command that knows no members
+        yet.
+        """
         cluster = self._target.cluster
         seconds = self._target.network.for_watching(seconds)
         view = self._poller.probe_quickly(seconds)
-        before = cluster.members  # it has followed the members, unless the view is that of a successor
+        before = cluster.members  # the probe has updated these, unless it has found a successor
         # After a recovery, a first node that was kept alone looks like a new cluster. A watch must outlast that.
         if view.authority is None and any(node.is_stranger and node.address in cluster.servers for node in view.nodes):
             named = ClusterPoller(self._target.anew(), self._console).probe_quickly(seconds)
@@ -138,7 +144,10 @@ class _Watcher:
         return view
 
     def _keep_witness(self, view: View) -> None:
-        """Stay connected to the first node. Removed nodes that still run would otherwise pass for the cluster."""
+        """Keep a `Witness`: an idle connection to the first node, which proves that the same process still runs there.
+
+        Without it, removed nodes that still run would pass for the cluster.
+        """
         cluster = self._target.cluster
         first = next((member.address for member in cluster.members if member.id in FIRST_IDS), "")
         if cluster.witness is not None and (cluster.witness.address != first or cluster.witness.is_lost):
@@ -154,7 +163,11 @@ class _Watcher:
 
 
 class _Examiner:
-    """Judges each view. The other checks cost a new connection to the leader, so they are repeated less often."""
+    """Gives the verdict of `health` on each view.
+
+    The checks beyond the view (`gather`) cost a new connection to the leader. So they are repeated only if the state of
+    the nodes has changed, or after _GATHER_EVERY_SECONDS.
+    """
 
     def __init__(self, context: CommandContext) -> None:
         self._context = context

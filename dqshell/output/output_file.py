@@ -33,7 +33,10 @@ _BUFFER_BYTES = 1 << 16
 def start_command(
     command: str, variables: Mapping[str, str] | None = None, is_pressed: Callable[[], bool] = bool
 ) -> tuple[Popen[bytes], OutputStream]:
-    """Run a command that the user has chosen. Returns its process, and the OutputStream for its input."""
+    """Run a command that the user has chosen. Returns its process, and the OutputStream for its input.
+
+    `is_pressed` is explained at `OutputFile`.
+    """
     from subprocess import Popen
 
     reading, writing = os.pipe()
@@ -46,7 +49,12 @@ class OutputFile:
     """A destination for results: a file, or a command if the path begins with "|".
 
     If it `adds`, the content of the file is kept. Raises InterfaceError if the file cannot be opened, or if plain text
-    would be written to an .xlsx file.
+    would be written to an .xlsx file. The caller that writes a sheet, `.excel`, is recognized by its `settings` for
+    that format.
+
+    The console sets the function `is_pressed`, which tells whether we are pressed for time: the session has a
+    transaction open that endangers the node for as long as it lasts. Writes then do not wait for a slow reader, and
+    what it does not take yet goes into a temporary file.
     """
 
     def __init__(
@@ -55,7 +63,7 @@ class OutputFile:
         self.path = path
         self.lasts = lasts  # for how many more commands it is used; None for no limit
         self.settings = settings  # how results look in it, if not as on the console
-        self.is_pressed: Callable[[], bool] = bool  # whether an open read endangers the node; `bool()` is False
+        self.is_pressed: Callable[[], bool] = bool  # `bool()` returns False
         self.written = 0  # characters
         self._process: Popen[bytes] | None = None
         self._target: BufferedWriter | None = None  # what a compressed file is written into
@@ -79,6 +87,7 @@ class OutputFile:
         self._file = TextIOWrapper(file, "utf-8", "surrogateescape", "")
 
     def _is_pressed(self) -> bool:
+        """Call the present `is_pressed`, which the console replaces after the stream was opened."""
         return self.is_pressed()
 
     def fileno(self) -> int:

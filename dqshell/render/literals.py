@@ -29,14 +29,18 @@ _LINE_BREAK_MARKS = (("\n", ("\\n", "\\012")), ("\r", ("\\r", "\\015")))
 
 
 class Quote(List):
-    """quote: a row is a line of SQL literals."""
+    """quote: a row is a line of SQL literals.
+
+    `Renderer` explains the hooks and most attributes. An empty `_format` says that the compiled module, which writes
+    simple formats faster, cannot write this one.
+    """
 
     _format = ""
     _null = "NULL"
     keeps_nul = True
     _has_blob_literals = False
-    keeps_line_breaks = True  # otherwise a text that has some becomes an expression on one line
-    _integers = Renderer._integers  # whatever the settings for spreadsheets, as SQL reads any integer
+    keeps_line_breaks = True  # if False, a text with line breaks becomes an expression on one line
+    _integers = Renderer._integers  # skip the changes that List makes for spreadsheets: SQL reads any integer
 
     def _reals(self, column: Sequence[float]) -> Sequence[str]:
         return list(map(_real_literal, column))
@@ -69,6 +73,11 @@ class Insert(Quote):
         self._start = f"INSERT INTO {identifier(self._settings.table)}{columns} VALUES("
 
     def form(self) -> Form | None:
+        """The format for the compiled module; None on a terminal.
+
+        Its parts are the format's name, the text before each value and after the last one, the text between rows, the
+        text for NULL, a separator that only csv uses, and the function for values that the module cannot write.
+        """
         if self._settings.for_terminal:
             return None
         ends = (self._start.encode("utf-8", "surrogateescape"), *[b","] * (len(self._names) - 1), self._end.encode())
@@ -105,14 +114,14 @@ def expression(value: Value) -> str:
 def _real_literal(x: float) -> str:
     """A REAL with the digits that SQLite needs to read it back.
 
-    Older versions round twice. If the shortest digits lie nearly halfway between two doubles, as 33.324268 does, they
-    may read the wrong one. Such a number gets 17 digits, which never lie there. Nor does a number below 1e12 with at
-    most three decimal places.
+    Older versions of SQLite round twice. If the shortest digits lie nearly halfway between two doubles, as 33.324268
+    does, they may read the wrong one. Such a number gets 17 digits, which are never near that middle. A number below
+    1e12 with at most three decimal places is never near it either, so it needs no test.
     """
     text = real_text(x)
     if not isfinite(x) or (abs(x) < 1e12 and "." in text[-4:]):
         return text
-    # Halfway to a neighbour would be 0.5 units in the last place.
+    # The middle between x and the next double is 0.5 ulp away. The digits must stay a little nearer to x than that.
     is_near = abs(float(Decimal(text) - Decimal(x))) <= 0.485 * ulp(x)
     if is_near:
         return text

@@ -38,8 +38,8 @@ class Renderer:
     texts with a hook for each type, such as `_integers`. If all values of a column have the same type, which is common,
     one call converts them. A format also sets these attributes:
 
-    _nul                     how a NUL appears in the format's output. If a page has one, its texts are cut there, like
-                             the C strings that sqlite3 prints. With "", this class cuts nothing
+    _nul                     how a NUL appears in the format's output. If it is found there, each text of the page is
+                             cut at its first NUL, as sqlite3 does. With "", this class cuts nothing
     keeps_nul                texts are not cut at a NUL if `lossless` is set
     is_reusable              `columns` can begin another result after `finish`
     _sanitizes               control characters in cells must be made visible for a terminal
@@ -48,6 +48,8 @@ class Renderer:
     _first, _between, _last  the text before the first row, between two rows, and after the last one
     _row                     the text of a row with %s for each cell, unless the format has its own `_page`
     _null                    the text for NULL; None for the one in the settings
+
+    `settings.lossless` asks for output from which the data can be read back exactly, as for an export.
     """
 
     _nul = "\0"
@@ -104,7 +106,7 @@ class Renderer:
         self.text(text)
 
     def text(self, text: str) -> None:
-        """Add rows that the compiled module has written with `form`."""
+        """Add the finished text of some rows, which comes from `rows`, or from the compiled module."""
         if self._started:
             self._write(self._between + text)
         else:
@@ -171,6 +173,10 @@ class Renderer:
         return self._texts([self._blob(blob) for blob in column])
 
     def _blob(self, blob: bytes) -> str:
+        """A blob as a text, in the notation of `settings.blobs`.
+
+        For a terminal and for lossless output, that notation is "exact" by default.
+        """
         settings = self._settings
         needs_sanitizing = settings.for_terminal and self._sanitizes
         form = settings.blobs

@@ -57,7 +57,12 @@ class PlainEditor:
         self._rule = EnterRule(is_command)
 
     def read(self, begun: str = "") -> str:
-        """Read lines until the input is complete. `begun` has the lines above. Raises EOFError, Cancelled."""
+        """Read lines until the input is complete. `begun` has the lines above. Raises EOFError, Cancelled.
+
+        `keyboard.waiting` holds what was typed in advance. If that is only half a line, it is shown after the prompt.
+        If the terminal has dropped a part of a long line (`has_cut_line`), the input ends there, and the caller reports
+        it.
+        """
         keyboard = self._console.environment.keyboard
         lines = begun.split("\n")[:-1]
         prompt = text_of(self._prompt(self._console.environment.width))
@@ -158,7 +163,7 @@ class Editor:
         self.app.before_render += lambda app: self._fit_to_height(app.output.get_size().rows)
         self._apply_theme()
         history.speed_up(self._session.default_buffer)
-        # PromptSession supports either this or completion while typing, although the two do not conflict.
+        # This is set on the buffer, because PromptSession's own option would turn completion while typing off.
         self._session.default_buffer.enable_history_search = Always()
 
     @property
@@ -167,13 +172,17 @@ class Editor:
 
     def _search_ignores_case(self) -> bool:
         """A search in lower case finds both cases. One with a capital letter is exact."""
-        text = self._session.search_buffer.text or self.app.current_search_state.text  # the latter is repeated
+        text = self._session.search_buffer.text or self.app.current_search_state.text  # or the last search again
         return text == text.lower()
 
     def read(self, begun: str = "") -> str:
         """Read the next input. `begun` is already on the line.
 
         Raises EOFError; KeyboardInterrupt if the user discards the line, and Cancelled for an earlier Ctrl-C.
+
+        `keyboard.is_in_paste` stays true only while more text is waiting. At the end, the keys that prompt_toolkit has
+        read but not used go back to the keyboard (`take_back`), and a Ctrl-C that was noted meanwhile is discarded
+        (`forget`).
         """
         # prompt_toolkit processes keys typed in advance before it disables echoing. Ctrl-L asks for the cursor's
         # position, and the answer would be echoed.
@@ -205,7 +214,10 @@ class Editor:
         handle_waiting_keys(self.app, self._reader, self._keyboard.waiting)
 
     def _watch_background(self) -> None:
-        """While the user types, show what has changed: news above the input, the rest in the prompt and toolbar."""
+        """While the user types, show what has changed: news above the input, the rest in the prompt and toolbar.
+
+        The background threads signal each change through the eventfd `console.changed`.
+        """
 
         def refresh() -> None:
             os.eventfd_read(self._console.changed)

@@ -4,6 +4,10 @@ The interpreter (commands/sql/interpreter.py) runs SQL and dot-commands, as it d
 prompt needs around each input. Before, it translates the words of other shells, such as `help` or MySQL's `DESCRIBE t`
 (a *phrase*), and takes the session from the background threads. Afterwards, it reconnects if necessary, has the names
 for completion read again after a CREATE, and notes whether the rest of a paste must be dropped.
+
+An *item* is one statement or dot-command. `interpreter.recent` keeps the last statements. One that has failed before it
+was sent is added with `add_unsent`, so that it counts as the last statement, too. `interpreter.left_out` collects the
+items that were not run because of a failure, for the prompt to report.
 """
 
 from __future__ import annotations
@@ -34,7 +38,7 @@ class Runner:
 
     is_working          whether input is being run
     is_outcome_unknown  whether the outcome of the last statement is unknown
-    must_stop           whether what waits behind the last input must not be run; whoever drops that resets it
+    must_stop           whether the input that waits, such as the rest of a paste, must be dropped. The caller resets it
     """
 
     def __init__(self, background: Background) -> None:
@@ -46,7 +50,11 @@ class Runner:
         self.must_stop = False
 
     def run_typed(self, text: str) -> None:
-        """Run input, or what a word of another shell stands for."""
+        """Run input, or what a word of another shell stands for.
+
+        `word` is the first word of the last statement if no SQL can begin with it, and otherwise "". It matters only if
+        that statement is the whole input.
+        """
         interpreter = self._interpreter
         items = items_of(text)
         sql = (items[0].text if items else text).strip(" \t\n")
@@ -73,7 +81,8 @@ class Runner:
         """Run input that ends with a command of psql, which does its work on the last statement.
 
         For example, `SELECT 1 \\g`. `ending.before` has the earlier items, which run first. If they fail, the last
-        statement is only noted as left out.
+        statement is only noted as left out. For another command than \\g, the statement is put among the recent ones,
+        where the command finds it. If the command has run it, and so added it again, `replace` removes the first entry.
         """
         interpreter = self._interpreter
         if ending.before and not interpreter.run(as_text(ending.before)):
@@ -119,7 +128,7 @@ class Runner:
             self.is_working = False
             is_unknown = interpreter.exit_code is ExitCode.UNKNOWN
             latest = interpreter.recent.latest
-            if is_unknown or (latest and latest is not before and latest.was_run):  # the `?` stays until then
+            if is_unknown or (latest and latest is not before and latest.was_run):  # only a statement clears it
                 self.is_outcome_unknown = is_unknown
             failures.forgive()  # input at a prompt does not affect the program's exit code
         has_succeeded = goes_on and failures.count == count
@@ -166,7 +175,8 @@ class Runner:
     def _reconnect(self, code: ExitCode) -> None:
         """Reconnect before the next statement, if the connection was cut.
 
-        The background does it instead if a search has just failed, would be useless, or must not delay the user.
+        That is left to the background threads after an interrupt, if a search for the leader has just failed, or if no
+        majority answers. The user would otherwise have to wait for it.
         """
         if not self._interpreter.session.was_cut_off:
             return

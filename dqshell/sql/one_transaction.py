@@ -79,7 +79,10 @@ class OneTransaction:
             self._session().transaction.was_undone("an earlier statement has failed")
 
     def skips(self, statement: Statement) -> bool:
-        """Whether to skip the statement. Begins the transaction if it needs one. Raises InterfaceError for ROLLBACK."""
+        """Whether to skip the statement. Begins the transaction if it needs one. Raises InterfaceError for ROLLBACK.
+
+        PRAGMA foreign_keys=OFF is refused once the transaction has begun, unless foreign keys are off already.
+        """
         if statement.control == ROLLBACK:
             raise InterfaceError("ROLLBACK is refused in a script with --transaction")
         if statement.control in (BEGIN, COMMIT):
@@ -103,8 +106,12 @@ class OneTransaction:
     def run(
         self, statement: Statement, params: Sequence[Value] | OneRequest, place: InputPlace | None = None
     ) -> Result:
-        """Run a statement of the input. Raises Error."""
-        if self._kept and self._kept_for is not self._session():  # those PRAGMAs were for another database
+        """Run a statement of the input. Raises Error.
+
+        The statement is also kept for a second attempt. If `params` is a `OneRequest`, it holds several statements that
+        are sent together. A PRAGMA of _PRAGMAS_WITH_RULES rules the second attempt out.
+        """
+        if self._kept and self._kept_for is not self._session():  # the kept PRAGMAs were for another session
             self._kept.clear()
         self._kept_for = self._session()
         attempts = Attempts(self._session().retry_rule)
@@ -114,7 +121,7 @@ class OneTransaction:
             self._run_again(error, attempts)
             return self._session().run(statement, params)
         self._size += sum(map(len, params.texts)) if isinstance(params, OneRequest) else len(statement.sql)
-        # A new connection gets the settings of the old one at once, so they would also apply to earlier statements.
+        # A new connection gets all settings at its start, so a second attempt would apply this one to earlier input.
         changes_rules = self.has_begun and statement.is_local and (statement.pragma or ("",))[0] in _PRAGMAS_WITH_RULES
         if statement.yields_rows or changes_rules or self._size > _MAX_KEPT_CHARACTERS:
             self._kept = None
@@ -131,7 +138,7 @@ class OneTransaction:
         self._console.notice(f"{error.message}. dqshell is running the whole transaction again")
         if self._session().transaction.is_lost:
             self._session().run(ROLLBACK)
-        self._session().temporary.forget()  # they are created again, too
+        self._session().temporary.forget()  # the second attempt makes the temporary objects again
         self._session().counters.forget()
         # The loop sets `failed_at`, so that it names the statement if that raises an error.
         for statement, params, self.failed_at in kept:

@@ -27,7 +27,7 @@ _OBJECTS = """SELECT 'sqlite_schema', 'table', 'sqlite_schema', 0
     UNION ALL SELECT name, type, tbl_name, EXISTS (SELECT 1 FROM pragma_index_info(o.name, 'main'))
     FROM main.sqlite_master AS o WHERE rootpage"""
 _FILE = "SELECT page_count, freelist_count, page_size FROM pragma_page_count, pragma_freelist_count, pragma_page_size"
-# GROUP BY might sort in a temporary file, which crashes old servers. On a node, the column pgsize has garbage.
+# This avoids GROUP BY, whose temporary file can crash old servers, and the column pgsize, which has garbage on a node.
 _PAGES = """SELECT count(*), total(pagetype = 'leaf'), total(pagetype = 'internal'), total(ncell),
     total(ncell * (pagetype = 'leaf')), total(unused * (pagetype = 'leaf'))
     FROM dbstat WHERE name IN ({})"""
@@ -67,6 +67,8 @@ def measure(ask: Ask) -> DatabaseSizes:
 
     To find one object, dbstat goes through the whole schema, so a query for each takes quadratic time. Listing all
     pages takes linear time, but that one query is short only in a small database.
+
+    An object is a table or an index. In its row from _OBJECTS, `is_index` is also true for a table WITHOUT ROWID.
     """
     [(pages, free, page_size)] = ask(_FILE)
     objects = ask(_OBJECTS)
@@ -90,7 +92,10 @@ def measure(ask: Ask) -> DatabaseSizes:
 
 
 def _ask_for_totals(ask: Ask, names: list[str]) -> list[Any]:
-    """The figures of _PAGES for each of these objects."""
+    """Six figures for each of these objects, which the node adds up with _PAGES.
+
+    They count all pages, the leaves, the inner pages, all cells, the cells in leaves, and the unused bytes in leaves.
+    """
     queries = [_PAGES.format(_dbstat_names(name)) for name in names]
     measured = []
     for begin in range(0, len(queries), _OBJECTS_PER_QUERY):
@@ -99,7 +104,7 @@ def _ask_for_totals(ask: Ask, names: list[str]) -> list[Any]:
 
 
 def _add_up_pages(ask: Ask, names: list[str]) -> list[Any]:
-    """The figures of _PAGES for each of these objects, added up here from a list of all pages."""
+    """The same figures as from `_ask_for_totals`, but added up here from a list of all pages."""
     pages = defaultdict(list)
     for name, is_leaf, is_inner, cells, unused in ask(_EACH_PAGE):
         figures = 1, is_leaf, is_inner, cells, cells * is_leaf, unused * is_leaf

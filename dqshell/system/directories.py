@@ -63,9 +63,9 @@ def home() -> str:
 
 
 def copies(path: str | os.PathLike[str]) -> list[str]:
-    """The same file or folder in the caller's directory, if it exists there, and then the path itself.
+    """The paths under which a file or folder is read: the caller's copy, if that exists, and then the path itself.
 
-    Only `share` writes to the first, because the caller can put a link in its place.
+    Only `share` may write to the caller's copy, because the caller could put a link there that leads root to any file.
     """
     of_caller = _of_caller(path)
     if of_caller is not None and os.path.exists(of_caller.path):
@@ -139,8 +139,9 @@ def how_to_mend(error: OSError) -> str | None:
 def _permission_advice(path: str, directory: str) -> str | None:
     """The chown or chmod that gives the user access to `path` in our `directory` again; None if none is safe.
 
-    `ours` are the steps of the path that the user owns. If root owns a step below the first of them, the advice is
-    chown. If the user owns the last step that exists, and that is in `directory`, it is chmod.
+    The steps of a path are the directories that lead to it, and the path itself. `ours` are the steps that the user
+    owns. If root owns a step below the topmost of those, the advice is chown. If the deepest step that exists is the
+    user's, and lies in `directory`, the advice is chmod.
     """
     user = os.geteuid()
     owners = {step: owner for step in _ancestors(path) if (owner := _owner(step)) is not None}
@@ -151,7 +152,7 @@ def _permission_advice(path: str, directory: str) -> str | None:
         if owner == 0 and len(step) > len(ours[0]):
             if os.path.islink(step):  # it leads out of the user's folder
                 return None
-            # Only root's files change: ~/.local also has those of the user's containers.
+            # --from=root changes only root's files. Those of the user's containers in ~/.local keep their owners.
             top = min(step, directory, key=len)
             command = exact_command("sudo", "chown", "-R", "--from=root", f"{user}:{os.getegid()}", f"{top}/")
             return f"Root has left files in your folder. To take them back, run:\n  {command}"
@@ -173,7 +174,7 @@ def _caller() -> int:
     by_sudo = os.environ.get("SUDO_UID", "")
     if by_sudo.isdecimal() and int(by_sudo):
         return int(by_sudo)
-    # `su -m` and doas can keep HOME, too. But a container's root may rightly have its home in somebody's volume.
+    # `su -m` and doas can keep HOME, too. Its owner counts only if it is that user's home, not just a mounted volume.
     if owner := _owner(home()):
         with suppress(KeyError, OSError):
             if os.path.samefile(pwd.getpwuid(owner).pw_dir, home()):
@@ -202,6 +203,7 @@ def _expand_home(path: str) -> str:
 
 
 def _own_directory(variable: str) -> str:
+    """The directory that we use: the one that the environment names, or root's own if that one is the caller's."""
     directory = _named_directory(variable)
     if is_of_caller(directory):
         return os.path.join(_home_of_root(), _XDG_DEFAULTS[variable], "dqshell")

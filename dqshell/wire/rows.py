@@ -91,7 +91,8 @@ class RowDecoder:
     first step, after the names in the first response were written.
 
     `form` is called after the first response. If it returns a Form, the compiled module turns further rows into text.
-    `is_converted`: the first response has a column whose values were converted because of its declared type, even NULL.
+    `is_converted` says that the server has sent a value of the first response as a time or a boolean. It does that
+    because of the column's declared type, and even for a NULL.
     """
 
     def __init__(self) -> None:
@@ -150,6 +151,7 @@ class RowDecoder:
             raise RemoteProtocolError(f"malformed Rows: {error}") from None
 
     def _first_row(self, body: bytes, end: int) -> int:
+        """The offset of the first row in a response. The first response of a result also sets `columns`."""
         has_begun, self._has_begun = self._has_begun, True
         if self._prefix and body.startswith(self._prefix):
             return len(self._prefix)
@@ -215,7 +217,7 @@ class Rows:
         self._close = close
 
     def __iter__(self) -> Iterator[Page]:
-        page: Any  # no Form makes text of a first page
+        page: Any  # the first page is always a list of rows, never text
         page, self._first = self._first, []
         if self.complete:
             return iter((page,) if page else ())

@@ -14,12 +14,12 @@ difference matters depends on what the plan does with that member:
     the plan gives up a voter   any voter has come or gone, has stopped answering, or was drained
     the plan drains a node      any other member was drained; or that node leads now, and no step changes that
 
-An application replaces a dead voter by itself. That only makes it safer to remove or demote that node, so it does not
-matter.
+An application may give a dead voter's vote to another member by itself. That only makes it safer to remove or demote
+the dead node, so this difference does not matter.
 
-A person's approval also relies on the steps and warnings that the plan did not show. So for them, it matters if the
-node that is given up answers again, or leads now. --force with --yes approves any danger in advance, so then the other
-voters matter only to a quorum check.
+If a person was asked, it also matters that the node which is given up answers again, or leads now, because the plan
+would then have had steps or warnings that this person has not seen. --force with --yes approves any danger in advance,
+so then the other voters matter only to a quorum check.
 """
 
 from __future__ import annotations
@@ -56,10 +56,10 @@ class ApprovalLapsed(Refused):
 class Assumptions:
     """What a command assumes about the cluster, beyond what the steps of its plan show.
 
-    named      the addresses of members that it is about
-    needed     those of members that must also stay in service
-    on_voters  it depends on who the voters are, and on whether a named one leads
-    ignored    the changes that it deals with itself
+    named      the addresses of the members that the command is about
+    needed     the addresses of members that must also stay in service
+    on_voters  the command depends on who the voters are, and on whether a `named` member leads
+    ignored    the kinds of changes that the command deals with itself
     """
 
     named: Collection[str] = ()
@@ -107,7 +107,8 @@ class Approval:
     def check(self, view: View, ignored: Collection[DifferenceKind] = ()) -> None:
         """Raise ApprovalLapsed if the cluster differs in a way that matters.
 
-        If no difference matters by itself, but together they make a step dangerous, all count but a new leader.
+        If no difference matters by itself, but together they make a step dangerous, then all of them matter, except for
+        a change of the leader.
         """
         members = _members_of(view)
         check_same_cluster(self._expected, members)
@@ -145,7 +146,7 @@ class Approval:
         if not found:
             return error
         advice = "Check the nodes, then try again."
-        if all(one.now is not None and one.now.silent for one in found):  # our own request may keep it busy
+        if all(one.now is not None and one.now.silent for one in found):  # our own request may keep them busy
             advice = error.advice
         return error.amended(advice=f"{_CHANGED}: {joined(*map(str, found))}. {advice}".rstrip())
 
@@ -196,21 +197,21 @@ class Approval:
         if self._is_moving_leadership:
             ignored |= {*REACHABILITY_CHANGES, DifferenceKind.LEADS}
         elif self._force:
-            ignored.add(DifferenceKind.CUT_OFF)  # as after a quorum check that has failed
+            ignored.add(DifferenceKind.CUT_OFF)  # with --force, the plan goes on even after a failed quorum check
         found = differences(self._expected, members)
         return [one for one in found if one.change not in ignored and not self._is_planned(one)]
 
     def _is_planned(self, difference: MemberDifference) -> bool:
         """Whether a difference is the result of a step, which an earlier request or somebody else has brought about.
 
-        `states` has the members before the remaining steps, and after each. If the plan drains a node or still moves
-        the leadership, only the result of the next step counts.
+        `states` has the list of members before the remaining steps, and after each of them. If the plan drains a node
+        or still moves the leadership, only the result of the next step counts.
         """
         left = self._steps_left
         if difference.change not in (DifferenceKind.JOINED, DifferenceKind.LEFT, DifferenceKind.ROLE):
             return False
         now = None if difference.now is None else (difference.now.id, difference.now.role)
-        # A later result would make a transfer needless, or would be missing from the record of a drain.
+        # A later step that is done too early would make a transfer needless, or be missing from the drain's record.
         states = left.states[:2] if left.next_leaders or self._leaving is not None else left.states
         planned = [{one.address: (one.id, one.role) for one in state}.get(difference.address) for state in states]
         return now in planned
@@ -290,6 +291,7 @@ class Approval:
         return difference.is_voter and remaining.tolerates >= QuorumState(self.plan.after).tolerates
 
     def _new_dangers(self, members: Members) -> list[str]:
+        """The dangers of the remaining steps with these members, if there are more than with the expected ones."""
         if self._ignores_dangers or self._is_moving_leadership:
             return []
         # A drained node loses its marker in a restart, but still counts. The marker of our own drain does not count.

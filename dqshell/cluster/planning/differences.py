@@ -100,8 +100,8 @@ def _changes(then: Member | None, now: Member | None) -> Iterator[DifferenceKind
 def _changes_of_state(then: Member, now: Member) -> Iterator[DifferenceKind]:
     """The changes of a member that has kept its id and its address.
 
-    A member `answers` if it is `online` or `cut_off`. Its `marker` tells who has drained it and when, so a different
-    marker means that it was drained anew.
+    A member `answers` if it is `online`, or if it is `cut_off`: a voter that does not follow the leader. Its `marker`
+    tells who has drained it and when, so a different marker means that it was drained anew.
     """
     if now.role != then.role:
         yield DifferenceKind.ROLE
@@ -119,10 +119,10 @@ def _changes_of_state(then: Member, now: Member) -> Iterator[DifferenceKind]:
 
 
 def signs_of_another_cluster(then: Sequence[Member], now: Sequence[Member]) -> list[MemberDifference]:
-    """The members that are gone, if this is not the same cluster; otherwise none.
+    """If `now` are the members of another cluster, the differences that show it; otherwise an empty list.
 
-    A member is gone if another id has its address, or if it was a voter and has left. Stand-bys and spares that were
-    only removed do not count, because a script may remove many at once.
+    These are the members whose address belongs to another id now, and the voters that have left. Stand-bys and spares
+    that were merely removed do not count, because a script may remove many of them at once.
     """
     found = [one for one in differences(then, now) if one.change in (DifferenceKind.LEFT, DifferenceKind.REPLACED)]
     gone = [one for one in found if one.was_voter or one.change is DifferenceKind.REPLACED]

@@ -52,7 +52,11 @@ class DrainRecord:
     when: float
 
     def note(self, id: int, before: int, after: int) -> None:
-        """Note a change of a member's role before it happens. After several drains, the oldest role is restored."""
+        """Note a change of a member's role before it happens.
+
+        If it continues an earlier change, the first role is kept: voter to stand-by, and then stand-by to spare, is
+        noted as voter to spare.
+        """
         earlier = self.roles.get(id)
         if earlier is not None and earlier[1] == before:
             before = earlier[0]
@@ -95,7 +99,7 @@ class DrainRecord:
             raise ConfigurationError(message, advice=error.advice) from None
 
     def replace_with(self, earlier: DrainRecord | None) -> None:
-        """Restore the record that existed before this one was saved."""
+        """Take this record back, and save the `earlier` one again, if there was one."""
         if earlier is not None:
             with suppress(ConfigurationError):
                 earlier.save()
@@ -111,7 +115,7 @@ def new(node: Member, members: Iterable[Member]) -> DrainRecord:
     addresses = {member.id: member.address for member in members}
     weight = node.weight
     if weight is None or node.drained:
-        weight = 0  # the real one is unknown
+        weight = 0  # the real weight is unknown: a drain marker is stored in its place, or the node is silent
     return DrainRecord(_directory() / f"{node.id:x}-{digest(addresses)}.json", node.id, addresses, {}, weight, time())
 
 
@@ -167,7 +171,7 @@ def forget(node: Member) -> None:
 def with_recorded_drains(members: Sequence[Member]) -> list[Member]:
     """The members, with `drained` set for each that has a record here, unless its role has changed since the drain.
 
-    A restarted node has lost the drain marker, which other machines rely on.
+    A node loses its drain marker when it restarts. From then on, only the record tells that it is still drained.
     """
 
     def is_drained(member: Member) -> bool:
@@ -199,6 +203,7 @@ def forget_early_undrain(node: Member, members: Sequence[Member]) -> None:
 
 
 def _note_of(node: Member, members: Sequence[Member]) -> Path:
+    """The path of the file that records an early undrain of this node."""
     return _directory() / f"{node.id:x}-{digest({one.id: one.address for one in members})}.undrained"
 
 

@@ -5,8 +5,9 @@ After a restart, a node answers long before it has all data, and taking the next
 
 No request tells how far a node is. But nodes apply the log in order, so one that has a test write has everything that
 was committed before, in any database. The test write raises the schema version of a database that exists. That changes
-no row and no table, is safe on all releases, and leaves nothing to clean up. It shows in the node's log, which
-can be read on its machine, and in its copy of the database, which it sends on request.
+no row and no table, is safe on all releases, and leaves nothing to clean up. There are two ways to see it:
+`has_stored_test_write` reads the node's log, which is possible only on its machine, and `wait_until_caught_up` asks the
+node for a copy of the database.
 
 A database of our own would be cheaper to copy, but it would stay in the log, and ruin any member that runs an older
 release, now or after a downgrade (see releases.MIXES_DATABASES and CANNOT_DELETE).
@@ -125,11 +126,12 @@ def has_stored_test_write(
 ) -> bool:
     """Wait until the log in the node's `directory` has everything that is committed now. False if the time is up.
 
-    Only what arrives from now on counts: a former leader may hold an uncommitted write with the same version. A write
-    that may have come in a snapshot is repeated, because reading that could take minutes. `waits_for_lock`: wait
-    for another writer as long as for the node, and not only for the busy timeout.
+    A test write is a transaction that changes only page 1, and has a schema version that we have `written`. Only what
+    arrives from now on counts: a former leader may hold an uncommitted write with the same version. If our write may
+    have reached the node inside a snapshot, another one is made, because reading a snapshot could take minutes.
 
-    Raises NoTestWrite, NoLeader, OSError.
+    With `waits_for_lock`, another writer is awaited for as long as the node, and not only for the busy timeout. Raises
+    NoTestWrite, NoLeader, OSError.
     """
     with closing(LogTail(directory, database)) as tail:
         written = {_make_test_write(database, target, listener, waits_for_lock)[0]}
@@ -168,7 +170,10 @@ def _version_in(header: bytes) -> int:
 def _make_test_write(
     database: str, target: Target, listener: Listener, waits_for_lock: bool = True
 ) -> tuple[int, Shape]:
-    """Returns the new schema version, and the shape before. A repetition after an unknown outcome is harmless."""
+    """Raise the schema version on the leader. Returns the new version, and the database's `Shape` before the write.
+
+    After an unknown outcome, the write is simply repeated, which is harmless.
+    """
     countdown = Countdown(target.patience, listener)
     while True:
         try:
@@ -203,7 +208,10 @@ def _raise_version(session: Session) -> tuple[int, Shape]:
 
 
 def _first_page(address: str, database: str, shape: Shape, target: Target, deadline: Deadline) -> bytes:
-    """The header of the node's copy; b"" if it has none. Opens and stores nothing."""
+    """The header of the node's copy of the database; b"" if it has none.
+
+    The database is not opened on the node, and the rest of the copy is discarded as it arrives.
+    """
     with target.network.connect(address) as connection:
         if identify(connection).may(CRASHES_ON_DUMP) and not shape.has_never_shrunk:
             raise Refused(

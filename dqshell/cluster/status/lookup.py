@@ -14,6 +14,10 @@ So a command chooses the probe by what it needs:
 A probe that stops early has no answer from some healthy nodes yet, and its View lists them as offline. So no such View
 leaves this module.
 
+A `WaitRule` says when a probe stops: `once_led(N)` stops it N seconds after a majority has named the leader, and
+`once_heard` as soon as the wanted node has answered. `network.brief(N)` is a timeout of N seconds, unless the user has
+given one.
+
 A View's `authority` is the node whose list of members is used: the leader, or else the node that most lists have as a
 voter.
 """
@@ -30,7 +34,7 @@ from .node import Node, View
 from .probe import WaitRule, once_heard, once_led, probe_nodes
 from .target import Target
 
-_BRIEF_STEP_SECONDS = 2.0  # seconds for a step with a node, if a program waits that has 4 for everything (MicroK8s)
+_BRIEF_STEP_SECONDS = 2.0  # for one step with a node; MicroK8s gives a whole command only 4 seconds
 _SHARE_OF_TIMEOUT = 0.4  # how long silent nodes are waited for after the leader is known
 
 
@@ -85,10 +89,14 @@ def probe_answering_nodes(target: Target) -> View:
 
 
 def probe_majority(listener: Listener, target: Target) -> Leadership:
-    """The leader and the members, without waiting for the other nodes once a majority has named the leader."""
+    """The leader and the members, without waiting for the other nodes once a majority has named the leader.
+
+    If the user has given a longer timeout, and members are remembered from an earlier run, a quick probe comes first.
+    The whole timeout is used only if that finds no confirmed leader.
+    """
     timeout = target.network.brief(_BRIEF_STEP_SECONDS)
     if timeout > _BRIEF_STEP_SECONDS and remembered_cluster(target.network, target.cluster):
-        # The remembered members are asked only when the named ones have failed, which must not take that long.
+        # The remembered members are asked only after the named servers have failed, so let those fail quickly.
         view = _probe(target, listener, once_led(), _BRIEF_STEP_SECONDS)
         if view.leader_is_confirmed:
             return Leadership(view)
@@ -134,7 +142,11 @@ def find_node(listener: Listener, target: Target, wanted: str, *, lenient: bool 
 
 
 def connect_to_leader(listener: Listener, target: Target, patient: bool = False) -> Connection:
-    """Connect to the leader. Raises NoLeader. `patient`: also wait if no node answers."""
+    """Connect to the leader. Raises NoLeader. `patient`: also wait if no node answers.
+
+    `search_with_others` comes first, and also asks the members that are remembered from an earlier run. If there are
+    none, or it has found no leader yet, the ordinary search follows.
+    """
 
     def search(cluster: KnownCluster) -> Search:
         return Search(cluster.addresses, target.network, cluster=cluster)

@@ -31,8 +31,10 @@ _LEARN_LEADER_SECONDS = 2.0  # for a voter to hear of its leader after an electi
 
 
 class ClusterPoller:
-    """Probes the cluster `target`. All its waiting shares one `countdown` of `wait` seconds, which by default
-    are those that a change may take.
+    """Probes the cluster `target`.
+
+    All its waiting shares one `countdown` of `wait` seconds. The default is `target.patience`, the time that a change
+    of the cluster may take.
 
     A probe gives a voter two seconds by default, and other nodes only a moment more than the voters took. A node that
     is far away or busy would seem to be down each time, so the `awaited` ones get the whole --timeout.
@@ -55,7 +57,11 @@ class ClusterPoller:
         self._members: list[str] = []  # the addresses that `probe_quickly` has last seen in a leader's list
 
     def probe(self) -> View:
-        """The cluster as plans need it: with what the application's tables say about each node. Never fails."""
+        """The cluster as plans need it: with what the application's tables say about each node. Never fails.
+
+        `target.silence` has the nodes that were silent, and are no longer waited for. If an `awaited` node is among
+        them, it is taken out, and the probe is repeated with the whole timeout.
+        """
         target = self._target
         view = self._ask(target.network.brief(_STEP_TIMEOUT_SECONDS), _once_voters_answered)
         if late := [address for address in self._awaited if address in target.silence]:
@@ -82,10 +88,10 @@ class ClusterPoller:
         )
 
     def probe_quickly(self, seconds: float, wait_rule: WaitRule | None = None) -> View:
-        """Only what the nodes say now, also those that were silent before, or have joined. Never fails.
+        """Ask all nodes, even new and silent ones, but do not read the application's tables. Never fails.
 
-        Each has `seconds` for a step, but no more than in `probe`. Until the members are known, the remembered ones
-        are asked if no named server answers.
+        Each node has `seconds` for a step, but no more than in `probe`. Until the members are known, this uses
+        `probe_nodes`, which asks the members remembered from an earlier run if no named server answers.
         """
         network, cluster = self._target.network, self._target.cluster
         timeout = min(network.brief(_STEP_TIMEOUT_SECONDS), seconds)
@@ -140,7 +146,11 @@ class ClusterPoller:
 
 
 def _once_voters_answered(heard: Sequence[Node], waiting: Sequence[Node]) -> float | None:
-    """Wait for voters, because they decide. The other nodes are not needed to judge the cluster."""
+    """A WaitRule that waits for the voters, because the other nodes are not needed to judge the cluster.
+
+    It gets the nodes that were `heard` and those that have not answered yet. It returns how many more seconds to wait
+    for the latter, or None while the answers do not suffice.
+    """
     leader = leader_of(heard)
     if leader is None:
         return None

@@ -10,11 +10,14 @@ A drain leaves two traces. The drain marker is on the node, so that other machin
 record is a file on this machine with the former roles, which `undrain` needs.
 
 A drain is "proven" if the other voters are known to commit without the node. If the steps do not show that by
-themselves, a quorum check does, by moving the leadership through these voters. A test write, which changes no row, does
-it for a node that is stopped already. `undrain` also uses a test write, to see that a node has caught up.
+themselves, a quorum check does, by moving the leadership through these voters. If the node is stopped already, a test
+write, which changes no row, takes the place of that check. `undrain` also uses a test write, to see that a node has
+caught up.
 
 A member `is_managed` if its application chooses the roles. `plan.meanwhile` has the members while the node is down.
-`record.roles` has the role before and after the drain, by id.
+`record.roles` has each member's role before and after the drain, by id. `admin.conditions` collects what a dry run must
+assume, because only a real run checks it. An undrain `is_early` if the node has not restarted since it was drained. The
+node `may_lag` if only a test write can show that it has caught up.
 """
 
 from __future__ import annotations
@@ -145,7 +148,8 @@ def _probe_before_drain(admin: InteractiveAdmin, wanted: str) -> tuple[Member, M
 def _question(admin: InteractiveAdmin, plan: Plan, node: Member) -> str | None:
     """The question before a drain; None if there is none.
 
-    Without a terminal, a question would be a refusal, so it is asked there only if there is something to do.
+    A drain without steps and without a test write changes nothing but the marker. A person is still asked if the node
+    is an online voter. A script is not, because without --yes, a question would end it with a refusal.
     """
     lowers_tolerance = node.role == VOTER and node.online
     if plan.steps or admin.relies_on_test_write or (lowers_tolerance and admin.console.environment.interactive):
@@ -172,7 +176,7 @@ def _show_drain(admin: InteractiveAdmin, plan: Plan, node: Member, no_proof: boo
     if no_proof:
         declined = "you gave --no-proof"
     elif not (plan.steps or admin.dry_run or admin.console.can_confirm):
-        # A drain without steps asks nothing in a script.
+        # A script may drain without --yes if the plan has no steps. A quorum check would add steps that need it.
         declined = "it would move the leadership, which you must allow with --yes"
     plan = admin.with_quorum_check(plan, node, declined)
     admin.show_plan(plan)
@@ -220,7 +224,11 @@ def _warn_of_offline_members(admin: InteractiveAdmin, node: Member) -> None:
 
 
 def _warn_of_uncertain_voters(admin: InteractiveAdmin, plan: Plan) -> list[str]:
-    """The voters that may be shutting down, if the quorum depends on them while the drained node is down."""
+    """Warn of voters that may be shutting down, and return their addresses.
+
+    These were undrained a short while ago without having restarted. They matter only if the quorum depends on them
+    while the drained node is down; otherwise the list is empty.
+    """
     doubts = draining.perhaps_shutting_down(plan.before)
     uncertain = [one.address for one in plan.meanwhile if one.role == VOTER and one.online and one.address in doubts]
     without_them = [one.changed(online=False) if one.address in uncertain else one for one in plan.meanwhile]
@@ -320,9 +328,9 @@ def _approve_undrain(admin: InteractiveAdmin, undraining: Undrain, check: CatchU
 
 
 def _result_of(admin: InteractiveAdmin, undraining: Undrain) -> tuple[str, bool | None]:
-    """The text, and whether the node has caught up."""
+    """The text of the result, and whether the node has caught up; None if that is unknown."""
     node, role, caught_up = undraining.node, undraining.role, undraining.has_caught_up
-    if node.is_managed:  # the application may have changed it meanwhile
+    if node.is_managed:  # the application may have changed the role meanwhile
         role = still_present(admin.probe_with_leader().members(), node.id, node.address).role
         if role == VOTER and node.role != VOTER:  # a promotion waits until the node has everything
             caught_up = True
@@ -358,7 +366,7 @@ def _decide_undrain(
         node = still_present(members, node.id, node.address)
     elif not node.online:
         admin.conditions.append(f"{node.address} comes back with its data")
-        if admin.console.on_terminal:  # also if the plan is refused for that
+        if admin.console.on_terminal:  # said now, because the plan may be refused for the node's absence
             admin.tell(f"{node.absence}, so a real run would first wait for it")
     has_restarted = stopped is not None and stopped.turn is not None and stopped.turn.phase is TurnPhase.RETURNING
     return Undrain(members, node, record, has_restarted=has_restarted)
@@ -393,7 +401,8 @@ def _how_to_undrain_by_hand(node: Member, members: Sequence[Member]) -> str:
 def _refuse_during_rolling_restart(node: Member, members: Sequence[Member], record: DrainRecord | None) -> None:
     """Raise Refused if the rolling restart that has drained this node may still be running.
 
-    Only on the machine where it was started can we tell that it has stopped.
+    Only the machine that started the rolling restart can tell that it has stopped. Without a `record`, this is taken to
+    be another machine.
     """
     if record is None or is_running(members):
         raise Refused(
@@ -437,7 +446,7 @@ def _choose_check(
         advice = which_databases(names_at(admin.target.addresses), database)
         raise Error(f"the cluster has no database {database!r}, or nothing in it", advice=advice)
     check = choose_check(undraining.node.address, database, directory, admin.target, admin.console)
-    if check is None and admin.dry_run:  # a real run says it at its end
+    if check is None and admin.dry_run:  # a real run gives this notice at its end
         admin.tell(not_checked([undraining.node.changed(role=undraining.role)], database))
     return check
 
@@ -457,7 +466,10 @@ def _report_changed_roles(admin: InteractiveAdmin, record: DrainRecord, plan: Pl
 
 
 def _about_untested(admin: InteractiveAdmin, undraining: Undrain, database: str | None, directory: str) -> str:
-    """The notice about a node that had no test write; "" if it needs none."""
+    """The notice about a node that had no test write; "" if it needs none.
+
+    If no database is named, there is a notice only for a node that this machine has drained, and that stayed a voter.
+    """
     node, record = undraining.node.changed(role=undraining.role), undraining.record
     if not undraining.may_lag:
         return ""
@@ -474,8 +486,8 @@ def _about_untested(admin: InteractiveAdmin, undraining: Undrain, database: str 
 def _report_lost_vote(admin: InteractiveAdmin, record: DrainRecord, undraining: Undrain) -> None:
     """Say so if the node may have been a voter before a drain that the `record` does not cover."""
     node, role = undraining.node, undraining.role
-    before = record.roles.get(node.id)  # None in a record of an earlier version, if the node kept its role
-    # After a long time, another machine may have drained it, too.
+    before = record.roles.get(node.id)  # older releases of dqshell did not record a role that stayed the same
+    # If the record is old, another machine may have drained the node since, and taken its vote.
     if role != VOTER and not node.is_managed and (before is None or time() - record.when > _OLD_RECORD_SECONDS):
         by_hand = _how_to_undrain_by_hand(node, undraining.plan.after)
         admin.console.notice(

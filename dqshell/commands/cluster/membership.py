@@ -81,7 +81,11 @@ def assign(call: Call, node: str, role: str, *, no_proof: bool) -> CommandResult
 def _assign(
     admin: InteractiveAdmin, members: Sequence[Member], node: Member, new: int, no_proof: bool = False
 ) -> CommandResult:
-    """Plan and make the change to the role `new`. `admin.planned` is the result if nothing is carried out."""
+    """Plan and make the change to the role `new`.
+
+    `admin.carry_out` shows the plan, asks, and performs it, or returns False in a dry run. `admin.planned` makes the
+    result if nothing was changed, and `admin.conclude` if something was.
+    """
     is_promotion = new < node.role  # the roles are numbered from the voter down
     if is_promotion:
         node, members = admin.wait_for_answer(node)
@@ -122,7 +126,7 @@ def add(call: Call, address: str, *, id: str | None, role: str | None) -> Comman
             f"{existing.address} is already a member, with the id {existing.id:x}",
             advice=f"If that node is gone for good, remove {existing.address} first.",
         )
-    if existing is not None:  # an earlier run may have ended between the two steps
+    if existing is not None:  # an earlier run may have added the node, and ended before giving it its role
         return _assign(admin, members, existing, existing.role if role is None else new)
     _check_in_no_other_cluster(newcomer, view)
     absent = view.absent([newcomer])
@@ -171,7 +175,11 @@ def _known_identity(newcomer: Node, admin: InteractiveAdmin) -> int:
 
 
 def _identity_before_move(newcomer: Node, admin: InteractiveAdmin) -> int:
-    """The id of a node that has data, but does not list its present address. Raises InterfaceError."""
+    """The id of a node that has data, but does not list its present address. Raises InterfaceError.
+
+    The node may have been moved to a new address. The `candidates` are the entries in its own list that it may be:
+    those whose old address does not answer, or was removed.
+    """
     members = keys(admin.view.members())
     if members.isdisjoint(keys(newcomer.members)):
         raise _unknown_id(newcomer, "it lists neither this address nor a member of this cluster")
@@ -205,7 +213,8 @@ def _unknown_id(newcomer: Node, why: str) -> InterfaceError:
 def _check_in_no_other_cluster(newcomer: Node, view: View) -> None:
     """Refuse a node that has another cluster's log, because it would have to discard it.
 
-    The list of a former member may have other former members, but it must also have a present one.
+    A former member of this cluster may be added again. It is recognized because its own list of members has at least
+    one present member.
     """
     own = {(found.id, found.address) for found in newcomer.members if found.address != newcomer.address}
     if own and not own & {(found.id, found.address) for found in view.members()}:

@@ -79,7 +79,7 @@ def transfer(
         return result(text, steps=[f"move the leadership to {chosen}"], after=planned).wrapped()
     if console.can_confirm:
         report_choice_of_database(plan.view, target.network, admin.policy, console)
-    # Without a voter's name, --yes approves whichever one is the best when it comes to the transfer.
+    # The transfer is bound to the chosen voter if the user has named it, or is asked. With only --yes, any will do.
     is_bound = voter is not None or console.will_ask
     summary = []
     if console.will_ask:
@@ -101,13 +101,13 @@ def transfer(
         leader=leader,
         leaderless_ms=None if gap is None else round(gap),
     )
-    call.show(moved.wrapped())  # first, because the session of a prompt may fail to follow
+    call.show(moved.wrapped())  # shown now, because the prompt's session reconnects next, which may fail
     call.leadership_moved()
     return None
 
 
 def _about_the_move(former: str, leader: str, gap: float | None, admin: InteractiveAdmin) -> str:
-    """`gap`: the milliseconds without a leader, if they are known."""
+    """The text of the result. `gap` is the time without a leader in milliseconds, if it is known."""
     if gap is None:
         return f"{former} -> {leader}, and the time without a leader is unknown"
     text = f"{former} -> {leader}, no leader for {gap:.0f} ms"
@@ -135,6 +135,6 @@ def _from_present_leader(shown: TransferPlan, admin: InteractiveAdmin, is_named:
                 f"{leader} leads, not {shown.leader.address}, so the leadership was not moved", advice=TRY_AGAIN
             )
         if not is_named:
-            wanted = leader  # any other voter was good enough
+            wanted = leader  # any voter but the former leader was good enough, so there is nothing to move
         admin.console.notice(f"{leader} leads now instead of {shown.leader.address}")
     return moving.plan(view, wanted, expected=leader if shown.is_guarded else None, policy=admin.policy)

@@ -70,7 +70,7 @@ class Call:
 
     values   all options by name
     named    whether the command's name was typed; the name "sql" may be left out
-    changes  the command's name if it may change a cluster, or else "". With read-only settings, it is refused
+    changes  the command's name if it may change a cluster, or else "". Read-only settings refuse such a command
 
     Everything else is made on first use, and may raise Error.
     """
@@ -178,7 +178,7 @@ class Call:
             if name := self._offered(file):
                 chosen = select({**self.values, "cluster": name}, variables, file)
                 self.environment.choices.options["cluster"] = name
-        if self.environment.choices.settings is None:  # those of .connect count only when it has succeeded
+        if self.environment.choices.settings is None:  # do not replace them: .connect may still fail
             self.environment.choices.settings = chosen
         self._check_readonly(chosen)
         return chosen
@@ -188,6 +188,9 @@ class Call:
 
         Returns None if no cluster is known. Raises Refused if the user declines. Raises ConfigurationError if several
         clusters are known, if nobody can be asked, or if we may not read the files.
+
+        A cluster is known from the configuration file, or from an application that is installed `here`. `denied` has
+        the applications whose files we may not read.
         """
         from ...applications import find_installed
 
@@ -328,8 +331,8 @@ class Call:
     def database_named(self, word: str, is_guess: bool = False) -> str:
         """The database that an argument stands for: itself, unless it names a model of Juju. Raises Error.
 
-        A command that works on files finds the models there, because the cluster may be down. `is_guess`: the word may
-        as well be a file or a table, so it is not worth a notice if no model has that name.
+        A command that works on files finds the models there, because the cluster may be down. With `is_guess`, the word
+        may also name a file or a table, so there is no notice if no model has that name.
         """
         values = self.values
         # Not every command has these options.
@@ -366,12 +369,12 @@ class Call:
         """The names of known databases: those found earlier, and the configured one.
 
         Merely opening a wrong name can harm some releases of dqlite, so a name is normally checked first. The
-        configured database is opened without that check only if the user's work in it `is_asked_for`, and it may be
-        created. Otherwise the setting may be left over from another cluster. A name after --database is checked, too,
-        because it may be mistyped like any argument.
+        configured name (`usual`) is opened without that check only if the user wants to work in that database
+        (`is_asked_for`), and it may be created. In any other case, the setting may be left over from another cluster. A
+        name after --database is always checked, because it may be mistyped like any argument.
 
-        `usual` has the configured name. It is "vouched" for if it needs no check. It is `doubted` if it needs one even
-        though it may be the name of an application's database.
+        The name of an application's database normally needs no check. The configured name loses that exception, and is
+        `doubted`, unless it `is_asked_for` or comes from a profile.
         """
         usual = [self.database] if self.database else []
         is_meant = is_asked_for and self.chosen.origin("database") != "--database"
@@ -414,7 +417,10 @@ class Call:
         return session
 
     def _may_create(self, database: str | None) -> bool | None:
-        """Whether the database may be created without asking. A profile's setting applies only to its own database."""
+        """Whether a missing database may be created; None if the settings leave that open.
+
+        A profile's setting applies only to the profile's own database.
+        """
         is_of_profile = self.chosen.origin("create").startswith("profile ")
         if self.chosen["create"] is None or (is_of_profile and database != self.database):
             return None
@@ -450,7 +456,7 @@ class PromptCall(Call):
         return self.database is not None and not self._session.is_new()
 
     def known_databases(self, is_asked_for: bool = False) -> Databases:
-        """The name of the session's database may be mistyped, so it is not vouched for."""
+        """As on the command line, but the name of the session's database is checked, because it may be mistyped."""
         return Databases(settings.databases(), [self.database] if self.database else [])
 
     def policy(self) -> Policy:
@@ -460,7 +466,7 @@ class PromptCall(Call):
         `creation.is_settled` means that the session no longer has to check whether its database exists.
         """
         policy = super().policy()
-        policy.awaits_writes = not self._session.transaction.is_open  # our own cannot end while the command waits
+        policy.awaits_writes = not self._session.transaction.is_open  # our open transaction could not end meanwhile
         if self.database and self._session.members and self._session.creation.is_settled:
             policy.existing = [self.database]  # the session has opened it, even if it is cut off now
             configured = self.chosen.text("database")
@@ -529,7 +535,10 @@ def open_console(
 
 
 def _choose_configured_mode(console: Console, is_sql: bool) -> str:
-    """Apply the mode of the configuration file, and return it; "" if there is none. A wrong one stops only SQL."""
+    """Apply the mode of the configuration file, and return it; "" if there is none.
+
+    A wrong mode raises ConfigurationError if the command runs SQL. Other commands ignore it.
+    """
     try:
         mode = console.preferences.text("mode")
     except ConfigurationError:

@@ -26,8 +26,8 @@ from .unknown_words import completion_line
 _MAX_WIDTH_COLUMNS = 100  # longer lines are hard to read
 _MIN_WIDTH_COLUMNS = 40
 _MAX_TERM_COLUMNS = 30  # a longer option gets a line of its own
-_SELDOM_USED_GROUP = "Also"  # the group of commands that are only named
-# The options that the help of `sql` only names.
+_SELDOM_USED_GROUP = "Also"  # the overview lists the commands of this group by name, without their help
+# The help of `sql` lists these options by name, without explaining them.
 _SELDOM_USED_OPTIONS = (
     "--busy-timeout --idle-timeout --unsafe --via --transport --pin --server-name --insecure --no-readonly --trace "
     "--trace-values"
@@ -81,7 +81,7 @@ class _Page(click.HelpFormatter):
 
 
 def _write_paragraphs(page: _Page, text: str) -> None:
-    """Write indented paragraphs. One with indented lines stays as it is."""
+    """Write the paragraphs of a text, indented and wrapped. A paragraph that has indented lines is not wrapped."""
     text = re.sub(r"`man (dqshell[-a-z]*)`", lambda page: f"`{man_command(page[1])}`", text)
     for number, paragraph in enumerate(text.strip().split("\n\n")):
         if number:
@@ -119,7 +119,10 @@ def _write_section(page: _Page, title: str, rows: Iterable[tuple[str, str] | Non
 
 
 def _option_row(option: click.Option, ctx: click.Context) -> tuple[str, str] | None:
-    """An option and its help. Of an option that many commands share, that is the first sentence and the default."""
+    """An option and its help; None if it is not shown.
+
+    For the `sql_options`, which many commands share, the help is cut down to its first sentence and the default.
+    """
     row = option.get_help_record(ctx)
     if row is None or (ctx.command.name == "sql" and option.opts[0] in _SELDOM_USED_OPTIONS):
         return None
@@ -161,7 +164,7 @@ def explanation(entry: CommandEntry, width: int) -> str:
     if footprint := _footprint_in_words(entry):
         with page.section("Effects on the cluster"):
             page.write_text(footprint)
-    # Commands that read files have only a few of these options, so they list them as their own.
+    # A command without --servers reads files. It has few of the connection's options, and lists them as its own.
     shared = options_of(connection_options) if any("--servers" in option.opts for option in command.options) else []
     own = [option for option in command.options if not (shared and is_among(option, connection_options))]
     _write_section(page, "Options", [*(_option_row(option, ctx) for option in own), ("-h, --help", "show this help")])
@@ -179,7 +182,10 @@ def explanation(entry: CommandEntry, width: int) -> str:
 
 
 def _footprint_in_words(entry: CommandEntry) -> str:
-    """What the command may do to a cluster; "" if it only reads."""
+    """What the command may do to a cluster; "" if it only reads.
+
+    `entry.footprints` has the actions of each way to use the command, such as "drain" or "health --write".
+    """
     sentences = []
     for use, actions in sorted(entry.footprints.items()):
         subject = "It" if use == entry.name else f"With {use.split()[-1]}, it"

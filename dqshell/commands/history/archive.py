@@ -140,7 +140,11 @@ def archive(
 
 
 def _folders(words: tuple[str, ...], directory: str | None, copies: bool) -> tuple[str, ...]:
-    """The arguments, with --directory as the first. That is only read, so nothing is ever copied into it."""
+    """The arguments, with --directory as the first. Raises InterfaceError.
+
+    If the command `copies`, --directory alone is not enough, because it would be taken for the archive, and be written
+    to.
+    """
     folders = words if directory is None else (directory, *words)
     if len(folders) not in (1, 2) or (copies and not words):
         usage = shell_command("dqshell", "archive", "--", directory or "DIR", "TO")
@@ -159,7 +163,10 @@ def _require_archive(path: str) -> None:
 def _archive_regularly(
     call: Call, directory: str, to: str, age: float | None, every: int, form: str | None
 ) -> NoReturn:
-    """Copy what is new `every` so many seconds, until the user stops it. Raises InterfaceError."""
+    """Copy what is new `every` so many seconds, until the user stops it. Raises InterfaceError.
+
+    A run is skipped while the node's files are as they were `seen` before the last run.
+    """
     console = call.console
     seen: object = None
     while True:
@@ -184,7 +191,9 @@ def _archive_regularly(
 def _archive(call: Call, directory: str, to: str, keep: float | None, every: int | None) -> ArchiveRun:
     """Copy what is new, and remove what is older than `keep` seconds. Raises Error.
 
-    `copied.lacks` has the warnings about entries that could not be copied.
+    `copied.lacks` has the warnings about entries that could not be copied. The run `is_left_behind` if the node gets no
+    changes, as a spare. It `is_stalled` if nothing was new, although the cluster may have gone on. `note_run` records
+    the time of the run in the archive, for monitoring.
     """
     console = call.console
     with ExitStack() as stack:
@@ -237,8 +246,8 @@ def _warn_if_left_behind(console: Console, place: DataPlace) -> bool:
 def _keep_member(console: Console, member: LiveMember, to: str, with_keys: bool) -> None:
     """Save the member's files in the archive. Raises Error if one of them is flawed.
 
-    If they merely cannot be saved, that is an error only `with_keys`. So a user who may read only the data directory
-    can still archive that.
+    If the files cannot be saved for another reason, that is an error only with --with-keys. So a user who may read only
+    the data directory can still archive that.
     """
     try:
         notes = member.keep_in(to, with_keys)
@@ -286,7 +295,7 @@ def _describe(console: Console, to: str, form: str | None, copied: ArchiveRun | 
         overview = summarize_archive(PackedFolder(to))
     unaccepted = [gap for gap in overview.gaps if gap not in overview.accepted]
     for gap in unaccepted:
-        if copied is None or copied.gap != gap[0]:  # the run has explained a new gap already
+        if copied is None or copied.gap != gap[0]:  # if this run has found the gap, it has warned of it already
             console.warning(f"the archive has a gap: {lacking(gap)}")
     _advise_on_gaps(console, to, overview)
     if form == "prometheus":
@@ -307,8 +316,9 @@ def _describe(console: Console, to: str, form: str | None, copied: ArchiveRun | 
 def _summary_line(overview: ArchiveSummary) -> str:
     """Describe the part of an archive after its last gap in one line.
 
-    Its entries may begin earlier than the moments that can be rebuilt. `part.base` is the entry from which on they can
-    be, usually that of a snapshot.
+    Its entries may begin earlier than the moments that can be rebuilt. `part.base` is the first entry whose state can
+    be rebuilt, usually that of a snapshot. `since` is the time of that entry, and `begun` and `until` are the times of
+    the part's first and last entry.
     """
     part = overview.parts[-1]
     if part.base:
@@ -447,9 +457,10 @@ def _verify_member(call: Call, path: str, problems: ArchiveProblems) -> Row | No
 
 
 def _verify_contents(console: Console, saved: SavedMember, problems: ArchiveProblems) -> None:
-    """Report the flaws of the saved files. One in a form that we do not know is no damage.
+    """Report the flaws of the saved files.
 
-    A lower grade is worse. Below UNKNOWN, the file is missing, empty or damaged.
+    A flaw is a problem only in a file that the member needs (`is_vital`), and only if its grade is below UNKNOWN: the
+    file is missing, empty or damaged. A file in a form that we do not know gets only a warning.
     """
     for name, flaw in saved.flaws().items():
         problem = f"the saved {name} {flaw.text}"

@@ -50,7 +50,11 @@ _PHRASES = {
 
 
 def carry_out(call: Call, kine: Kine, make_draft: Callable[[], Draft]) -> CommandResult:
-    """Carry out the steps that `make_draft` chooses. It may be called twice. Raises Error."""
+    """Carry out the steps that `make_draft` chooses. It may be called twice. Raises Error.
+
+    A plan `is_partial` if something that the user has asked for cannot be written. Its warnings say what. The rest is
+    written, and the command exits as failed.
+    """
     console = call.console
     is_dry = call.values["dry_run"]
     plan = plans.plan(make_draft(), may_erase=call.values["erase_volumes"])
@@ -166,9 +170,10 @@ def _advise(call: Call, lines: Iterable[str]) -> None:
 
 
 def _advice_after(error: Error, kine: Kine, volumes: list[RetainedVolume]) -> list[str]:
-    """What to tell about the retained volumes after an error.
+    """What to tell about the volumes that were set to Retain, after an error.
 
-    A command that sets their old policy again is known to be safe only if their claims can be read once more.
+    The usual advice has a command that sets their old policy again. That is known to be safe only if their claims can
+    be read once more, which is tried only after an interrupt. In all other cases, the advice only names the volumes.
     """
     if isinstance(error, Interrupted):  # after other errors, the cluster may not answer
         with suppress(Cancelled, Error):
@@ -182,7 +187,10 @@ def _done_so_far(written: WriteResult) -> str:
 
 @contextmanager
 def _after_the_controllers(console: Console, written: WriteResult, purpose: str) -> Iterator[None]:
-    """Give Kubernetes' controllers their turn. An interrupt or an error from now on says what was written."""
+    """Wait for Kubernetes' controllers to react, and then run the block.
+
+    An interrupt or an error is reported as partly done: it says what was written, and that `purpose` was left undone.
+    """
     console.progress("waiting for Kubernetes' controllers")
     try:
         clock.sleep(second_look.REACTION_WAIT_SECONDS)
@@ -210,7 +218,7 @@ def _remainder(
 
 
 def _set_owners(console: Console, kine: Kine, written: WriteResult) -> None:
-    """Give the objects that were written without their owners these back, once the garbage collector knows them."""
+    """Add the ownerReferences that were left out at first, once the garbage collector has seen the restored owners."""
     if not written.without_owners:
         return
     adopted = WriteResult()  # the report counts each object once
@@ -242,6 +250,7 @@ def _report(call: Call, kine: Kine, written: WriteResult, retained: list[Retaine
 
 
 def _check_complete(written: WriteResult, undone: Sequence[str]) -> None:
+    """Raise an error if steps were left out, or if Kubernetes has `undone` any."""
     problems = []
     if written.skipped:
         problems.append(

@@ -197,12 +197,13 @@ def _with_remedy(problem: str, path: str) -> str:
 
 
 def _check_configuration(call: Call) -> CheckResult:
+    """Check the user's `own` configuration file, and that of the machine."""
     own = settings.locate(call.environment.variables)
     if own is None:
         return CheckResult(OK, f"none: {settings.CONFIG} is empty")
     paths = settings.paths(call.environment.variables)
     for path in paths:
-        # The machine's file, or a key that it names, may be meant for root alone.
+        # For others than root, a problem in the machine's file is only a warning: it may be meant for root alone.
         state = BAD if path == own or os.geteuid() == 0 else WARNING
         try:
             messages = mistakes(call, path)
@@ -224,7 +225,11 @@ def _check_profiles(call: Call) -> CheckResult:
 
 
 def _check_cluster(call: Call) -> CheckResult:
-    """Whether the cluster can be reached, and its health."""
+    """Whether the cluster can be reached, and its health.
+
+    An unhealthy cluster is only a warning as long as any node answers. For a healthy one, the user is told where to
+    read more only if `line` says more than the summary, as about a check that could not be made.
+    """
     try:
         target = call.target
     except Error as error:

@@ -2,7 +2,8 @@ r"""Implement psql's backslash commands. Each either works as in psql, or says t
 
 Most of them translate their arguments, and call a dot-command through `_dot`: `\i setup.sql` runs `.read setup.sql`.
 `_command("i include", "FILE")` declares one with its names and its arguments. The interpreter calls `find_psql` for
-each line that begins with a backslash. help_topics.py has their help.
+each line that begins with a backslash. help_topics.py has their help. A command that is `offline` does not need the
+session. An argument LINE takes the rest of the line as it is.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ from .watching import watch
 
 _FORMATS = {"aligned": "table", "unaligned": "list", "wrapped": "auto", "latex-longtable": "latex_longtable"}
 
-# What psql adds to a list after a + or an S, and how to see it here. The other lists lack nothing.
+# In psql, a + or an S after these commands shows more. Here, the command gets a notice on how to see that instead.
 _SIZES = "the + adds no sizes here. `.size` shows the rows and the size of each table and index of the open database"
 _OWN_TABLES = "the S adds no tables here. `SELECT name FROM sqlite_schema;` also lists those that SQLite has made"
 _LEFT_OUT = {
@@ -132,6 +133,7 @@ def _connect(shell: Shell, database: str = "-") -> None:
 
 
 def _names(shell: Shell, kind: str, pattern: str) -> list[str]:
+    """The sorted names of the objects of this kind that match a pattern of psql. A % in it works like a *."""
     schema, name = schema_and_name(pattern)
     usual = MAIN_AND_TEMP if shell.session.temporary.are_there else "main"
     wildcards = fold(name).replace("[", "[[]").replace("%", "*")
@@ -279,7 +281,7 @@ def _copy(shell: Shell, line: str = "") -> None:
     finally:
         last = shell.recent.latest
         if last and last is not before and (last.statement.reads or not last.was_run):
-            shell.recent.forget(last.sql)  # \g repeats the user's statement, not this query
+            shell.recent.forget(last.sql)  # \g must repeat the user's last statement, not the query of \copy
 
 
 # The last statement again.
@@ -304,7 +306,7 @@ def _go(shell: Shell, file: str = "") -> bool:
 
 
 def _repeat(shell: Shell, last: RecentStatement) -> bool:
-    if last.sql.startswith("."):  # a command that was given a statement, and has not got as far as running it
+    if last.sql.startswith("."):  # a dot-command that takes a statement, and has stopped before running that
         return shell.run(last.sql)
     if translation := from_mysql(shell, last.sql):
         return shell.run(translation)
@@ -352,7 +354,7 @@ def _expanded(shell: Shell, flag: str = "") -> None:
     if state != "auto":
         state = on_or_off(on_off(flag) if flag else not was_on)
     if not was_on:
-        settings.unexpanded = settings.mode
+        settings.unexpanded = settings.mode  # the mode to return to
     settings.mode = settings.unexpanded or ("auto" if console.on_terminal else "list")
     if state == "on":
         settings.mode = "vertical"

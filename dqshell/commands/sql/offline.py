@@ -79,6 +79,9 @@ def open_offline(console: Console, path: str, database: str, at: str | None) -> 
     """Open a database from a data directory or an SQLite file. Raises Error.
 
     With `at`, which is an entry of the log or a time, the database is opened as it was then.
+
+    The path may hold several data directories (`places`), of which the newest log is used. `address` is only the name
+    under which the `FileNode` appears to the session.
     """
     check_head(path, path)
     if is_sqlite_file(path):
@@ -142,7 +145,11 @@ def _report_moment(console: Console, log: Log, database: str, index: int) -> Non
 
 
 def _why_unchangeable(log: Log, node: FileNode) -> str:
-    """Why nothing can be added to this log; "" if it can."""
+    """Why nothing can be added to this log; "" if it can.
+
+    A `PackedFolder` is an archive that `dqshell archive` has made. A place without a `path` is inside a tar file.
+    `node.unknown` has the objects whose definitions this machine's SQLite cannot read.
+    """
     if isinstance(log.files, PackedFolder):
         recover = shell_command("dqshell", "recover", "COPY")
         return f"{log.place.shown} is an archive; `{recover}` turns a copy of it into a node's data directory"
@@ -197,7 +204,8 @@ class OfflineDatabase:
 def _ask_the_others(console: Console, cluster: str | None, unsafe: bool, home: NodeDirectory) -> None:
     """Raise Refused if the cluster runs on other machines. The changed log could replace their newer data.
 
-    It only warns with --unsafe, or if no member has an address of this machine, because the directory is then a copy.
+    With --unsafe, this is only a warning. The same holds if no member has an address of this machine, because the
+    directory is then a copy. `home` is the directory that is about to be changed.
     """
     members = home.directory.members
     application = application_of(home.owner, home.directory, home.shown, cluster)
@@ -224,7 +232,10 @@ def _ask_the_others(console: Console, cluster: str | None, unsafe: bool, home: N
 
 
 def _restart_steps(directory: str, voters: int) -> list[NextStep]:
-    """How to start the nodes. A majority of the others, if it starts earlier, elects a leader without the change."""
+    """How to start the nodes: first this one, with just enough other voters for a majority.
+
+    If a majority of the others started earlier, they would elect a leader that lacks the change.
+    """
     if voters < 2:
         return [NextStep(f"Start the node of {directory}")]
     others = "one other voter" if voters < 4 else f"{voters // 2} other voters"

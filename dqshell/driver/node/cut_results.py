@@ -11,7 +11,8 @@ restart.
     the user works at the prompt   in a thread, without a limit. When the prompt is left, the limits above begin
 
 From 1.18.3 on, a node that loses the leadership ends a query when it next sends rows, and answers nothing until then.
-So a transfer is advised only while rows flow. Every other query ends only by itself, or by a restart.
+So a transfer of the leadership is advised as a way to end the query, but only while rows flow. A query that sends no
+rows ends only by itself, or by a restart. A node is "deposed" once another node has taken the leadership.
 """
 
 from __future__ import annotations
@@ -51,8 +52,8 @@ _HARM = "The query stays open, and may keep the database locked, or crash the no
 def safe_to_send_ahead(queries: Sequence[str], in_transaction: bool) -> Sequence[str]:
     """The leading queries of this list that may be sent in advance, because their results can be discarded.
 
-    They run even if the statement before them fails. So none may hold the lock of a transaction, or be without an end,
-    as a recursive one can.
+    They run even if the statement before them fails. So none is sent inside a transaction, whose lock would be held
+    until they end. Nor is a query that may be recursive, because it may never end.
     """
     if in_transaction:
         return ()
@@ -63,9 +64,9 @@ def safe_to_send_ahead(queries: Sequence[str], in_transaction: bool) -> Sequence
 class Cleanup:
     """Discards the unread results of one connection when it closes. Exchange calls it through its `Cleaner` protocol.
 
-    `is_deposed` tells whether another node leads, and `has_lock` whether the connection may hold the write lock.
-    `goes_on_when_deposed`: the node does not stop queries when another takes over. `members` are for the advice.
-    Both functions default to `bool`, which returns False.
+    The function `is_deposed` tells whether another node leads, and `has_lock` whether the connection may hold the write
+    lock. Both default to `bool`, which returns False. `goes_on_when_deposed` is true for the releases that do not stop
+    their queries when another node takes over. The cluster's `members` decide whether a transfer can be advised.
     """
 
     limits: Limits = field(default_factory=Limits)
@@ -91,6 +92,8 @@ class _Rest:
 
     The connection `is_streaming` once the first rows of a result have arrived, and more are to come. It `is_awaiting`
     if somebody has asked for the next answer, and `has_sent_ahead` if it has sent further queries in advance.
+
+    `_is_check` means that the query is not the user's, but one that the driver has sent to check the user's statement.
     """
 
     def __init__(self, cleanup: Cleanup, connection: Connection, failure: Error | None) -> None:
@@ -174,14 +177,17 @@ class _Rest:
 
     def _limit(self) -> float:
         limits = self._cleanup.limits
-        if not self._connection.is_awaiting:  # nobody has given up these queries, so they may take as long as any other
+        if not self._connection.is_awaiting:  # only queries sent in advance are left, and nobody has cancelled them
             return max(limits.discard, SILENCE)
         if self._connection.is_streaming:
             return limits.discard
         return min(limits.patience, _SMALL_RESULT_WAIT_SECONDS) if self._is_small else limits.patience
 
     def _discard_some(self) -> bool:
-        """Discard for a moment. Returns whether nothing more will arrive."""
+        """Discard for a moment. Returns whether nothing more will arrive.
+
+        If the node is silent and deposed, the wait ends as if the connection had failed.
+        """
         is_silent = min(self._spent, clock.monotonic() - self._connection.last_used) >= _NOTICE_AFTER_SECONDS
         if self._failure is None and is_silent and not self.harmless_end and self._cleanup.is_deposed():
             self._failure = NoAnswer("another node has taken over")
@@ -215,7 +221,7 @@ class _Rest:
     def _work(self) -> None:
         node = self._connection.address
         with self._reading:
-            way_out = harmless_end()  # an earlier query may rule the transfer out
+            way_out = harmless_end()  # the module's function: a transfer must suit all queries in the background
             _tell(self._listener.danger, self._about_the_background(way_out))
             has_advised_restart = False
             while not self._is_recalled.is_set():
@@ -333,6 +339,7 @@ class _Rest:
 
     @property
     def _cure(self) -> str:
+        """The advice for a query that stays open: restart the node, after a transfer if that is safe."""
         node = self._connection.address
         # A transfer blocks a node that is still computing. On 1.18.2, it crashes one that has a write transaction.
         is_computing = not (self._connection.is_streaming if self._failure else self._is_flowing)

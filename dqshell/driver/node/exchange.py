@@ -10,6 +10,9 @@ protocol, of which a long result has many. Its errors tell the layers above whet
 
 Requests can be sent in advance, before earlier ones are answered. If the caller then makes another request, their
 answers are read and discarded first.
+
+A `reply_timeout` is a function that decides, while the node is silent, how much longer to wait (see Patience). Without
+one, the fixed `timeout` applies.
 """
 
 from __future__ import annotations
@@ -138,7 +141,7 @@ class Exchange:
         self._request_size = 0
         self._reader = FrameReader()
         self._buffer = memoryview(bytearray(_BUFFER_BYTES))
-        self._greeting = HANDSHAKE
+        self._greeting = HANDSHAKE  # goes out with the first request
         self._awaiting = False  # whether the last request has no complete answer yet
         self._has_queries = False  # whether what was sent last asks for rows
         self._may_be_incomplete = False  # whether the node may lack the end of the last request
@@ -182,12 +185,15 @@ class Exchange:
             cleanup.close(self, failure)
 
     def _lacks_acknowledgement(self) -> bool:
-        """A machine acknowledges packets even while its node is busy, until the node's buffer is full."""
+        """Whether TCP shows that the node's machine has not received all of the request, or is gone.
+
+        A machine acknowledges packets even while its node is busy, until the node's buffer is full.
+        """
         tcp = self._stream.tcp
         with suppress(OSError):
             if tcp is not None:
                 counters = tcp.counters()
-                # Of several requests, the node may be running the first one.
+                # Unsent bytes prove nothing if requests were sent in advance, because they may belong to those.
                 return counters.is_stuck or (counters.unsent > 0 and not self._ahead)
         return False
 
@@ -227,15 +233,19 @@ class Exchange:
 
     @property
     def has_unread_results(self) -> bool:
-        """Whether the node may still have rows to send."""
+        """Whether the node may still have rows to send.
+
+        That is so if more answers are outstanding (the awaited one, and those of `_ahead`) than `read_on` has stored.
+        """
         stored = 0 if self._spool is None else self._spool.answers
         return self._has_queries and not self._closed and self._awaiting + len(self._ahead) > stored
 
     def discard_at_end(self, on: bool) -> None:
         """Choose whether the kernel drops undelivered write requests when the connection or the process ends.
 
-        That is the default, so that a write cannot arrive long after it was reported as unknown. Without it, the node
-        is more likely to learn of the end, and to release its locks.
+        By default it does, so that a write cannot arrive long after it was reported as unknown. If they are not
+        dropped, the node is more likely to learn of the end, and to release its locks. This method only notes the
+        choice. `_send` applies it to the socket for each request, with `_reset_at_end`.
         """
         self._discards = on
 
@@ -383,10 +393,11 @@ class Exchange:
     # Silence.
 
     def _watch(self, reply_timeout: Patience | None, silent: float, is_sent: bool) -> float:
-        """Check the network after `silent` seconds without data. Returns how many of them count, since a slow link is
-        not a silent node. Raises ConnectionDropped.
+        """Check the network after `silent` seconds without data. Raises ConnectionDropped.
 
-        If the silence lasts, an inquiry tests on other connections whether the answer was lost (see silence.py).
+        Returns the seconds of silence to go on with. If packets still move, the link is only slow, so for a
+        `reply_timeout` the count starts at 0 again. `is_sent` says that the whole request has been sent. If the silence
+        lasts after that, an inquiry tests on other connections whether the answer was lost (see silence.py).
         """
         silence = self._silence = self._silence or Silence(
             self._stream.tcp, self._step, min(silent, CHECK_INTERVAL_SECONDS)
@@ -425,7 +436,7 @@ class Exchange:
         return lost
 
     def _inquiry(self) -> Inquiry | None:
-        """How to find out whether the awaited answer was lost; None if it is too small for that."""
+        """How to find out whether the awaited answer was lost; None if there is no way. `Connection` overrides this."""
         return None
 
     def _end_silence(self) -> None:
@@ -479,7 +490,7 @@ class Exchange:
         in order: the answer to one more of them marks the end.
         """
         deadline = Deadline(seconds)
-        if self._may_be_incomplete:  # one more request could become its end, so wait until the node answers it
+        if self._may_be_incomplete:  # a new request could be read as the rest of the last one, so await an answer
             if not (data := self._arrived(seconds)):
                 return False
             self._may_be_incomplete = False

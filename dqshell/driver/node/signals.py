@@ -25,8 +25,9 @@ from ...errors import Cancelled, Error, Interrupted, Outcome, bugs
 def is_from_program(error: BaseException) -> bool:
     """Whether this exception belongs to the program that uses the driver, and so must keep its class.
 
-    As a library, the driver cannot tell a program's time limit from a bug, so any foreign exception counts. The
-    dqshell command, which sets `bugs.report_bug`, can tell: its signal handlers raise no ordinary exceptions.
+    As a library, the driver cannot tell a program's time limit from a bug, so every exception but our errors and
+    MemoryError counts. In the dqshell command, which sets `bugs.report_bug`, no signal handler raises a subclass of
+    Exception. There, such an exception is a bug, and only KeyboardInterrupt, SystemExit and the like count.
     """
     if isinstance(error, (Error, MemoryError)):
         return False
@@ -45,6 +46,8 @@ def with_outcome(raised: BaseException, verdict: Error) -> BaseException:
 
     It is an instance of both their classes. But SystemExit and the like stay what they are, so that no clause for
     errors catches them.
+
+    For `Cancelled`, which is dqshell's own Ctrl-C, the verdict itself is returned.
     """
     if isinstance(raised, Cancelled):
         return verdict
@@ -79,7 +82,10 @@ def came_after_commit(error: BaseException) -> bool:
 
 
 def without_outcome(raised: BaseException) -> BaseException:
-    """The exception as it was before `with_outcome` got it."""
+    """The exception as it was before `with_outcome` got it.
+
+    If `with_outcome` has returned only the verdict, the original was a `Cancelled`, so a new one is made.
+    """
     if isinstance(raised, Error):
         return getattr(raised, "_raised", Cancelled("interrupted"))
     # SystemExit and the like were not copied, so they lose the added attributes again.
@@ -133,7 +139,7 @@ def _combine(raised: BaseException, verdict: Error) -> BaseException:
 
 
 def _add_facts(exception: BaseException, raised: BaseException, verdict: Error) -> None:
-    """Give the exception the attributes of `verdict`, except those that the handler's own exception has."""
+    """Give `exception` the attributes of `verdict`, except those that the program's exception, `raised`, has itself."""
     facts = {name: getattr(verdict, name) for name in ("outcome", "message", "advice", "node", "statement", "stays")}
     facts |= vars(verdict)
     vars(exception).update({name: fact for name, fact in facts.items() if not hasattr(raised, name)})

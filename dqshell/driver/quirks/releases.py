@@ -13,8 +13,9 @@ the release down to one of KINDS:
 
 That is right for what happens on this one node. For anything that is replicated, ask routing/member_releases.py.
 
-A guard names every flaw that it protects against, even if they have the same range today. It is on for a whole kind if
-one release of that kind has the flaw. So closing a flaw's range ends no guard until the mended releases are a new kind.
+A test with `may` is a "guard". It names every flaw that it protects against, even if they have the same range today. It
+is true for a whole kind if one release of that kind has the flaw. So when a release mends a flaw, it is not enough to
+set the end of the flaw's range: the guard stays on until KINDS has a new kind that begins with that release.
 """
 
 from __future__ import annotations
@@ -52,7 +53,10 @@ class Releases:
         return f"{self.first} to {self.last}"
 
     def may(self, do: Releases, *others: Releases) -> bool:
-        """Whether one of these servers does what those releases do, or what any of the `others` do."""
+        """Whether a server in this range may have the behaviour `do`, or one of the `others`.
+
+        It may if the ranges overlap.
+        """
         overlaps = not (_is_before(self.last, do.first) or _is_before(do.last, self.first))
         return overlaps or any(map(self.may, others))
 
@@ -166,7 +170,7 @@ QUESTIONS = (
     (QuerySql(0, "SELECT 1"), 2),  # since 1.18.2, it is refused with code 1
     (Dump(MISSING_DATABASE), 0),  # since 1.18.3, this is an error
 )
-"""What `identify` asks, with the schema of each request."""
+"""What `identify` asks. The number is the request's "schema": the version of its format in the protocol."""
 
 
 def needs_cleanup(kind: Releases) -> bool:

@@ -55,7 +55,9 @@ def same_cluster(known: Iterable[Identified], listed: Iterable[Identified]) -> b
 def descends_from(known: Iterable[Identified], listed: Iterable[Identified]) -> bool:
     """Whether `listed` members have belonged to the `known` cluster, however few they are.
 
-    If it is not the same cluster, most members were replaced, or it is a recovered part. The rest may still be running.
+    That is so if both lists share a member with a generated, random id, or if all listed members are known ones, and
+    not only a first node. It can hold where `same_cluster` does not: after most members were replaced, or for a
+    recovered part of the cluster. The other members may then still be running.
     """
     return _descends_from(keys(known), keys(listed))
 
@@ -72,8 +74,11 @@ def share_generated_id(known: Iterable[Identified], listed: Iterable[Identified]
 
 
 def means_another_node(members: Collection[Identified], address: str, listed: Collection[Identified]) -> bool:
-    """Whether `members` include `address`, but the node there, which gave `listed`, has another id, and lists no other
-    of their addresses."""
+    """Whether `members` mean another node at `address` than the one that answers there.
+
+    `listed` is the list of members of the node that answers. It is another node if both lists have that address, but
+    with different ids, and have no other address in common.
+    """
     common_addresses = {member.address for member in members} & {member.address for member in listed}
     return common_addresses == {address} and keys(members).isdisjoint(keys(listed))
 

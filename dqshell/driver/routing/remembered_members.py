@@ -30,11 +30,11 @@ _SILENCE_SECONDS = 1.0  # how long to wait for the named servers. A machine that
 def remember(
     network: Network, servers: Sequence[str], leader: str, members: Sequence[ServerInfo], census: Census | None = None
 ) -> None:
-    """Store the members that the leader lists: under the named `servers` if one is a member, else under the leader.
+    """Store the leader's list of members, so that a later run with the same `servers` finds it.
 
-    A removed node still leads to its former cluster while it runs, but its address may soon have another one.
-
-    A named server also counts as a member if the `census` of the search has seen it follow this leader.
+    If none of these servers is a member, the list is stored under the leader's address instead. That is because a
+    removed node still points to its former cluster while it runs, but its address may soon belong to another cluster. A
+    server also counts as a member if the search has seen it follow this leader, which the `census` records.
     """
     if network.remembered is None:
         return
@@ -44,7 +44,10 @@ def remember(
 
 
 def remembered_cluster(network: Network, cluster: KnownCluster) -> KnownCluster | None:
-    """The cluster to which the named servers belonged last; None if it had no others, or its members are known."""
+    """The cluster to which the named servers belonged last.
+
+    Returns None if no other members are remembered, or if this run has learned the present members already.
+    """
     if network.remembered is None or cluster.members:
         return None
     others = network.remembered.others(cluster.servers)
@@ -74,8 +77,9 @@ def search_with_others(
 ) -> Connection | None:
     """Look for the leader through the named servers, and through the remembered members if none of them answers.
 
-    `tell` gets a notice if those were needed. Returns None if none are remembered, or there is no leader so far.
-    Raises NoLeader if nobody answers.
+    `tell` gets a notice if the remembered members were needed. Returns None if the caller should go on with an ordinary
+    search: no members are remembered, or a named server answers or may still answer. Raises NoLeader if all named
+    servers have failed, or if remembered members answer, but have no leader.
 
     The `verdicts` of a search have the last answer or error of each node, and none for a node that is still silent.
     """

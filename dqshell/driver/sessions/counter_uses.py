@@ -4,8 +4,8 @@ The counters are last_insert_rowid(), changes() and total_changes(). They begin 
 failover, counters.py refuses a statement that would read one. The call need not be in the statement's text: `DELETE
 FROM books` reads a counter if a trigger on `books` stores last_insert_rowid().
 
-The schema is read only after a counter was lost. Triggers that only the action of a foreign key sets off are not
-followed.
+The schema is read only after a counter was lost. A trigger is missed if it is set off only indirectly, by the action of
+a foreign key, such as ON DELETE CASCADE.
 """
 
 from __future__ import annotations
@@ -57,7 +57,11 @@ class CounterUses:
             self._objects += schema.objects("view", "trigger")
 
     def of(self, statement: Statement, within: tuple[SchemaObject, ...] = ()) -> Uses:
-        """The counters that a statement reads. `within`: the views and triggers that it is a part of."""
+        """The counters that a statement reads.
+
+        This calls itself for the query of a view and the steps of a trigger. `within` has the views and triggers that
+        have led here, which are skipped, so that a cycle ends.
+        """
         uses = dict.fromkeys(called_by(statement), "")
         if not self._objects or not evaluates_expressions(statement):
             return uses
@@ -69,7 +73,10 @@ class CounterUses:
         return uses
 
     def _through(self, entry: SchemaObject, statement: Statement, within: tuple[SchemaObject, ...]) -> set[str]:
-        """The counters that a statement reads through an object whose table it names."""
+        """The counters that a statement reads through `entry`: a view, a table with defaults, or a trigger.
+
+        The statement names `entry.table`, which is the view or the table itself, or the table that the trigger is on.
+        """
         if entry.kind == "view":
             return set(self.of(Statement(_query_of(entry)), within))
         if not statement.changes_rows or statement.target is None or not statement.target.is_named(fold(entry.table)):

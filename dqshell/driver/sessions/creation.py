@@ -6,8 +6,8 @@ statement that creates something, and that SQLite on this machine accepts. Until
 statements are handled like this:
 
     statement                       action
-    BEGIN, SAVEPOINT, ...; PRAGMAs  keep, and send when the database is opened
-      for the connection
+    BEGIN, SAVEPOINT and the like   keep, and send when the database is opened
+    a PRAGMA for the connection     keep, and send when the database is opened
     DROP ... IF EXISTS              ignore
     anything else                   open the database if this statement creates something, or one that follows soon;
                                     otherwise refuse: there is no such database
@@ -52,10 +52,14 @@ _MAX_TRIAL_STEPS = 1_000_000  # of SQLite's virtual machine: some 10 ms. A state
 class Creation:
     """Guards against creating `database` by mistake.
 
-    If `allowed` is True, anything is run. If it is None, the listener is told before the database is created. If it is
-    False, nothing is run in a database that does not exist: the listener's `creates` raises the refusal. `known` looks
-    names up before they are opened; without it, any name is opened. Session calls these arguments `create` and
-    `databases`. `is_settled`: no further check is needed.
+    If `allowed` is True, any statement is run. If it is None, the listener's method `creates` is called before the
+    database is created, and may refuse by raising an error. If it is False, nothing is run in a database that does not
+    exist: `creates` is called with False, and raises the refusal.
+
+    `known` has the names that were found in the cluster. Other names are looked up before they are opened. Without
+    `known`, any name is opened. Session calls these arguments `create` and `databases`.
+
+    `is_settled` becomes true when no statement needs a check any more, because the database exists or may be created.
     """
 
     def __init__(
@@ -77,7 +81,11 @@ class Creation:
         return self._allowed is False
 
     def may_open(self, leader: str, members: Sequence[ServerInfo]) -> bool:
-        """Whether the database can be opened without creating it. Raises DatabaseError."""
+        """Whether the database can be opened without creating it. Raises DatabaseError.
+
+        `look_up` returns the name of the database that the server would open. If creating is forbidden, finding the
+        name does not settle the matter: `check` must still refuse a database that is new and empty.
+        """
         if not self._is_chosen:
             return False
         if self.is_settled or self._known is None:
@@ -157,12 +165,15 @@ class Creation:
         self._make(connection)
 
     def create(self) -> None:
-        """Create a database that is missing or new, for a command whose purpose is to fill it. So the listener is asked
-        only if that may harm the server, or is forbidden. Raises Refused, DatabaseError."""
+        """Create a database that is missing or new, for a command whose purpose is to fill it.
+
+        Since that is what the user wants, the listener is asked only if creating may harm the server, or is forbidden.
+        Raises Refused, DatabaseError.
+        """
         assert self._link.connection is not None
         self._check_name()
         self._announce(only_if_risky=True)
-        if self._link.is_bare:  # a name that is remembered, or that of an application, was opened without a check
+        if self._link.is_bare:  # a remembered name, or that of an application, has been opened already
             with Unsent(self._link.connection):
                 self._make(self._link.connection)
 

@@ -11,8 +11,8 @@ sending.py calls this module before each write. A statement is refused only if o
 the session has made no copy, and its earlier statements show that those rows should stay:
 
     DROP TABLE, DELETE      after a PRAGMA foreign_keys=OFF that this transaction has ignored
-    DROP TABLE              of a table whose rows were copied to a successor: a new table that is declared much like it,
-                            or any similar one if the script goes on to bring the table back
+    DROP TABLE              of a table whose rows were copied to a successor: a similar table that the session has
+                            declared, or any similar table if the script goes on to bring the dropped name back
     CREATE TABLE, RENAME    that brings back a table which this transaction has copied and dropped
 
 Any other DROP TABLE that reaches other tables gives a notice, unless the user has just confirmed that.
@@ -44,8 +44,8 @@ _log = Logger(__name__)
 _PRAGMA_ADVICE = "Run `PRAGMA foreign_keys=OFF` before the transaction begins"
 _MAX_SEARCHED_TOKENS = 20_000  # tokens of a write in which FROM is looked for; a longer one is a list of values
 _MAX_REMEMBERED_TABLES = 1000
-# If so many statements in a row fill a table from no new source, they are no rebuild. Reading more of them would take
-# longer than the server needs to run them.
+# After so many statements in a row that fill a table from the same sources, further ones are not searched. They are
+# not part of a rebuild, and searching them would take longer than the server needs to run them.
 _MAX_STATEMENTS_WITHOUT_NEW_SOURCE = 20
 
 
@@ -74,17 +74,17 @@ class ForeignKeys:
         self._link = link
         # All names of tables are folded.
         self._sources: dict[str, set[str]] = {}  # for each table that a query has filled, the tables that it has read
-        self._repeats: dict[str, int] = {}  # for each such table, how many statements have read no new one since
+        self._repeats: dict[str, int] = {}  # for each such table, the statements in a row that added no new source
         self._declared: set[str] = set()  # tables that the session has created with a list of columns, or as temporary
         self._should_be_off = False  # the open transaction has ignored PRAGMA foreign_keys=OFF
-        self._dropped: dict[str, list[str]] = {}  # tables that it has copied and dropped, with those that lost rows
+        self._dropped: dict[str, list[str]] = {}  # for each table copied and dropped in it, the tables that lost rows
         self.is_deferring = False  # whether PRAGMA defer_foreign_keys waits for its transaction
         self.announced: Sequence[str] = ()  # the user has just agreed that the next statement reaches these tables
 
     def are_enforced(self, connection: Connection) -> bool:
         """Whether this connection enforces foreign keys. Raises DatabaseError."""
         if self._link.is_bare:
-            # No database is open that could be asked, so the kept settings tell.
+            # No database is open on the connection yet, so look at the PRAGMAs that are kept until one is opened.
             pragmas = [setting.pragma for setting in self._link.settings.values() if setting.pragma]
             values = [value for name, value in pragmas if name == "foreign_keys" and value]
             return not values or turns_on(values[-1])
@@ -139,7 +139,10 @@ class ForeignKeys:
             self._note_copy(statement)
 
     def _defer_again(self, connection: Connection, statement: Statement, is_open: bool) -> None:
-        """Repeat PRAGMA defer_foreign_keys where it was meant to act, because our own queries in between end it."""
+        """Send the user's PRAGMA defer_foreign_keys=ON again, just before the statement for which it was meant.
+
+        If it is set outside a transaction, the queries that the driver sends in between turn it off again.
+        """
         only_begins = not is_open and statement.control in (BEGIN, SAVEPOINT)
         if not (statement.pragma or only_begins):
             self.is_deferring = False
@@ -198,7 +201,8 @@ class ForeignKeys:
     ) -> str:
         """Refuse a DROP TABLE that costs rows which should stay. Returns the notice for its success, or "".
 
-        It *reaches* the tables in which foreign keys delete or change rows. Those without a copy are `losing`.
+        The DROP *reaches* the tables in which foreign keys delete or change rows. `losing` are those of them whose rows
+        the session has not copied to another table.
         """
         table = _table_in_main(statement.target)
         if not table:
@@ -233,7 +237,7 @@ class ForeignKeys:
                 f"dropping {table} would delete or change rows of {', '.join(losing)}: {self._why}",
                 advice=f"{_PRAGMA_ADVICE}, to keep those rows. If the rows should go, run `DELETE FROM {table}` first.",
             )
-        if copies:  # it may only be an archive, so wait whether the table comes back
+        if copies:  # the copy may only be an archive, so refuse only if the table comes back (`_check_return`)
             self._dropped[table] = losing
 
     def _check_delete(self, connection: Connection, statement: Statement, params: Params) -> None:

@@ -29,7 +29,11 @@ _OPERATORS = "();<>|&"
 
 
 def files_printed(line: str) -> list[str] | None:
-    """The words that may name the command's input files; None if its output may depend on anything else."""
+    """The words that may name the command's input files; None if its output may depend on anything else.
+
+    The command must be a pipeline of programs that only print, without variables or substitutions. All its words but
+    the first are returned, with wildcards expanded, because any of them may name a file.
+    """
     if "`" in line or "$" in re.sub(r"'[^']*'", "", line):
         return None
     words = _words(line)
@@ -48,7 +52,11 @@ def replaces_file(line: str) -> bool:
 
 
 def can_be_continued(line: str) -> bool:
-    """Whether two runs, each with a part of the input, add to a file what one run would."""
+    """Whether two runs, each with a part of the input, add to a file what one run would.
+
+    That is known of a plain `cat`, of `cat >> FILE`, and of a compression program that has only options as its
+    arguments, and appends to a file.
+    """
     words = _words(line)
     if words[-2:-1] == [">>"]:
         words = words[:-2]
@@ -71,7 +79,7 @@ def files_changed(line: str) -> list[str]:
             program = ""
         else:
             program = program or word
-        if program == "cp" and len(changed) > 1 and changed[-2] == before:  # it only reads all but its last argument
+        if program == "cp" and len(changed) > 1 and changed[-2] == before:  # cp writes only its last argument
             del changed[-2]
         before = word
     return changed

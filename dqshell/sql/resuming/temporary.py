@@ -19,22 +19,28 @@ from ...sqltext.statement import Statement
 from ...sqltext.tokens import tokens
 from .needs import Key, Needs, ProcessState
 
-# The kinds of their states.
+# The kinds of objects. An object's key in `needs.states` is its kind and its folded name.
 _NAMED = "temporary table, view or index"
 _UNNAMED = "temporary trigger or attached database"  # it also acts on statements that do not name it
 
 
 class TemporaryTracker:
-    """Keeps a state in `needs` for each object. If the text leaves it open, the object counts as existing and used."""
+    """Keeps a `ProcessState` in `needs.states` for each object that exists, and tells `needs` which items use it.
+
+    Where the script's text does not show for certain whether an object exists or is used, it is assumed to be so.
+    """
 
     def __init__(self, needs: Needs) -> None:
         self.needs = needs
-        self._trigger_tables: dict[str, str] = {}
+        self._trigger_tables: dict[str, str] = {}  # for each temporary trigger, the table that it is on
         self._before_transaction: dict[Key, ProcessState] = {}
         self._dropped: dict[Key, ProcessState] = {}  # in the open transaction
 
     def create(self, statement: Statement, number: int, where: str) -> None:
-        """Follow the CREATE of a temporary object, or an ATTACH, which has no `target`. `number` is the item's."""
+        """Follow the CREATE of a temporary object, or an ATTACH, which has no `target`.
+
+        `number` is the number of the item in the script, and `where` is its place in words, for messages.
+        """
         states, target = self.needs.states, statement.target
         if target is None:
             *_, name = tokens(statement.sql)
@@ -46,7 +52,7 @@ class TemporaryTracker:
         states.setdefault((kind, name), ProcessState(number, f"the temporary {target.kind} {target.name} from {where}"))
 
     def remove(self, statement: Statement) -> None:
-        """Follow a DROP, a DETACH, or an ALTER, which may rename a table."""
+        """Follow a DROP, an ALTER, which may rename a table, or a DETACH, which has no `target`."""
         states, target = self.needs.states, statement.target
         words = list(tokens(statement.sql))
         if target is None:
@@ -71,7 +77,10 @@ class TemporaryTracker:
             self._dropped[key] = self.needs.states.pop(key)
 
     def use(self, text: str, number: int, only_reads: bool) -> bool:
-        """An item works on the tables that this text names. Returns whether it may use one of the objects."""
+        """Note that the item `number` works on the tables that this text names.
+
+        Returns whether it may use one of the objects.
+        """
         used = [(_NAMED, name) for name in self.needs.names(_NAMED) if _has_name(text, name)]
         idle = self._trigger_tables if only_reads else {}  # a query sets off no trigger
         used += [(_UNNAMED, name) for name in self.needs.names(_UNNAMED) if name not in idle]

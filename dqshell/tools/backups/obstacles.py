@@ -26,7 +26,10 @@ _SQLITE_MAX_COLUMNS = 2000  # that SQLite allows in a table, and in a statement
 
 
 class Obstacle(NamedTuple):
-    """Why a file cannot be restored, and what works instead. Unless it `is_certain`, that depends on the server."""
+    """Why a file cannot be restored, and what works instead.
+
+    If `is_certain` is False, the restore may still work, depending on the server. `error` is the class to raise.
+    """
 
     reason: str
     advice: str
@@ -46,7 +49,7 @@ def refusal(what: str, advice: str) -> Refused:
 
 
 def check_restorable(path: str, name: str = "") -> None:
-    """Raise Error if no server can get this file from this machine. `name`: what to call it, if not by its path."""
+    """Raise Error if this machine cannot restore the file to any server. Messages call it `name`, or by its path."""
     obstacle = find_obstacle(path)
     if obstacle is not None and obstacle.is_certain:
         advice = f"Nothing was restored. {obstacle.advice}"
@@ -79,6 +82,10 @@ def _schema_of(path: str) -> Iterator[SchemaReader]:
 
 
 def _obstacles(schema: SchemaReader) -> Iterator[Obstacle]:
+    """Yield the obstacles in a schema, the worst first.
+
+    A table has a `hidden_rowid` if no column shows its rowid. A restore then copies the rowid as one more column.
+    """
     definitions = schema.objects("table")
     readable = {table.name: table for table in schema.stored_tables()}
     if is_incomplete([definition.name for definition in definitions]):

@@ -49,7 +49,7 @@ class FileTable:
         self.sql = definition.sql  # the statement that creates it
         self.is_shadow = is_shadow  # it belongs to a virtual table, which creates it
         self.is_virtual = definition.is_virtual  # it has no data of its own
-        self.columns = list(columns)  # in SQL: those with their own data, after the rowid if no column represents it
+        self.columns = list(columns)  # quoted for SQL; see `_restored_columns`
         self.count = count  # of its rows
 
 
@@ -60,11 +60,11 @@ class SqliteFile:
         origin     the argument with which `restore` reads it again, from any directory
         size       bytes of the pages in use
         tables     all except SQLite's own, that of the commit tokens, and the `staged` ones of an unfinished restore
-        content    the names of those, and of the views
-        indexes    those that a statement has created, in that order
+        content    the names of the `tables`, and of the views
+        indexes    those from CREATE INDEX, in the order of creation
         views      the SQL of each, in the order of creation
-        triggers   the same
-        schema     answers other questions about it
+        triggers   the SQL of each, in the order of creation
+        schema     answers other questions about the file's schema
         settings   PRAGMAs that belong to the database, with their values
         unchecked  notices about what this machine's SQLite could not check
 
@@ -81,7 +81,7 @@ class SqliteFile:
         self.origin = origin if piped_from else os.path.realpath(path)
         self._connection = _open(path, name)
         self.size = 0
-        # Its WAL may lie where we cannot look: before the pipe, or beside another hard link.
+        # Its WAL may lie where we cannot look: beside the file that was piped to us, or beside another hard link.
         self.may_miss_its_wal = _lacks_wal(path) and (self.is_piped or os.stat(path).st_nlink > 1)
         try:
             self._read("BEGIN")
@@ -147,7 +147,7 @@ class SqliteFile:
         self._read_schema()
 
     def narrow(self, tables: Sequence[FileTable], objects: Sequence[SchemaObject], size: int) -> None:
-        """From now on, restore only these tables of so many bytes, with the indexes and triggers among `objects`."""
+        """From now on, restore only these tables of `size` bytes, with the indexes and triggers among `objects`."""
         self.tables = list(tables)
         self.content = [table.name for table in tables]
         self.indexes = [item for item in objects if item.kind == "index"]
@@ -198,7 +198,10 @@ class SqliteFile:
 
 
 def _restored_columns(table: Table) -> list[str]:
-    """The columns of a table that are restored, in SQL, with its rowid."""
+    """The columns of a table that are restored, quoted for SQL. Generated columns are left out.
+
+    If the table has a rowid that no column shows (`hidden_rowid`), that comes first.
+    """
     own = [quoted(column.name) for column in table.writable_columns]
     rowid = table.hidden_rowid
     if rowid and "_rowid_" in table.rowid_names:
@@ -207,13 +210,16 @@ def _restored_columns(table: Table) -> list[str]:
 
 
 def _lacks_wal(path: str) -> bool:
-    """Whether the file needs a WAL beside it while it is open, and has none."""
+    """Whether the file's header says that it is in WAL mode, but there is no WAL beside it."""
     with open(path, "rb") as file:
         return os.pread(file.fileno(), 2, JOURNAL_MODE_OFFSET) == b"\2\2" and not os.path.lexists(beside(path, "-wal"))
 
 
 def _open(path: str, name: str) -> sqlite3.Connection:
-    """Open an SQLite file for reading, without creating any file beside it if it has no log. Raises Error."""
+    """Open an SQLite file for reading, without creating any file beside it if it has no log. Raises Error.
+
+    Its logs are the WAL and the rollback journal. With one of them, a file that seems cut off may still be complete.
+    """
     if sqlite3.sqlite_version_info < _MIN_SQLITE_VERSION:
         raise Error(f"Python's SQLite is {sqlite3.sqlite_version}, but dqshell needs 3.37 or newer to read this file")
     with explained("read", path), open(path, "rb") as file:

@@ -5,7 +5,7 @@ open (see releases.DIES_OF_READERS). An export may take any time, and its client
 line of this table that fits decides:
 
     the server survives readers, or the user has a transaction  read in a transaction
-    the tables are small                                        the same, but write the output only after its end
+    the tables are small                                        read in a transaction, and hold the output until it ends
     the database can be copied, and our SQLite can read it      read the copy (see backups/dump.py)
     otherwise                                                   warn, and read in a transaction
 """
@@ -32,7 +32,7 @@ from ...system.atomic_file import MachineError, close, scratch_directory, scratc
 from ...system.deadline import Deadline
 from ...system.interrupts import raise_if_interrupted
 
-# Tables are small up to an eighth of their database, within these bounds in bytes.
+# The tables are small if together they have at most an eighth of the database's size, kept within these two bounds.
 ALWAYS_SMALL_BYTES = 4 << 20
 _NEVER_SMALL_BYTES = 32 << 20
 _DATABASE_TO_TABLES_RATIO = 8
@@ -112,7 +112,10 @@ def _read(
 
 @contextmanager
 def _routine() -> Iterator[None]:
-    """Wrap queries that read none of the user's rows. If the leader dies during them, another one may be asked."""
+    """Wrap queries that read none of the user's rows, and so cannot be what crashes the leader.
+
+    If the leader is lost during them, the error is marked for `died_in_routine`, so that the reading may begin again.
+    """
     try:
         yield
     except TransactionLost as error:
@@ -133,7 +136,10 @@ def _is_small(session: Session, queries: Sequence[Subquery]) -> bool:
 
 
 def _size_of(session: Session, query: Subquery, most: float) -> float:
-    """The bytes of a result, or some number above `most`. Growing samples keep the node from reading a large table."""
+    """The bytes of a result, or some number above `most`.
+
+    It measures four times as many rows in each round, so that the node never reads a large table to its end.
+    """
     length = joined(" + ", [f"ifnull(length(CAST({name} AS BLOB)), 0)" for name in query.columns])
     lengths = query.select(f"{length} AS bytes")
     sample = _FIRST_SAMPLE_ROWS
@@ -178,7 +184,7 @@ def _open_copy(stack: ExitStack, session: Session, console: Console, plan: Plan)
         )
         return None
     except ReadCutOff:
-        progress("")  # the time limit may be the cause
+        progress("")  # raises TimedOut instead, if the time limit has passed
         raise
     console.progress("")
     return copy

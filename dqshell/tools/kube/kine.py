@@ -115,7 +115,10 @@ class Kine:
         return self.session.run(sql, params).fetchall()
 
     def _check_order(self, has_advanced: bool) -> None:
-        """End a loop of queries that would be endless. SQLite trusts the order of its rows, and does not check it."""
+        """Raise Error if a loop of queries has not advanced, and so would never end.
+
+        That happens in a damaged table, because SQLite trusts the order of its rows, and does not check it.
+        """
         if not has_advanced:
             raise Error(f"{self._shown} is damaged: the rows of the table kine are out of order")
 
@@ -133,7 +136,12 @@ class Kine:
         return name
 
     def heads(self, prefix: str = "") -> Iterator[NewestRow]:
-        """Yield the newest row of each key with this prefix, in the order of the keys, also for deleted ones."""
+        """Yield the newest row of each key with this prefix, in the order of the keys, also for deleted ones.
+
+        Each round finds `edge`, the key of the row that is _ROWS_PER_QUERY rows further on, and sums up the keys before
+        it. That key is read by itself, and the next round begins after it. Only the first round includes `after`
+        itself.
+        """
         after, comparison = prefix, ">="
         end = prefix + END
         while True:
@@ -146,7 +154,7 @@ class Kine:
             yield from map(NewestRow._make, page)
             if not beyond:
                 return
-            if head := self.head(edge):  # it may have any number of rows
+            if head := self.head(edge):  # read separately, because this key may have any number of rows
                 yield head
             after, comparison = edge, ">"
 
@@ -200,7 +208,10 @@ class Kine:
                     yield head._replace(id=row.id, lease=row.lease, size=len(row.value)), row.value
 
     def rows(self, ids: Iterable[tuple[int, int]]) -> Iterator[Row]:
-        """Yield the rows with these ids and sizes, in this order. Skips those that were compacted in the meantime."""
+        """Yield the rows for these pairs of an id and a size, in this order.
+
+        Rows that were compacted in the meantime are skipped.
+        """
         for batch in _batches(ids):
             by_id = {row[0]: row for row in self._by_ids(_ROW, batch)}
             yield from [Row(*by_id[id]) for id in batch if id in by_id]

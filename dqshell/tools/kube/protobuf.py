@@ -5,8 +5,9 @@ A protobuf message has only numbered fields, without names. As an ObjectMeta, th
     0a 03 "web" 1a 04 "shop"    (field 1 and field 3, each with its length)    are {"name": "web", "namespace": "shop"}
 
 So types.json.gz has the fields of each type by number, as in {"core.v1.Pod": {"2": ["spec", "core.v1.PodSpec",
-"omitempty"]}}. A field without a name is inline: its fields belong to the parent. Types begin with * for a pointer, []
-for a list, and {} for a map. The third item is the option of Go's JSON encoder that leaves a field out.
+"omitempty"]}}. Each entry has the field's name, its type, and an option. A field without a name is inline: its fields
+belong to the parent. Types begin with * for a pointer, [] for a list, and {} for a map. The option is that of Go's JSON
+encoder: "omitempty" and "omitzero" leave out a field without a value.
 
 The table is derived from the API types of Kubernetes (The Kubernetes Authors, Apache License 2.0) by
 tests/tools/kube/generate_types.py.
@@ -57,7 +58,11 @@ def varint(data: bytes, offset: int) -> tuple[int, int]:
 
 
 def fields(data: bytes) -> Iterator[tuple[int, Any]]:
-    """Yield the number and the content of each field: an integer, or bytes. Raises Undecodable."""
+    """Yield the number and the content of each field: an integer, or bytes. Raises Undecodable.
+
+    A field begins with a tag, which holds its number and its wire type. After the tag of a VARINT comes its value, and
+    after that of a SIZED field its length. Both are read into `size`.
+    """
     offset, end = 0, len(data)
     while offset < end:
         # Most tags and sizes have one byte. Reading those here saves a call for each.
@@ -119,7 +124,7 @@ def parse_json(data: bytes) -> Any:
         raise Undecodable("its JSON is cut off or malformed") from None
     if data.count(b"{") + data.count(b"[") > MAX_NESTING_DEPTH:  # with fewer, it cannot be too deep
         _check_depth(value)
-    # It may have half of a surrogate pair. A single byte is found much faster, and most JSON has no backslash.
+    # An escape may be half of a surrogate pair. The search for a backslash comes first, because it is much faster.
     if b"\\" in data and (b"\\ud" in data or b"\\uD" in data):
         return json.loads(_SURROGATE.sub("\ufffd", json.dumps(value, ensure_ascii=False)))
     return value
@@ -191,7 +196,7 @@ _SCALARS: dict[str, Callable[[Any], Any]] = {
     **_NUMBERS,
     "string": _text,
     "bytes": lambda data: b64encode(data).decode(),
-    "[]string": lambda data: [_text(*parts(encode_field(1, item), 1)) for _, item in fields(data)],  # in a map
+    "[]string": lambda data: [_text(*parts(encode_field(1, item), 1)) for _, item in fields(data)],  # a map's value
 }
 SPECIAL: dict[str, Callable[[Any], Any]] = {  # messages that have a JSON form of their own
     "api.resource.Quantity": lambda data: _text(*parts(data, 1)) or "0",
@@ -230,7 +235,7 @@ def is_known(type: str) -> bool:
 def fields_of(type: str) -> tuple[dict[int, Field], list[Field]]:
     """Return the fields of a type by number, and those that JSON shows even if they are missing.
 
-    Of an unknown kind, only the metadata is known.
+    A type that the table lacks gets only the field `metadata`.
     """
     by_number = {}
     for number, (name, full_type, omit) in _table().get(type, {"1": ["metadata", METADATA, ""]}).items():
@@ -251,7 +256,7 @@ def fields_of(type: str) -> tuple[dict[int, Field], list[Field]]:
 
 
 class Decoder:
-    """Decodes the messages of one value. `unknown` collects the fields that the table lacks, as "PodSpec 99".
+    """Decodes the messages of one value. `unknown` collects the fields that the table lacks.
 
     `seen` holds messages that were decoded before, by type and bytes. Similar values then decode much faster, but
     their results share parts, and must not be changed.
@@ -282,7 +287,7 @@ class Decoder:
             field = known.get(number)
             if field is None:
                 self.unknown[f"field number {number} of {type.rpartition('.')[2]}"] = None
-            elif field.is_number != isinstance(content, int):
+            elif field.is_number != isinstance(content, int):  # only a packed list of numbers may come as bytes
                 numbers = _packed_numbers(field, content)
                 decoded.setdefault(field.name, []).extend(numbers)
             elif field.shape == "{}":  # each entry of a map is a message with a key and a value
@@ -312,7 +317,7 @@ class Decoder:
 
 
 def _packed_numbers(field: Field, content: bytes | int) -> list[Any]:
-    """Read a list of numbers that shares one field. Any other mismatch of the wire type is damage."""
+    """Read a list of numbers that is packed into the bytes of one field. Any other wrong wire type is damage."""
     if isinstance(content, int) or field.shape != "[]" or field.convert is None:
         raise Undecodable(f"its field {field.name or field.type} has the wrong type")
     numbers, offset = [], 0

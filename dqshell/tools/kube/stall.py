@@ -10,8 +10,9 @@ has had no answer for 90 seconds, while the program renews its lease:
     12:00:00   a Deployment is scaled, which raises its generation to 5
     12:02:00   the controller manager renews its lease, but the Deployment's status still has observedGeneration 4
 
-Times come from the leases in the table, never from our clock, so that a backup is judged as of the moment when it was
-made. `health`, `kube top` and the commands that write objects report the resulting Cause.
+A lease is an object that a program renews every few seconds to show that it is alive. The times of a stall come from
+these leases, not from our clock, so that a backup is judged as of the moment when it was made. `health`, `kube top` and
+the commands that write objects report the resulting Cause.
 """
 
 from __future__ import annotations
@@ -74,7 +75,7 @@ class Cause:
 
     what: str
     cure: str = ""
-    command: str = ""  # to which the cure leads up, if one is known
+    command: str = ""  # the shell command that carries out the cure, if one is known
     restarts_nodes: bool = False  # the cure restarts dqlite
 
     @property
@@ -160,10 +161,11 @@ def _stopped(query: Query, manager: Row, newest: Row, answer: Row | None) -> Cau
 
 
 def _unanswered(query: Query) -> tuple[list[Row], Row | None]:
-    """The changes of workloads that wait since the last answer of a controller, the newest first; and that answer.
+    """The changes of workloads that still wait for an answer, the newest first; and the row of the last answer.
 
-    A change raises a workload's `generation`, and its controller copies that to `observedGeneration`. One workload
-    that lags while others are answered has a problem of its own.
+    A change raises a workload's `generation`, and its controller copies that to `observedGeneration`. An answer is a
+    row that changes the status, and keeps the generation. The search ends at the newest answer, because a workload that
+    lags while others are answered has a problem of its own.
     """
     decoder = ValueDecoder()
     waiting: list[Row] = []
@@ -241,7 +243,7 @@ def _is_untouched(pod: Object) -> bool:
 
 def _ready_for(query: Query, node: str, lease: Row) -> float:
     """The seconds for which a node had been ready at the last renewal of its lease."""
-    for row in _rows(query, _LATEST, BUILT_IN["minions"].key("", node)):
+    for row in _rows(query, _LATEST, BUILT_IN["minions"].key("", node)):  # Node objects are stored as "minions"
         for condition in records(peek(row.value), "status", "conditions"):
             if (condition.get("type"), condition.get("status")) == ("Ready", "True"):
                 return (_renewed(lease) or 0.0) - (seconds(condition.get("lastTransitionTime")) or 0.0)
@@ -249,7 +251,10 @@ def _ready_for(query: Query, node: str, lease: Row) -> float:
 
 
 def _waited(query: Query, change: Row, lease: Row) -> float:
-    """For how many seconds after a change, at least, the present holder of a lease has renewed it."""
+    """For how many seconds after a change, at least, the present holder of a lease has renewed it.
+
+    `own` is the newest time that the changed object records. It `is_fresh` if this very change has set it.
+    """
     # A change of the scale notes no time, so the newest time in the object may be that of an earlier change.
     own = _last_managed(peek(change.value))
     is_fresh = own > _last_managed(peek(change.old_value))
@@ -261,10 +266,11 @@ def _waited(query: Query, change: Row, lease: Row) -> float:
 
 
 def _written_by(query: Query, row: Row, lease: Row, own: float | None) -> float | None:
-    """The latest time at which a row can have been written: that of the lease's next renewal, or None without one.
+    """The latest time at which a row can have been written: that of the lease's next renewal; None if there is no time.
 
-    `own` is the time that the object itself claims, which is far too early if it was restored. So it counts only if
-    compaction has removed the lease's renewals before the row, and then the earlier of both times is returned.
+    `own` is the time that the object itself records, which is far too early if the object was restored. So it is used
+    only if compaction has removed all renewals of the lease before the row. In that case, the earlier of the two times
+    is returned.
     """
     neighbours = _rows(query, _NEIGHBOURS, lease.name, row.id)
     times = [_renewed(one) for one in neighbours if one.id > row.id]

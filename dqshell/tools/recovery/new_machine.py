@@ -3,8 +3,9 @@
 A member needs more than its log: the application keeps its certificates and settings outside the data directory.
 `dqshell archive` saves those in the file MEMBER, member.tar.gz (see saved_member.py).
 
-A recovery writes only the directory that it is given. So it leaves the member's files in there, corrected for the new
-members and still packed. NewMachine tells what the archive lacks, and makes the steps that the user runs afterwards:
+A recovery writes only the directory that it is given. So it leaves the member's files in that directory, still packed
+as MEMBER, but corrected for the new list of members. NewMachine tells what the archive lacks, and makes the steps that
+the user runs afterwards:
 
     1. Install the application, and stop it.
     2. Give the recovered directory to its former owner, and copy it to where the application had its data.
@@ -33,11 +34,14 @@ _OLD_SUFFIX = ".before-recovery"
 
 @dataclass(frozen=True)
 class NewMachine:
-    """What an archive has and lacks for the member that is recovered."""
+    """What an archive has and lacks for the member that is recovered.
+
+    `application.files` describes the application's files. Its `data` is the path of the data directory below `root`.
+    """
 
     application: Application
     saved: SavedMember | None  # None if the archive has no files that fit this member
-    root: str  # where they belong; "" if that is not known
+    root: str  # the application's folder, into which these files are unpacked; "" if it is not known
     other: str = ""  # the address of another member, if the archive has the files of that one
 
     @classmethod
@@ -88,7 +92,8 @@ class NewMachine:
         """The content of MEMBER in the recovered directory; None if it needs none. Raises Error.
 
         The application corrects its files in a temporary folder, and keeps the old versions there with _OLD_SUFFIX.
-        These are left out. Nothing is corrected if the member was not clustered, or lacked needed files (`absent`).
+        These old versions are left out. Secret files are never written to that folder, and stay as they are. Nothing is
+        corrected if the member was in no cluster, and so has no `address`, or if it lacked needed files (`absent`).
         """
         files = self.files
         if not (self.saved and files):
@@ -110,11 +115,14 @@ class NewMachine:
         return replace(self.saved, files=files).encode()
 
     def folder_for_replaced(self, shown: str) -> str:
-        """Where the steps keep what is in the way of the recovered directory `shown`, and of the member's files."""
+        """The folder to which the steps move the existing files that the recovered ones replace.
+
+        `shown` is the path of the recovered directory, as the user has given it.
+        """
         return placing.folder_for_replaced(shown, *self._places(shown))
 
     def _places(self, shown: str) -> tuple[str, str]:
-        """The root of the member's files, and its data directory."""
+        """The application's folder and its data directory. If `root` is not known, `shown` stands in for it."""
         root = self.root or os.path.abspath(shown)
         return root, os.path.normpath(os.path.join(root, self.application.files.data))
 

@@ -8,8 +8,10 @@
     3. return   wait until it stays up, and its application is back (returning.py)
     4. undrain  restore the roles, and check that it has caught up
 
-The progress is saved in a file (state.py), so the next run goes on where this one has stopped. If the members change
-during a drain or an undrain, as when the application moves a role, that part is planned again, up to three times.
+The progress is saved in a file (state.py), so the next run goes on where this one has stopped. In that state, `order`
+has the addresses of the nodes that are still to be restarted, and `turn` tells how far the current node is. If the
+members change during a drain or an undrain, as when the application moves a role, that part is planned again, up to
+three times.
 """
 
 from __future__ import annotations
@@ -78,7 +80,10 @@ class RollingRestart:
         self.reports = first_reports(self._state, members, self.planner.absent, admin.view.names())
 
     def scope(self, is_schedule_binding: bool) -> Assumptions:
-        """What must not change while the user is asked. Each turn checks anew that all nodes are in service."""
+        """What must not change while the user is asked. Each turn checks anew that all nodes are in service.
+
+        If the schedule is binding, the roles must stay as the user has seen them, too.
+        """
         state = self._state
         named = [*state.order, *([state.turn.address] if state.turn else [])]
         ignored = [*REACHABILITY_CHANGES, DifferenceKind.DRAINED]
@@ -106,7 +111,12 @@ class RollingRestart:
         state.forget()  # last, or a run after an interrupt would restart all nodes again
 
     def _has_gone_down_after_all(self, turn: Turn) -> bool:
-        """Whether a command that was to be repeated has taken effect while the user was reading the question."""
+        """Whether a command that was to be repeated has taken effect while the user was reading the question.
+
+        An earlier run has started the same command for this turn, and this run was about to start it again. A node
+        loses its drain marker when it restarts, so the sign is that the marker was there when this run was planned, and
+        is not found now.
+        """
         node = self.reports[turn.address].node
         is_repeated = turn.phase is TurnPhase.DRAINING and turn.started > 0 and turn.command == self.options.command
         return is_repeated and node.marker is not None and self._admin.marker_of(node) is None
@@ -183,11 +193,13 @@ class RollingRestart:
             options.instruct(f"Restart {report.called} now. dqshell continues when the node is back.")
 
     def _bring_back(self, restart: Restart, turn: Turn, report: NodeReport) -> None:
-        """Wait for the node, and undrain it. Its results in `state.heard`, from earlier quorum checks, no longer
-        count.
+        """Wait for the node, and undrain it.
 
-        `roles_first`: another member holds this node's vote without the application's knowledge, and sends no
-        heartbeats as the leader. So the roles are restored before the wait for the application.
+        What earlier quorum checks have shown about this node (`state.heard`, `state.former_leaders`) no longer counts.
+
+        Usually, the application is awaited first. But another member may hold this node's vote without the
+        application's knowledge, and such a member sends no heartbeats as the leader. Then the roles are restored first
+        (`roles_first`).
         """
         restart.wait(self.options.wait)
         self._announce(report, "has restarted")
@@ -254,10 +266,10 @@ class RollingRestart:
     def _may_replan(self, plan: Plan, error: Error) -> bool:
         """Whether to plan again, because the members have changed. Applications move roles at any time.
 
-        A transfer or a quorum check that has failed is not planned again, because each attempt stops the writes. Nor is
-        one after which a node has fallen silent. But a restarted voter that has lost the leader may be catching up.
-
-        `lapsed_by` has the differences that have ended the plan's approval. The `final` ones forbid a new plan.
+        `lapsed_by` has the changes that have ended the plan's approval. Without any, the step has simply failed, and is
+        not repeated. The `final` changes forbid a new plan, too: another drain, and for a plan that moves the
+        leadership, a node that was lost or has come back, because each attempt stops the writes. A voter that this run
+        has restarted does not count if it is only cut off from the leader, because it may be catching up.
         """
         lapsed_by = self._admin.approval_of(plan).lapsed_by
         restarted = self._admin.policy.restarted
@@ -292,7 +304,10 @@ class RollingRestart:
             target.wait = usual
 
     def _probe_until_it_answers(self, node: Member) -> tuple[Members, Member]:
-        """The members and the node, from a probe that it answers. Otherwise its marker would be missed, and stay."""
+        """The members and the node, from a probe that the node answers.
+
+        Only such a probe shows the node's drain marker, which the undrain must remove.
+        """
         for _ in range(_MAX_MISSED_PROBES):
             _, members = self._admin.members()
             node = still_present(members, node.id, node.address)

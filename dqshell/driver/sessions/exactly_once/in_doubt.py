@@ -127,10 +127,10 @@ class Doubts:
                 return fate
 
     def look_back(self, connection: Connection, present: Doubt | None) -> None:
-        """Settle the remembered doubts, except the `present` one, as far as that is possible immediately.
+        """Settle the remembered doubts, as far as that is possible immediately.
 
-        The fate UNTOLD means that the token's row no longer tells the outcome: it was removed, or its session has gone
-        on.
+        The `present` doubt is left out, because `settle` is working on it. The fate UNTOLD means that the token's row
+        no longer tells the outcome: it was removed, or holds the number of a later transaction.
         """
         if not self._has_looked:
             self._has_looked = True
@@ -142,7 +142,7 @@ class Doubts:
             fate = _settle_by(deadline, doubt, connection, ReplyTimeout(self._link, self._limits.step))
             if fate is None:
                 continue
-            # If the doubt is gone from the journal, another process has settled it, and may have known more.
+            # UNTOLD is not reported if the doubt has left the journal: another process has dealt with it already.
             is_news = fate is not Fate.UNTOLD or self._journal is None or self._journal.has(doubt)
             self._remove(doubt, fate)
             if is_news and fate is Fate.UNTOLD:
@@ -228,7 +228,7 @@ def settle_later(
         else:
             raise
     if keys(before).isdisjoint(keys(members)):
-        raise refusal(another_cluster(leader, before, members))  # before a database of this name is created there
+        raise refusal(another_cluster(leader, before, members))  # now, because connecting would create the database
     link = Link(KnownCluster(servers, members), doubt.database, limits, network, listener, same_cluster_only=True)
     try:
         connection = link.get()

@@ -33,8 +33,8 @@ _COLUMNS = (
 CREATE = f"CREATE TABLE IF NOT EXISTS main.{TABLE} {_COLUMNS}"
 TABLE_EXISTS = f"SELECT 1 FROM main.sqlite_master WHERE type = 'table' AND name = '{TABLE}'"
 
-# A table that the user has agreed to stays. One that a load has made is dropped by the last load that uses it, which
-# knows it by its definition.
+# If the user has agreed to the table, it stays. If a load (an import or a restore) has made it, the last load that
+# uses it drops it again. The comment in this definition tells the two cases apart.
 _OF_LOAD = f"{TABLE} /* for an import or a restore */ {_COLUMNS}"
 CREATE_FOR_LOAD = f"CREATE TABLE IF NOT EXISTS main.{_OF_LOAD}"
 TABLE_IS_OF_LOAD = f"{TABLE_EXISTS} AND sql = 'CREATE TABLE {_OF_LOAD}'"
@@ -50,7 +50,7 @@ class Fate(Enum):
 
     APPLIED = "applied"
     NOT_APPLIED = "not applied"
-    UNTOLD = "unknown for good"  # the row was removed, or its session has continued
+    UNTOLD = "unknown for good"  # the row was removed, or holds the number of a later transaction
 
 
 def begin_session(session: str, client: str) -> tuple[str, tuple[str, str]]:
@@ -79,7 +79,11 @@ class CommitToken:
 
     @property
     def advance(self) -> str:
-        """SQL for the transaction itself. Fails with 1299 (NOT NULL) if the number is taken or the row is gone."""
+        """SQL that writes the number, as a part of the transaction itself.
+
+        If the number is taken or the row is gone, the subquery gives NULL, so the statement fails with
+        ADVANCE_FAILED_CODE.
+        """
         return (
             f"INSERT INTO main.{TABLE} VALUES ('{self.session}', (SELECT {self.number} FROM main.{TABLE} "
             f"WHERE id = '{self.session}' AND sequence < {self.number}), 1, 0, '', 0, {_NOW}) ON CONFLICT(id) DO "
@@ -107,7 +111,7 @@ class CommitToken:
             f"ON CONFLICT(id) DO UPDATE SET applied = CASE WHEN sequence < {self.number} THEN 0 ELSE applied END, "
             f"sequence = {self.number}, claims = claims + 1, used = {_NOW} WHERE sequence <= {self.number}"
         )
-        # Recreates a dropped table; the result is still final.
+        # If the table was dropped, CREATE makes it again. The claim then inserts NULL for `applied`, which is UNTOLD.
         connection.exec(f"{CREATE}; {claim}", reply_timeout=reply_timeout)
         # The node that answered the claim can run this query even if it no longer leads.
         result = f"SELECT sequence, applied FROM main.{TABLE} WHERE id = '{self.session}'"

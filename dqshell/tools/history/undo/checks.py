@@ -11,9 +11,13 @@ under which that reason applies. For example:
 Rows also depend on each other: a deleted book can come back only if its deleted author does. `needs` lists such pairs,
 so that a partial undo, which skips the rows whose checks fail, also skips the rows that depend on them.
 
-`row.before` and `row.after` are the values before and after the undone transactions. A check is *uncertain* if the log
-cannot tell whether an id still means the same row (identity.py). A row is *merged* if a partial undo sets back only
-some of its columns, and keeps later changes of the others (merges.py). script.py turns the checks into statements.
+`row.before` and `row.after` are the values before and after the undone transactions; None if the row did not exist
+then. A row `is_replaced` if they deleted it, and gave its key to another row. A `Reference` is a foreign key from
+`columns` of the child table `to` columns of the parent table.
+
+A `Check` without a condition always applies. A check is *uncertain* if the log cannot tell whether an id still means
+the same row (identity.py). A row is *merged* if a partial undo sets back only some of its columns, and keeps later
+changes of the others (merges.py). script.py turns the checks into statements.
 """
 
 from __future__ import annotations
@@ -74,7 +78,11 @@ class Checks:
         self._may_be_replaced: dict[Reference, list[UndoneRow]] = {}
 
     def for_related_rows(self) -> Iterator[tuple[str, Check]]:
-        """Yield the checks of parent rows and child tables, each with its name. Call `for_row` for all rows first."""
+        """Yield the checks of parent rows and child tables, each with its name. Call `for_row` for all rows first.
+
+        `_may_be_replaced` has the parent rows whose update may hide a DELETE and an INSERT of the same id. Their check
+        is that the number of their children is still the same as at the end of the log.
+        """
         yield from self._parents.checks()
         for reference, rows in self._may_be_replaced.items():
             keys = [values_of(row.after, reference.to) or () for row in rows]
@@ -115,7 +123,8 @@ class Checks:
     def _check_identity(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
         """Check that the row which has this key is the one that the transactions have changed.
 
-        A *break* is a reason why the key may not have meant the same row all the time, such as a later deletion.
+        A *break* is a reason why the key may not have meant the same row all the time, such as a later deletion. It is
+        looked for up to the end of the log, or for a row that the transactions have deleted, up to that deletion.
         """
         until = self._identity.end if row.after else row.changes[-1][0]
         found = self._identity.row_break(table, row, row.entry, until)
@@ -140,7 +149,7 @@ class Checks:
             )
         elif not self._partial:
             yield Check("the table already has a row with the rowid of this deleted row", taken)
-        else:  # it gets another rowid, but only once
+        else:  # a partial undo gives the row another rowid, so a repeated run must find it by its values
             same = f"{table.rowid} >= {row.rowid} AND {has_values(table, row.before or {})}"
             yield Check(
                 "the table already has a row with the values of this deleted row",
@@ -163,7 +172,7 @@ class Checks:
         """Check that no other row has taken a unique value that this row is to get back."""
         for unique in table.uniques:
             values = values_of(row.before, unique)
-            is_key = tuple(unique) == table.keys and set(unique.values()) == {"BINARY"}  # that is checked already
+            is_key = tuple(unique) == table.keys and set(unique.values()) == {"BINARY"}  # see `_check_as_left`
             if values is None or is_key or values == values_of(row.after, unique):
                 continue
             # If a row that is undone has the value now, it gives it up in time (see order.py).
@@ -179,7 +188,11 @@ class Checks:
             yield Check(f"another row now has this row's old value in the unique {columns}", other)
 
     def _check_parent(self, reference: Reference, row: UndoneRow) -> Iterator[Check]:
-        """Check that a row's old foreign key still refers to the same row as it did."""
+        """Check that a row's old foreign key still refers to the same row as it did.
+
+        `_parents.depend_on` notes a parent that is not undone, and returns whether any row has its key at the end of
+        the log.
+        """
         key = values_of(row.before, reference.columns)
         if key is None:
             return
@@ -187,11 +200,11 @@ class Checks:
         assert table
         undone_parents = self._rows_with(reference.parent, reference.to, key, after=False)
         if key == values_of(row.after, reference.columns) and not row.is_replaced:
-            # Its old values may belong to another parent with the same key.
+            # The foreign key stays. But if the parent may be another row now, the undo must bring the old parent back.
             self._depend(row, [other for other in undone_parents if _may_be_another(table, other)])
             return
         name = f"{identifier(reference.parent)} {sanitize(', '.join(map(expression, key)))}"
-        if undone_parents:  # the parent is undone, too; until then, another row may have got the key
+        if undone_parents:  # the parent is undone, too, but its key may have changed hands between the two changes
             self._depend(row, undone_parents)
             parent = undone_parents[0]
             if lost := self._identity.parent_break(reference, parent, row.entry, parent.entry):
@@ -205,7 +218,10 @@ class Checks:
             yield Check(f"this row refers to {name}, which would not exist after the undo")
 
     def _check_children(self, table: CurrentTable, reference: Reference, row: UndoneRow) -> Iterator[Check]:
-        """Check that no newer row refers to a row that the undo deletes, or replaces by its predecessor."""
+        """Check that no newer row refers to a row that the undo deletes, or replaces by its predecessor.
+
+        `remains` has the undone rows that will have this key after the undo.
+        """
         key = values_of(row.after, reference.to)
         if key is None or reference.child in self._plan.created:
             return
@@ -214,7 +230,7 @@ class Checks:
         if not remains or _may_be_another(table, row):
             self._depend(row, children)
         if not row.is_replaced and (remains or row.before):
-            return  # they keep their parent, or the result shows what has become of them
+            return  # this check is only for a row that the undo replaces, or deletes without giving its key to another
         parent = identifier(reference.parent)
         same = " AND ".join(  # the parent's collation counts
             f"p.{identifier(to)} = c.{identifier(column)}"
@@ -296,7 +312,7 @@ class Checks:
 
 
 def _may_be_another(table: CurrentTable, row: UndoneRow) -> bool:
-    """Whether the row that has this key now may be another than the one before."""
+    """Whether this key may belong to a different row after the transactions than before them."""
     return row.is_replaced or may_be_another(table, row.before, row.after)
 
 

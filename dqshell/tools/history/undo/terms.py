@@ -30,7 +30,11 @@ def exists(table: str, condition: str) -> str:
 
 
 def equals(table: CurrentTable, name: str, value: Value) -> str:
-    """The condition that a column has exactly this value, whatever its collation and its declared type are by now."""
+    """The condition that a column has exactly this value, whatever its collation and its declared type are by now.
+
+    A column's `affinity` is the type to which it converts values; None if it converts none. If the value has that type,
+    or is a text in a column that converts nothing, IS is exact enough.
+    """
     condition = f"{identifier(name)} IS {expression(value)}"
     if isinstance(value, str):
         condition += " COLLATE BINARY"
@@ -54,7 +58,10 @@ def has_values(table: CurrentTable, fields: Fields) -> str:
 
 
 def key_of(table: CurrentTable, row: UndoneRow) -> Fields:
-    """The columns that identify a row. If its primary key cannot, that is the rowid."""
+    """The columns that identify a row, with their values: its primary key, or else its rowid, or else all columns.
+
+    `table.rowid` is the name under which SQL finds the rowid, if the table has one.
+    """
     fields = row.after or row.before or {}
     key = {name: fields.get(name) for name in table.keys}
     # In a table with rowids, SQLite allows NULL in the primary key, and in any number of rows.
@@ -94,7 +101,7 @@ def is_as_left(table: CurrentTable, row: UndoneRow) -> str:
 
 
 def is_back(table: CurrentTable, row: UndoneRow, apart_from: Container[str] = ()) -> str:
-    """The condition that a row is as it was before the transactions."""
+    """The condition that a row is as it was before the transactions, `apart_from` these columns."""
     if row.before is None:
         return f"NOT {exists(table.name, has_key(table, row))}"
     return exists(table.name, is_row(table, row, without(row.before, apart_from)))
@@ -109,7 +116,7 @@ def only(fields: Fields | None, columns: Container[str]) -> Fields:
 
 
 def label(table: CurrentTable, row: UndoneRow) -> str:
-    """The name of a row, such as 'users 2', as an expression. It equals `label_in_trigger`."""
+    """The name of a row, such as 'users 2', as an expression. `label_in_trigger` gives the same text for this row."""
     values = list(key_of(table, row).values())
     literals = []
     for value in values:
@@ -160,7 +167,7 @@ def _loosely(value: Value) -> object:
 
 
 def values_of(fields: Fields | None, columns: Iterable[str]) -> tuple[Value, ...] | None:
-    """The values of these columns; None if there is no row or one is NULL, because then it refers to nothing."""
+    """The values of these columns; None if there is no row, or if a value is NULL, which refers to no other row."""
     values = tuple([(fields or {}).get(column) for column in columns])
     if None in values:
         return None

@@ -12,9 +12,11 @@ If the record has another row's value for a second key, the update violates that
 docs/guides/data.md has these rules for users.
 
 Some fields can be read in two ways, such as \x41 as a text or a blob. The reading that the import did not choose is the
-field's lookalike (see lookalikes.py). Such a field leaves the present value alone if it is one of the two, and
-otherwise gets the type of that value. If a field is stored as something else than it looks like, that is a surprise:
-a step notes a word such as "blob2", with the place (position) of the field, so that run.py can warn of it.
+field's lookalike (see lookalikes.py). If the row's present value equals either reading, it stays. If not, the reading
+is stored that has the type of the present value.
+
+If a field is stored as something else than it looks like, that is a surprise: a step notes a word such as "blob2", with
+the place (position) of the field, so that run.py can warn of it.
 """
 
 from __future__ import annotations
@@ -51,9 +53,10 @@ BLOB, EMPTY, NUMBER = "blob", "empty", "number"
 
 
 def _same_id(column: str, value: str, key: UniqueKey) -> str:
-    """The SQL for a column of the primary key, in a row that this key has found. An empty value keeps the old one.
+    """The SQL for the new value of a column of the primary key, in a row that `key` has found.
 
-    With another id, the record is another thing that merely shares a value such as 'n/a', and would replace the row.
+    If the record has NULL there, the old id stays. If it has another id, the step fails: the record then describes
+    something else, which merely shares a value such as 'n/a' with the row, and must not replace it.
     """
     reason = text_literal(
         f"a row with another {column!r} already has the same value in {' and '.join(map(repr, key.columns))}"
@@ -63,7 +66,7 @@ def _same_id(column: str, value: str, key: UniqueKey) -> str:
 
 
 def _words(conditions: dict[str, str]) -> str:
-    """The SQL for a text with each of these words whose condition holds. A step for each would compile slowly."""
+    """The SQL for one text with each of these words whose condition holds. Separate steps would compile slowly."""
     return joined(" || ", [f"CASE WHEN {when} THEN '{word} ' ELSE '' END" for word, when in conditions.items()])
 
 
@@ -78,6 +81,10 @@ class Conflicts:
     The form of the file decides what a missing value looks like. If it `marks_empty_texts`, such a value is NULL, and
     differs from an empty text. An object of JSON may also leave a column out (_ABSENT). A key `fixes` a column if the
     row that it finds has exactly the record's value there, so that the column need not be updated.
+
+    A key's `terms` are the SQL of its columns or expressions. A row is "keyless" if each key has a term without a
+    value, so that no record can find it. `has_ignoring_trigger` says that a trigger of the table may skip a record with
+    RAISE(IGNORE).
     """
 
     def __init__(self, target: TargetTable, plan: ImportPlan) -> None:
@@ -151,7 +158,8 @@ class Conflicts:
     def merge(self, columns: Sequence[str], number_places: Collection[int]) -> Merge:
         """Prepare the session for records with these columns. Raises InterfaceError if they cover no key.
 
-        At the `number_places`, a number that is stored as a text is noted.
+        At the `number_places`, a number that is stored as a text is noted. `may_try_insert` tells the driver that a
+        plain INSERT either does the same as the steps, or fails without a trace, so that it can try that first.
         """
         keys = self._covered_by(columns)
         if not keys:
@@ -239,7 +247,10 @@ class Conflicts:
     def _refusal_of_empty_key(
         self, key: UniqueKey, keys: Sequence[UniqueKey], record: dict[str, str], changes: dict[str, str]
     ) -> str:
-        """A step that fails if a record would change a row that it finds only because both have '' in this key."""
+        """A step that fails if a record would change a row that it finds only because both have '' in this key.
+
+        It does not fail if another of the `keys`, which is not empty, finds the same row.
+        """
 
         def is_empty(one: UniqueKey) -> str:
             return " AND ".join(f"{record[name]} = ''" for name in one.columns)
@@ -263,7 +274,10 @@ class Conflicts:
     def _notes_of_update(
         self, match: str, changes: dict[str, str], surprises: Sequence[tuple[str, int, str]]
     ) -> Iterator[str]:
-        """A step that notes the surprises of the columns that change to their field's value, and not its lookalike."""
+        """A step that notes the surprises of an update.
+
+        A column counts only if it changes, and gets the field's own value rather than its lookalike.
+        """
         notes = {}
         for word, place, when in surprises:
             name, value = self._columns[place], incoming_value(place)
@@ -299,7 +313,11 @@ class Conflicts:
         return row | {name: self._unless_absent(value, row[name]) for name, value in given.items()}
 
     def _changes(self, key: UniqueKey, given: dict[str, str], lookalikes: dict[str, str]) -> dict[str, str]:
-        """The values for a row that this key has found. Setting the key itself would cost a search for children."""
+        """The SQL for the new values of a row that this key has found, by column.
+
+        The columns that the key `fixes` are left out. Setting one, even to the same value, makes SQLite search for the
+        rows that refer to it.
+        """
         changes = {}
         for name, value in given.items():
             if key.fixes(name):
@@ -313,7 +331,8 @@ class Conflicts:
         """The SQL for the new value of a column in an existing row.
 
         The old value stays if the field is only what `export` has made of it: its lookalike, or a text that has lost a
-        part (`is_garbled_to`). A blob that replaces a blob stays one, and so does a number.
+        part (`is_garbled_to`). If the old value and the lookalike are both blobs, the lookalike is stored. The same
+        holds if both are numbers, and the field was read as a text.
         """
         old = quoted(name)
         cases = f"WHEN {is_garbled_to(old, value, self._plan.form)} THEN {old}"

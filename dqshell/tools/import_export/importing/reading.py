@@ -2,7 +2,8 @@
 
 `form_of` takes the format from -f, or guesses it from the file's name. A name may be wrong, so `open_records` checks a
 guess against the beginning of the file, its `head`, and tells the user what it has detected. For example, a data.txt
-that begins with {"id": 1} is read as JSON.
+that begins with {"id": 1} is read as JSON. A `FileForm` says how a file is to be read. It begins as what the user has
+said, and what is detected is written into it. It `is_guessed` if its format comes from the name.
 
     xlsx           SheetRecords
     json, jsonl    JsonValues, JsonRecords
@@ -109,7 +110,10 @@ def open_records(
 
 
 def _detect_json(head: bytes, source: ImportSource, form: FileForm, listener: Listener) -> None:
-    """Correct `form.format` if the file is JSON, or another kind of JSON than its name or the user has said."""
+    """Correct `form.format` if the file is JSON, or another kind of JSON than its name or the user has said.
+
+    `source.size` is the number of bytes that were read so far, and `source.total` is the size of the file.
+    """
     if form.is_guessed and form.format == "csv" and JSON_RECORDS.match(head):
         # A single line is read as json if it is the whole file, or has records under a key, as from a web service.
         may_be_all = source.size == source.total or re.search(rb'"\s*:\s*\[\s*\{', head)
@@ -121,7 +125,11 @@ def _detect_json(head: bytes, source: ImportSource, form: FileForm, listener: Li
 
 
 def _is_tsv(head: bytes, form: FileForm, width: int) -> bool:
-    """Whether the file is to be taken for tsv, which has escapes instead of quotes."""
+    """Whether the file is to be taken for tsv, which has escapes instead of quotes.
+
+    If only its name says so, it must also have tabs, unless a single column is expected, or it does not look like a
+    table with another separator either.
+    """
     if form.format != "tsv" or form.quote is not None:
         return False
     if not form.is_guessed:
@@ -131,7 +139,11 @@ def _is_tsv(head: bytes, form: FileForm, width: int) -> bool:
 
 
 def _open_tsv(text: DecodedText, form: FileForm, names_columns: bool, column: str, listener: Listener) -> Records:
-    """Return the records of a tsv file, and tell what the user may have meant in another way."""
+    """Return the records of a tsv file whose fields are separated by `column`.
+
+    Notices tell the user about empty fields, quotes and backslashes, which the file may mean in another way than they
+    are read.
+    """
     if names_columns:
         first_lines = text.head.decode("utf-8", "replace").split("\n")[form.skip_lines :][:20]
         numbered = enumerate([line.rstrip("\r").split(column) for line in first_lines], form.skip_lines + 1)
@@ -165,7 +177,7 @@ def _quotes_needlessly(head: bytes, column: str) -> bool:
 
 
 def _has_tabs(head: bytes) -> bool:
-    """Whether tabs separate the fields, or would if there were several: then the first other separator is escaped."""
+    """Whether the file has tabs, or looks like tsv with one column: a backslash stands before its first , ; or |."""
     return b"\t" in head or re.match(rb"[^,;|]*\\[,;|]", head) is not None
 
 

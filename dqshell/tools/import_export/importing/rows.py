@@ -11,6 +11,10 @@ RowMaker also notes the values that run.py warns of afterwards, such as 'n/a' in
 This runs for every field of a file. So it works on the fields of many rows at once, in one flat list (a Pack) in which
 `values[place::width]` is a column, and tests a whole column with built-in functions before it looks at single values.
 A JoinedPack holds its fields as one string of bytes with separators, and is sent as it is if nothing needs converting.
+A pack's `origin` is the function that returns the record for one of its rows.
+
+A field's "lookalike" is a second way to read it, such as the blob for a field \x41 that is imported as a text. Only
+--on-conflict needs these, to compare a record with an existing row.
 """
 
 from __future__ import annotations
@@ -46,17 +50,17 @@ class Chunk:
     pack: Pack | None  # the rows for them; None if one of them is bad
     count: int
     record: Callable[[int], Any]  # returns one of the records, by its position
-    size: int = 0  # bytes of the file that were read so far
+    size: int = 0  # not the chunk's own size: the bytes of the whole file that were read so far
 
 
 class RowMaker:
     """Makes rows from the records of a file.
 
-    columns   their names and declared types
+    columns   the names and declared types of the table's columns
     null      the text that means NULL
     required  columns that cannot be NULL: an empty field there is an empty text
     again     records that were already read, and come first
-    defaults  the positions of the columns that get DEFAULT if an object has no key for them
+    defaults  the positions of the columns that get DEFAULT if a JSON object has no key for them
     """
 
     def __init__(
@@ -131,12 +135,12 @@ class RowMaker:
     def take(self, number: int, may_wait: bool) -> Chunk | None:
         """Take up to `number` records as a chunk.
 
-        Returns None if there are no more. Unless it `may_wait`, it takes only records that are in memory already and
-        can be split all at once, and otherwise returns None, too.
+        Returns None if there are no more. If `may_wait` is False, it also returns None unless that many records are in
+        memory already, and can be split all at once.
         """
         if not may_wait and (self._objects is not None or self.records.at_hand() < number):
             return None
-        # Taking many records at once is much faster. But it would pass by those that were already read.
+        # `records.take` is much faster. It is not for JSON, and it would skip the records of `again` that still wait.
         if self._objects is None and self._is_begun:
             taken = self.records.take(number, self.width)
             if taken is not None:
@@ -194,7 +198,10 @@ class RowMaker:
         return b"\\x" in joined.data  # it may be a blob
 
     def _reals_in(self, texts: Sequence[str]) -> dict[int, Sequence[float]] | None:
-        """The numbers of columns of reals, by position. None if a column for numbers has anything else."""
+        """The floats of each numeric column that holds reals, by position. Columns of integers need no entry.
+
+        Returns None if a numeric column has neither only integers nor only reals, so that each value must be looked at.
+        """
         reals: dict[int, Sequence[float]] = {}
         for place in self._numbers:
             column = texts[place :: self.width]
@@ -215,7 +222,11 @@ class RowMaker:
         return self._without_extra_fields(fields)
 
     def _without_extra_fields(self, fields: Sequence[str | None]) -> Sequence[str | None]:
-        """Remove empty fields beyond the last column, which spreadsheets add."""
+        """Fit a record to the number of columns. Raises DataError if that is not possible.
+
+        Empty fields beyond the last column, which spreadsheets add, are removed. A short row of a sheet is filled with
+        NULLs.
+        """
         count = len(fields)
         while count > self.width and not fields[count - 1]:
             count -= 1
@@ -296,7 +307,10 @@ def _unless_default(convert: Callable[[Value], Value]) -> Callable[[Value], Valu
 
 
 def _join_again(pack: Pack) -> JoinedPack | None:
-    """Join the texts of a pack again, because that is encoded much faster. None if they cannot be told apart then."""
+    """Join the texts of a pack with separators, because a JoinedPack is encoded much faster.
+
+    Returns None if the joined bytes could not be split into the same fields again.
+    """
     fields = pack.values
     has_nulls = None in fields
     data = "\x1f".join([field or "" for field in fields]).encode("utf-8", "surrogateescape")  # type: ignore[misc]

@@ -70,10 +70,13 @@ def is_workbook(path: str) -> bool:
 
 
 class SheetRecords(Records):
-    """Iterates over the rows of a sheet: number and values, without blank columns left of the table.
+    """Iterates over the rows of a sheet. Each record is the number of a row, and its values without the margin.
 
-    A row without values is a row of NULLs in a file that we wrote. Elsewhere, it is skipped, and reported if
-    it is between others. The arguments are those of `open_records`. Raises InterfaceError.
+    A row without values is a row of NULLs in a file that we wrote. Elsewhere, it is skipped, and reported if it is
+    between others.
+
+    `form` says which sheet to read, and how many rows to skip at its top. `width` is the number of columns that the
+    import expects, or 0 if that is unknown. With `names_columns`, the first record is a header. Raises InterfaceError.
     """
 
     def __init__(
@@ -92,7 +95,7 @@ class SheetRecords(Records):
         return record[1]  # type: ignore[no-any-return]
 
     def at_hand(self) -> int:
-        return 1 << 20  # it never has to be waited for
+        return 1 << 20  # any large number: unlike a pipe, a sheet never makes the caller wait for records
 
 
 def _reporting_damage(records: Iterator[Record], name: str) -> Iterator[Record]:
@@ -130,7 +133,7 @@ def _read(source: ImportSource, name: str, skip_lines: int, width: int, listener
         listener.notice(f"{source.name} has {size >> 20} MiB when unpacked, which takes a while to read")
     book = _open_workbook(source)
     is_old = [int(part) for part in re.findall(r"\d+", __version__)] < [3, 1, 3]
-    if is_old and getattr(book, "_timedelta_formats", True):  # the styles of cells that hold durations
+    if is_old and getattr(book, "_timedelta_formats", True):  # an old openpyxl is good enough if no cell is a duration
         raise InterfaceError(f"openpyxl {__version__} is too old: it reads durations as dates", advice=_GET_IT)
     sheet = _chosen_sheet(book.worksheets, name, listener)
     with sheet._get_source() as part:
@@ -219,7 +222,7 @@ def _margin(rows: Iterable[Sequence[object]], width: int) -> int:
 
 
 def _has_values(sheet: Any) -> bool:
-    """Whether there are any at its beginning. New workbooks have an empty sheet, which many programs leave there."""
+    """Whether the first rows of a sheet have any value. Many programs leave the empty sheet of a new workbook there."""
     sheet.reset_dimensions()
     return any(value is not None for row in islice(sheet.iter_rows(values_only=True), _SAMPLE_ROWS) for value in row)
 

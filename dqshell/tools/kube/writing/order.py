@@ -10,8 +10,9 @@ states:
     What an object uses comes before it, such as its namespace, its Secrets and its claims. For deletions, the user of
     a Secret or a claim goes first.
 
-So a plan may have the groups [namespace], [claim, volume], [StatefulSet, its revisions], in this order. A claim stem is
-the key of a StatefulSet's claims without the number at their end.
+So a plan may have the groups [namespace], [claim, volume], [StatefulSet, its revisions], in this order. An object's
+key, such as /registry/pods/shop/web-1, is its name in the table `kine`, and also the `name` of its step. A claim stem
+is the key of a StatefulSet's claims without the number at their end.
 """
 
 from __future__ import annotations
@@ -38,7 +39,11 @@ Group = list[OrderedStep]  # steps that belong together, and go into one stateme
 
 
 def in_order(steps: Sequence[WriteStep]) -> list[Group]:
-    """Return the protection of volumes first, then what is created or changed, and the deletions last."""
+    """Return the groups in the order of writing.
+
+    First come the steps that protect volumes by setting them to Retain, then those that create or change objects, and
+    the deletions last.
+    """
     protections = [[OrderedStep(step, ())] for step in steps if step.action is WriteAction.RETAIN]
     deletions = [step for step in steps if step.action is WriteAction.DELETE]
     others = [step for step in steps if step.action not in (WriteAction.RETAIN, WriteAction.DELETE)]
@@ -47,6 +52,11 @@ def in_order(steps: Sequence[WriteStep]) -> list[Group]:
 
 
 def _groups(steps: list[WriteStep], names_by_uid: Mapping[str, str]) -> list[Group]:
+    """Sort these steps into one group for each family, with parents first, and sort the groups by what they use.
+
+    An object is passive if it only holds data or settings, as a Secret does. It is not readable if it is encrypted, for
+    example.
+    """
     # Where no reference decides, passive objects come first, because an operator may look for them by a name that only
     # it knows. An encrypted object comes last, because anything may be its owner.
     steps = sorted(steps, key=lambda step: (not step.references.is_readable, not step.references.is_passive))
@@ -54,7 +64,7 @@ def _groups(steps: list[WriteStep], names_by_uid: Mapping[str, str]) -> list[Gro
     parents = {step.name: _parents(step, names_by_uid) for step in steps}
     parents_here = {name: [parent for parent in its if parent in by_name] for name, its in parents.items()}
 
-    # A family is what parents connect. It is named after its first member.
+    # A family is a set of objects that are connected as parents and children. It is named after its first member.
     family_of = _connected(parents_here)
     members: dict[str, Group] = defaultdict(list)
     names, _ = sort_topologically(parents_here)

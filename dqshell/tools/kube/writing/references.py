@@ -8,7 +8,8 @@ There are four kinds of references, which differ in what happens if the other ob
     claim_stems    StatefulSet to its claims   the StatefulSet makes empty claims
 
 A claim is a PersistentVolumeClaim. Those of the StatefulSet db with the template data are called data-db-0, data-db-1
-and so on. Their stem is their key in the table `kine` without that number.
+and so on. An object's key is the name of its rows in the table `kine`, such as /registry/pods/shop/web-1. The stem of
+these claims is their key without the number at its end.
 """
 
 from __future__ import annotations
@@ -43,7 +44,7 @@ _RESOURCE_OF = {field: BUILT_IN[path] for path, fields in _FIELDS.items() for fi
 
 @dataclass(frozen=True)
 class ObjectReferences:
-    """What a plan remembers of an object. `partner` and `uses` have keys in the table."""
+    """What a plan remembers of an object. `partner` and `uses` hold the keys of other objects."""
 
     uid: str
     owners: tuple[Object, ...]  # if none of them exists, the garbage collector deletes the object
@@ -51,7 +52,7 @@ class ObjectReferences:
     uses: tuple[str, ...]  # it waits for them, or makes empty ones in their place
     claim_stems: tuple[str, ...]  # of a StatefulSet: the keys of its claims, without the number at their end
     deletes_claims: bool  # of a StatefulSet: its controller deletes the claims that it does not need any more
-    is_readable: bool
+    is_readable: bool  # False if its value could not be decoded, so that its references are unknown
     is_passive: bool  # it only holds data or settings, so no controller makes other objects for it
 
     @property
@@ -60,10 +61,15 @@ class ObjectReferences:
 
 
 def references_of(state: ObjectState) -> ObjectReferences:
+    """Collect the references of an object.
+
+    `key.path` is its type, such as "pods". An object whose type is not BUILT_IN is a custom resource, and uses the
+    CustomResourceDefinition (DEFINITIONS) of that type.
+    """
     key, spec = state.key, dig(state.object, "spec", of=dict)
     templates = [dig(template, "metadata", "name", of=str) for template in records(spec, "volumeClaimTemplates")]
     uses: list[str] = []
-    if key.path != DEFINITIONS.path:  # a schema only describes such fields
+    if key.path != DEFINITIONS.path:  # a definition's schema may mention secretName, but uses no Secret
         uses += _used(spec, key.namespace)
     if key.path not in BUILT_IN:
         uses.append(DEFINITIONS.key("", key.resource.full_name))
