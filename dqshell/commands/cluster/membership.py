@@ -81,7 +81,11 @@ def assign(call: Call, node: str, role: str, *, no_proof: bool) -> CommandResult
 def _assign(
     admin: InteractiveAdmin, members: Sequence[Member], node: Member, new: int, no_proof: bool = False
 ) -> CommandResult:
-    """Plan and make the change to the role `new`. `admin.planned` is the result if nothing is carried out."""
+    """Plan and make the change to the role `new`.
+
+    `admin.carry_out` shows the plan, asks, and performs it, or returns False in a dry run. `admin.planned` makes the
+    result if nothing was changed, and `admin.conclude` if something was.
+    """
     is_promotion = new < node.role  # the roles are numbered from the voter down
     if is_promotion:
         node, members = admin.wait_for_answer(node)
@@ -108,33 +112,33 @@ def add(call: Call, address: str, *, id: str | None, role: str | None) -> Comman
       dqshell add 10.0.0.4:9001 --id 4711 --role voter
     """
     new = SPARE if role is None else _role(role)
-    number = None if id is None else identity(id)
+    node_id = None if id is None else identity(id)
     check_address(address)
     admin = call.admin()
     admin.check_addition()
     view, members = admin.members()
     newcomer = _probe(address, admin)
-    if number is None:
-        number = _known_identity(newcomer, admin)
-    there = next((found for found in members if address == found.address or number == found.id), None)
-    if there is not None and (there.address, there.id) != (address, number):
+    if node_id is None:
+        node_id = _known_identity(newcomer, admin)
+    existing = next((found for found in members if address == found.address or node_id == found.id), None)
+    if existing is not None and (existing.address, existing.id) != (address, node_id):
         raise Refused(
-            f"{there.address} is already a member, with the id {there.id:x}",
-            advice=f"If that node is gone for good, remove {there.address} first.",
+            f"{existing.address} is already a member, with the id {existing.id:x}",
+            advice=f"If that node is gone for good, remove {existing.address} first.",
         )
-    if there is not None:  # an earlier run may have ended between the two steps
-        return _assign(admin, members, there, there.role if role is None else new)
+    if existing is not None:  # an earlier run may have added the node, and ended before giving it its role
+        return _assign(admin, members, existing, existing.role if role is None else new)
     _check_in_no_other_cluster(newcomer, view)
     absent = view.absent([newcomer])
-    plan = plans.add(members, number, address, new, newcomer.is_online, bool(absent.silent), bool(absent.unusable))
+    plan = plans.add(members, node_id, address, new, newcomer.is_online, bool(absent.silent), bool(absent.unusable))
     admin.show_plan(plan)
     if admin.dry_run:
         return admin.planned(plan, node=address)
-    admin.approve(plan, f"Add {address} as a {ROLE_NAMES[new]}, with the id {number:x}", admin.summary(plan))
+    admin.approve(plan, f"Add {address} as a {ROLE_NAMES[new]}, with the id {node_id:x}", admin.summary(plan))
     if newcomer.is_online:
         newcomer = _probe_newcomer_again(address, admin)
     admin.perform(plan)
-    _forget_drain(admin, Member(number, address, new, weight=newcomer.weight, online=newcomer.is_online))
+    _forget_drain(admin, Member(node_id, address, new, weight=newcomer.weight, online=newcomer.is_online))
     return admin.conclude(f"{address} is a {ROLE_NAMES[new]}", members, planned=plan.after, node=address)
 
 
@@ -171,7 +175,11 @@ def _known_identity(newcomer: Node, admin: InteractiveAdmin) -> int:
 
 
 def _identity_before_move(newcomer: Node, admin: InteractiveAdmin) -> int:
-    """The id of a node that has data, but does not list its present address. Raises InterfaceError."""
+    """The id of a node that has data, but does not list its present address. Raises InterfaceError.
+
+    The node may have been moved to a new address. The `candidates` are the entries in its own list that it may be:
+    those whose old address does not answer, or was removed.
+    """
     members = keys(admin.view.members())
     if members.isdisjoint(keys(newcomer.members)):
         raise _unknown_id(newcomer, "it lists neither this address nor a member of this cluster")
@@ -205,7 +213,8 @@ def _unknown_id(newcomer: Node, why: str) -> InterfaceError:
 def _check_in_no_other_cluster(newcomer: Node, view: View) -> None:
     """Refuse a node that has another cluster's log, because it would have to discard it.
 
-    The list of a former member may have other former members, but it must also have a present one.
+    A former member of this cluster may be added again. It is recognized because its own list of members has at least
+    one present member.
     """
     own = {(found.id, found.address) for found in newcomer.members if found.address != newcomer.address}
     if own and not own & {(found.id, found.address) for found in view.members()}:
