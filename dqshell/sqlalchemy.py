@@ -43,7 +43,11 @@ class _DDLCompiler(SQLiteDDLCompiler):
 
 
 def _keep_what_a_handler_raised(context: Any) -> BaseException | None:
-    """Keep SQLAlchemy from wrapping the exception of a signal handler, which is also one of our errors."""
+    """Return the exception of a signal handler, so that SQLAlchemy does not wrap it; None for other errors.
+
+    The driver makes such an exception one of our errors, too. It is recognised by its class, whose module is not in
+    dqshell.
+    """
     error: BaseException = context.original_exception
     if isinstance(error, Error) and not type(error).__module__.startswith(f"{__package__}."):
         return error
@@ -106,6 +110,10 @@ class Dialect(SQLiteDialect):
         return [name for name in names if name != TABLE or sqlite_include_internal]
 
     def do_execute(self, cursor: Any, statement: str, parameters: Any, context: Any = None) -> None:
+        """Run a statement. If it is one of several for an INSERT of many rows, its error says what was committed.
+
+        `applied_rows` describes the rows that are committed, or returns "". `after_changes` adds that to the error.
+        """
         is_one_of_many = context is not None and context.executemany
         try:
             cursor.execute(statement, parameters)
@@ -119,7 +127,11 @@ class Dialect(SQLiteDialect):
             context.applied += cursor.rowcount
 
     def do_commit(self, dbapi_connection: Any) -> None:
-        """Commit, or roll back. After a failure, SQLAlchemy puts the connection into its pool as it is."""
+        """Commit, and roll back whatever is left if that fails.
+
+        After a failed commit, SQLAlchemy puts the connection into its pool as it is. After a successful one, the
+        rollback does nothing.
+        """
         try:
             dbapi_connection.commit()
         finally:

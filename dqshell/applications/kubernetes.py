@@ -7,8 +7,9 @@ and the certificate come from cluster.yaml, cluster.crt and cluster.key in its d
 The classes override the methods of `Application`, which documents them. They also list the files that make up a member,
 and the commands that stop, add or remove one.
 
-In `files`, a member cannot come back without those that are `needed`. Not every member has the `lasting` ones, but none
-removes them on purpose. `elsewhere` tells the user what an archive does not hold (see member_files.py).
+`files` names the files of a member that `dqshell archive` can save, as `public` or `secret`. A member cannot come back
+without the `needed` files. The `lasting` files need not exist on every member, but no member removes them on purpose.
+`elsewhere` tells the user what an archive does not hold (see member_files.py).
 """
 
 from __future__ import annotations

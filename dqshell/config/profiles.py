@@ -121,7 +121,10 @@ def demand(*paths: str) -> None:
 
 
 def member_pair(directory: str) -> dict[str, Setting]:
-    """Use a member's own certificate as a client, and expect the cluster's certificate from servers."""
+    """The TLS settings for a directory with a member's own key pair, and the cluster's certificate.
+
+    We show the member's certificate, and trust only servers that show the cluster's (`pin`). Raises as `demand` does.
+    """
     cert, key, pin = (f"{directory}/{name}" for name in ("server.crt", "server.key", "cluster.crt"))
     demand(cert, key, pin)
     return {"cert": cert, "key": key, "pin": pin}

@@ -42,7 +42,7 @@ class CutOff(Damaged):
 
     def __init__(self, what: str, at: int, missing_bytes: int = 0) -> None:
         super().__init__(what, at, "cut-off")
-        self.missing_bytes = missing_bytes  # of the data of a batch
+        self.missing_bytes = missing_bytes  # how many bytes the last batch of entries in a segment lacks
 
     def shifted(self, offset: int) -> CutOff:
         return CutOff(self.what, offset + self.at, self.missing_bytes)
@@ -74,8 +74,8 @@ class FileFinding:
 
     There is also DELETED, and the package `recovery` adds more kinds.
 
-    Because of it, the entries from `first` to `last` cannot be read; both are 0 if no entry is affected. Entries after
-    them are lost, too: see DataDirectory.lost.
+    Because of the finding, the entries from `first` to `last` cannot be read; both are 0 if no entry is affected.
+    Entries after them are lost, too: see DataDirectory.lost.
     """
 
     file: str
@@ -85,7 +85,7 @@ class FileFinding:
     first: int = 0
     last: int = 0
     proper_name: str = ""  # the name that the file should have, if it has another one and that is known
-    missing_bytes: int = 0  # of the data of a batch that is cut off
+    missing_bytes: int = 0  # if a segment is cut off: how many bytes its last batch of entries lacks
 
 
 @dataclass(frozen=True)

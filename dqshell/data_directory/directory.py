@@ -89,7 +89,7 @@ class _FirstPages(Collector):
     def __init__(self, collector: Collector) -> None:
         self.collector = collector
         self.pages: dict[str, bytes] = {}  # the latest header of each database
-        self.longer: set[str] = set()  # the databases of which it has seen more than the first page
+        self.longer: set[str] = set()  # the databases of which a page other than page 1 was seen
         self.is_watching = False  # the pages come from an open segment, which may be stale
         self.went_back = False  # while it was watching, a header was older than the one before
         self.is_wanted = False  # the other collector wants the page 1 that `take` gets next
@@ -182,13 +182,15 @@ class _DirectoryReader:
     def read_snapshots(self) -> None:
         """Read the snapshots, newest first, and take the pages of the first undamaged one.
 
-        A snapshot is `sound` if it is undamaged. If none is, `is_whole` says whether the log alone has all entries.
+        A snapshot is `sound` if it is undamaged. If all snapshots are damaged, `directory.is_whole` is set to whether
+        the log goes back to entry 1, so that no snapshot is needed. `has_whole_log(0)` asks the same for a log of any
+        length.
         """
         snapshots = self.directory.snapshots
         names = snapshot_names(self.names)
         complete = [name for name in names if name.file + META in self.names]
         if names and not complete and not self.has_whole_log(0):
-            complete = names[-1:]  # no node starts from it, but it has the data
+            complete = names[-1:]  # no node starts from a snapshot without its .meta file, but it has the data
         for name in reversed(names):
             if name not in complete:
                 self.note(name.file, "unused", f"the snapshot lacks its {META} file")
@@ -286,7 +288,10 @@ class _DirectoryReader:
         return chosen.strays
 
     def check_incomplete_snapshots(self) -> None:
-        """Count the lost entries. Even the name of an incomplete snapshot shows how far the log once went."""
+        """Count the lost entries. Even the name of an incomplete snapshot shows how far the log once went.
+
+        A HeldFolder has the files of a running node. `reader.next` is the index of the entry that would follow the log.
+        """
         directory = self.directory
         end = max([snapshot.index for snapshot in directory.snapshots], default=0)
         newest = None
@@ -301,7 +306,11 @@ class _DirectoryReader:
         directory.lost = self.reader.loss(directory.last.index, end)
 
     def compare_other_files(self, strays: Sequence[ClosedSegment]) -> None:
-        """Name the files that are no part of the log, and find the transactions that only they have."""
+        """Name the files that are no part of the log, and find the transactions that only they have.
+
+        `suspects` are the segments that are damaged, or that a node has put aside. The name of a `misnumbered` segment
+        has wrong indexes, so its first index is passed on as unknown.
+        """
         directory = self.directory
         comparison = LogComparison(directory.entries, directory.snapshot)
         # Damage that names a range of entries is counted in `lost` already.
@@ -322,7 +331,10 @@ class _DirectoryReader:
         directory.damage += [_stray_finding(stray, directory, differs=stray.file in differing) for stray in strays]
 
     def check_misplaced(self) -> None:
-        """Look for the end of the log in subfolders, and under other names."""
+        """Look for the end of the log in subfolders, and under other names.
+
+        `misplaced.end` is the last entry that such files show. Entries up to there count as lost.
+        """
         directory = self.directory
         misplaced = MisplacedFiles(directory, self.collector.pages, read_directory)
         misplaced.check()
@@ -342,10 +354,13 @@ class _DirectoryReader:
         return put_aside
 
     def take(self, source: ByteSource, entry: Entry) -> None:
-        """Take in the next entry of the log: its members, its pages, and its position. Raises _Stale, Damaged."""
+        """Take in the next entry of the log: its members, its pages, and its position. Raises _Stale, Damaged.
+
+        Only open segments are taken for stale. In a closed one, the term also falls after dqlite's own recovery.
+        """
         directory = self.directory
         is_open = self.reader.file.startswith("open-") and entry.index > self.covered
-        # Terms only go down if the node forgot its own, or in dqlite's own recovery, which writes a closed segment.
+        # A falling term shows a stale open segment, unless the metadata show that the node has forgotten its term.
         if is_open and directory.metadata and entry.term < directory.last.term <= directory.metadata.term:
             why = (
                 f"it is an outdated file, whose entries (term {entry.term}) are older than the end of the log (term "
@@ -375,7 +390,7 @@ class _DirectoryReader:
         term falls, or jumps by at least TERM_STEP, which is what our own recovery adds.
         """
         directory, old = self.directory, self.directory.configuration
-        is_latest = not old or entry.index > old.index  # otherwise, those of the snapshot count
+        is_latest = not old or entry.index > old.index  # if False, the snapshot has a later list of members
         try:
             new = decode_configuration(source.read(entry.at, entry.size), entry.index)
         except Damaged as error:

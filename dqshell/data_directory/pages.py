@@ -37,7 +37,7 @@ _WAL_HEADER_BYTES, _FRAME_HEADER_BYTES = 32, 24
 class Collector:
     """Receives pages in the order in which they were written. A later page replaces one with the same number.
 
-    This one needs none.
+    This base class wants no pages.
     """
 
     def restart(self) -> None:
@@ -88,11 +88,13 @@ class HeaderCollector(Collector):
 
 
 def check_frames(source: ByteSource, frames: Frames, header: bytes) -> bool:
-    """Check that a transaction fits its database, which has this header so far, or none. Raises Damaged.
+    """Check that the pages of a transaction (`frames`) fit their database. Raises Damaged if they do not.
 
-    Checksums do not show what was wrong before they were computed. A node applies such pages, and aborts then or later.
-    Returns False if the database then lacks its first or last page. A transaction writes the pages that it adds, so
-    earlier ones must be missing from the log.
+    `header` is the database's header before the transaction, or b"" if none was seen. Checksums do not show what was
+    wrong before they were computed. A node applies such pages, and aborts then or later.
+
+    Returns False if the database lacks its first or its last page afterwards. A transaction writes all pages that it
+    adds, so this means that earlier transactions are missing from the log.
     """
     if not frames.numbers:
         return True
@@ -130,7 +132,8 @@ def is_compressed(source: ByteSource) -> bool:
 def read_snapshot(source: ByteSource, collector: Collector, together: int = 1) -> bool:
     """Read the data file of a snapshot. Returns whether one of its databases has a WAL. Raises Damaged.
 
-    `together`: how many consecutive pages the collector takes as one, which is faster.
+    `together`: how many consecutive pages are passed to the collector in one call, under the number of the first. That
+    is faster.
     """
     if not is_compressed(source):
         return read_content(source.pieces(0, source.size), collector, together)
@@ -208,7 +211,11 @@ class _Stream:
 def _database_pages(
     stream: _Stream, main_size: int, wal_size: int, offset: int, together: int
 ) -> Iterator[tuple[int, bytes]]:
-    """Yield the pages of a database with these sizes, in order. A later page replaces one with the same number."""
+    """Yield the pages of a database in order. A later page replaces one with the same number.
+
+    `main_size` and `wal_size` are in bytes, and `size` is the page size. `offset` is where the database begins, for
+    errors.
+    """
     size = 0
     if main_size:
         # The size of the pages is in the first one. No page has less than 512 bytes, and each size is a power of two.

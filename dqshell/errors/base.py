@@ -71,7 +71,7 @@ class LateAdvice(str):
 
 
 def _beginning_with(caution: str, text: str) -> str:
-    """New advice may have been made by adding to the old, so that it has the caution already."""
+    """Return the advice `text` with the `caution` at its beginning, unless it is there already."""
     return text if text.startswith(caution) else f"{caution}\n{text}".rstrip()
 
 
@@ -162,7 +162,7 @@ class Error(Exception):
             replaced.setdefault("asks_for_rollback", False)
         vars(copy).update(vars(self), **replaced)
         if "advice" in replaced:
-            vars(copy).pop("_mismatch", None)  # its short advice stood for the old one (see short_form.py)
+            vars(copy).pop("_mismatch", None)  # this is a short form of the old advice (see short_form.py)
         if self.caution and "advice" in replaced and "caution" not in replaced:
             copy.advice = _beginning_with(self.caution, copy.advice)
         copy.args = self.args
@@ -202,6 +202,7 @@ class Error(Exception):
         return name if self.code is None else f"{name} (code {self.code})"
 
     def _draw_conclusions(self) -> None:
+        """Derive the outcome, the exit code, `stays` and the message from the other facts."""
         if Effect.PART_IN_DOUBT in self.effects:
             self.outcome, self.exit_code = Outcome.UNKNOWN, ExitCode.UNKNOWN
         # If the outcome of one part of the work is unknown, the whole stays unknown, although another part was applied.
@@ -222,7 +223,11 @@ class Error(Exception):
 
     @property
     def sqlite_errorname(self) -> str | None:
-        """The name of the code, like "SQLITE_CONSTRAINT_UNIQUE"; of its low byte if dqlite has added the code."""
+        """The name of the code, like "SQLITE_CONSTRAINT_UNIQUE"; None if it has none.
+
+        The low byte is the primary code, and the next byte numbers the details from 1. If that detail is not in
+        _DETAIL_NAMES, as with the codes that dqlite has added, the name is that of the primary code.
+        """
         if self.code is None or not 0 < self.code & 0xFF < len(_CODE_NAMES):
             return None
         name = _CODE_NAMES[self.code & 0xFF]

@@ -101,8 +101,10 @@ _OTHER_CODES = {
 def failure_class(code: int, message: str, request: str) -> type[DatabaseError]:
     """The error class for a FAILURE response to `request` ("exec", "query", "prepare", "membership", ...).
 
-    The text matters only where a code has two meanings: codes of Raft, an unknown statement id, a second database on
-    one connection, and the generic code 1.
+    The text matters only where a code has two meanings. With one of _TEXTS_OF_SUCCESS, the code is one of Raft's, among
+    which 7 means that the leadership is being handed over. Code 12 may mean an unknown statement id, and code 5 a
+    second database on one connection. The generic code 1 may mean that rows were expected and none came, or the
+    reverse.
     """
     if request == "membership":
         return MembershipChanging if code == 5 else _BY_CODE.get(code, AdministrationFailed)

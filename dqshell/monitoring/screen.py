@@ -20,7 +20,7 @@ from ..system.deadline import Deadline
 
 _BARS = "▁▂▃▄▅▆▇█"
 _GAP = "×"
-_MIN_GRAPH_SCALE_MS = 1.0  # milliseconds below which a latency cannot improve
+_MIN_GRAPH_SCALE_MS = 1.0  # a full bar stands for at least this latency, so that tiny ones look small
 _RESIZE_POLL_SECONDS = 0.1  # seconds until the screen follows a change of its size
 
 

@@ -2,7 +2,7 @@
 
 `Script` decides where a statement ends, as it does for a file. The prompt adds only what no statement can be: the words
 of other shells, and endings like `\\g`. Somebody who types line by line, and sees each answer, gets two more things: a
-first word that is no SQL is answered at once, and a command works in the middle of a statement.
+first word that is not SQL is reported at once, and a command works in the middle of a statement.
 
     the input                          Enter
     SELECT 1                           begins another line
@@ -45,7 +45,11 @@ class EnterRule:
         self._unfinished: str | None = None  # the last text that needed another line
 
     def ends_input(self, text: str, is_pasted: bool) -> bool:
-        """`is_pasted`: the last line of the text came together with another one."""
+        """Whether Enter hands this text over. `is_pasted`: its last line arrived together with another line.
+
+        If the lines above were unfinished at the last Enter, only a semicolon, a backslash or the end of a comment in
+        the new line can have completed them.
+        """
         above, _, line = text.rpartition("\n")
         # Without this, each line of a long statement would have all lines above it scanned again.
         may_have_ended = above != self._unfinished or any(mark in line for mark in (";", "\\", "*/"))
@@ -58,7 +62,10 @@ class EnterRule:
 
 
 def is_complete(text: str) -> bool:
-    """Whether the input can be run, no matter whether it was typed or pasted."""
+    """Whether the input can be run, no matter whether it was typed or pasted.
+
+    A phrase of the mysql client counts as complete even without a semicolon.
+    """
     if is_quit(text) or asks_for_help(text) or is_yes(text) or backslash_ending(text) is not None:
         return True
     script = _fed(f"{text}\n")
@@ -82,7 +89,7 @@ def _fed(text: str) -> Script:
 
 
 def unknown_word(text: str) -> str:
-    """How the last statement begins, if no statement can begin so; "" otherwise."""
+    """The first word of the last statement, if no SQL statement or command can begin with it; otherwise ""."""
     script = Script()
     items = list(_items(script, f"{text}\n"))
     last = script.unfinished or (items[-1] if items else None)
@@ -111,7 +118,11 @@ def interruption(text: str, is_command: IsCommand) -> tuple[str, str] | None:
 
 
 def command_in_statement(text: str, is_command: IsCommand) -> tuple[str, str] | None:
-    """The `interruption` in input that Enter has handed over, if the statement is to be continued afterwards."""
+    """The `interruption` in input that Enter has handed over, if the statement is to be continued afterwards.
+
+    That is so whenever the input is incomplete. Complete input is run as it is, with one exception: a `\\g`, `\\gx` or
+    `\\watch` with arguments that make it no valid ending, below an unfinished statement.
+    """
     parts = interruption(text, is_command)
     if parts is None or not is_complete(text):
         return parts
@@ -186,7 +197,7 @@ def backslash_ending(text: str) -> BackslashEnding | None:
     ending = _ENDING.fullmatch(text, backslash) if backslash > 0 else None
     if ending is None:
         return None
-    # It ends a statement if a semicolon in its place would. One in front of it, on the same line, changes nothing.
+    # The ending counts if a semicolon in its place would end a statement. A semicolon just before it is ignored.
     script = Script()
     before = list(_items(script, text[:backslash].rstrip("; \t")))
     match list(_items(script, ";")):

@@ -89,6 +89,7 @@ def with_advice(error: Error, session: Session, console: Console, script: str) -
 
 
 def _dialect_advice(error: Error, script: str) -> str:
+    """The advice if the script was written for another database system; otherwise ""."""
     if not (script and (isinstance(error, ProgrammingError) or type(error) is InterfaceError)):
         return ""
     return advice_for(script) or ""
@@ -96,7 +97,7 @@ def _dialect_advice(error: Error, script: str) -> str:
 
 def _other_shell_advice(error: Error, session: Session) -> str:
     sql = error.statement or ""
-    if isinstance(error, Refused):  # a read-only session does not send what it does not know
+    if isinstance(error, Refused):  # a read-only session refuses SHOW itself, so no server sees it
         return instead_of_show(sql)
     if not isinstance(error, DatabaseError):
         return ""
@@ -122,7 +123,10 @@ def _habit_advice(error: Error, session: Session) -> str:
 
 
 def _name_advice(error: Error, session: Session, console: Console) -> str:
-    """The advice if the name of the database, a table or a column is mistyped."""
+    """The advice if the name of the database, a table or a column is mistyped.
+
+    `session.is_new()` means that the database is empty and always was, so its name is probably wrong.
+    """
     if not isinstance(error, ProgrammingError):
         return ""
     try:
@@ -164,7 +168,11 @@ def _column_names(session: Session, sql: str) -> list[str]:
 
 
 def _foreign_key_advice(error: Error, session: Session, in_script: bool) -> str:
-    """The advice if enforced foreign keys are the cause, as in a dump in which a table precedes its parent."""
+    """The advice if enforced foreign keys are the cause, as in a dump in which a table precedes its parent.
+
+    `ask_aside` runs a query, and returns no rows if that fails. A dump has one open transaction around its statements,
+    which `is_dump` takes as the sign of one.
+    """
     if not in_script or error.context:  # the context is a line of an imported file, which is no dump
         return ""
     parent = error.reason.removeprefix("no such table: main.")

@@ -114,7 +114,8 @@ class Table(NamedTuple):
     def is_keyed_by_rowid(self) -> bool:
         """Whether its primary key is another name for the rowid.
 
-        The type does not tell: INTEGER PRIMARY KEY DESC is none. But all other primary keys have an index.
+        The declared type does not tell, because INTEGER PRIMARY KEY DESC is not the rowid. But every primary key has an
+        index, unless it is the rowid.
         """
         return bool(self.primary_key) and not self.has_key_index
 
@@ -128,7 +129,10 @@ class Table(NamedTuple):
 
     @property
     def hidden_rowid(self) -> str:
-        """A name for the rowid if no column shows it; otherwise, or if it cannot be named, ""."""
+        """A name by which to select the rowid, if no column shows it.
+
+        It is "" if the primary key is the rowid, if there is no rowid, or if columns have taken all its names.
+        """
         if self.is_keyed_by_rowid or not self.rowid_names:
             return ""
         return self.rowid_names[0]

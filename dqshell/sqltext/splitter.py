@@ -63,7 +63,7 @@ _word = re.compile(f"{_WORD}+").match
 # A complete statement that does not begin like CREATE or EXPLAIN, with the blanks after it. Compiled on first use.
 _WHOLE = rf"""(?=[^ \t\r\n\f;'"`\[/-])(?![CcEe][RrXx])({_RUN});{_SPACE}"""
 
-_begins_late = re.compile(r"\n[ \t\r\n\f;]").search
+_begins_late = re.compile(r"\n[ \t\r\n\f;]").search  # finds a line that begins with a blank or a semicolon
 _NOT_PLAIN = ('"', "`", "[", "--", "/*", "trigger")
 _CLOSERS = {"'": "'", '"': '"', "`": "`", "[": "]", "--": "\n", "/*": "*/"}
 _OPEN = {"'": "string", '"': "identifier", "`": "identifier", "]": "identifier", "*/": "comment"}
@@ -108,7 +108,11 @@ def skip_plain_text(sql: str) -> int:
 
 
 def _one_a_line(text: str) -> Sequence[str]:
-    """The statements of a text with exactly one on each line, as in dumps; empty if the text must be scanned."""
+    """The statements of a text with exactly one on each line, as in dumps; empty if the text must be scanned.
+
+    `code` is the text without its strings. If the four counts are equal, each line has exactly one semicolon outside of
+    strings, which is at its end. Quoted names, comments and triggers (_NOT_PLAIN) would spoil that test.
+    """
     if not text.endswith(";\n") or text[0] in " \t\r\f;" or _begins_late(text):
         return ()
     statements = text.split(";\n")
@@ -142,7 +146,7 @@ class Splitter:
         self._closer = ""  # the end of the open string, quoted name or comment
         self._open_line = 0  # the line in which it begins
         self._parts: list[str] = []  # earlier pieces of the current statement
-        self._code: list[int] = []  # for each part, where code begins after a string or comment that continues
+        self._code: list[int] = []  # for each part, the offset after a string or comment from the part before
         self._counted = 0  # number of parts whose parentheses were counted
         self._depth = 0  # open parentheses after them
 
@@ -256,7 +260,7 @@ class Splitter:
                 return self._enter(text, position, char)
             return position + 1
         end = word.end()
-        if end == len(text):  # the next piece may continue the word; of a long one, the end shows that it is no keyword
+        if end == len(text):  # the next piece may continue the word; keep one character more than any keyword has
             self._carry = word[0][-_LONGEST_WORD - 1 :]
         else:
             self._state = _WORDS[state].get(word[0].lower(), _OTHERWISE[state])

@@ -114,7 +114,10 @@ def called_functions(words: Iterable[str]) -> frozenset[str]:
 
 
 def _is_call(before: list[str], after: list[str]) -> bool:
-    """Whether parentheses hold the arguments of a function, given up to three words on each side of them."""
+    """Whether parentheses hold the arguments of a function, given up to three words on each side of them.
+
+    A name after FROM is that of a table, except in IS DISTINCT FROM. `name(...) AS (` defines a common table.
+    """
     *earlier, keyword, name = before
     if not name or name.startswith("'") or keyword in _NOT_BEFORE_A_CALL:
         return False

@@ -123,7 +123,7 @@ def _give_access(descriptor: int, path: str) -> None:
     try:
         os.fchown(descriptor, status.st_uid, status.st_gid)
     except PermissionError:
-        mode &= 0o707  # our group must not get the rights of its group
+        mode &= 0o707  # the file keeps our group, which must not get the rights of the old file's group
     os.fchmod(descriptor, mode)
 
 
@@ -138,7 +138,10 @@ def lock(descriptor: int) -> None:
 
 
 def try_to_lock(descriptor: int) -> bool:
-    """The same, if the file system has locks. Returns False only if another process holds the lock."""
+    """Like `lock`, but go on without a lock if the file system has none.
+
+    Returns False only if another process holds the lock.
+    """
     try:
         lock(descriptor)
     except OSError as error:

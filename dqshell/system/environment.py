@@ -50,10 +50,10 @@ class Environment:
         stderr: TextIO | None = None,
         variables: Mapping[str, str] | None = None,
     ) -> None:
-        # This is created first, because a newly opened file takes the number of a closed stream.
+        # This comes first: if stdin is closed, a file that we open for another stream would get its descriptor 0.
         own = _Input(_descriptor_or_null(0))
         self.stdin = stdin or BufferedReader(own)
-        # Returns whether a wait for the reader of the results would endanger a node.
+        # Returns whether waiting for the program that reads our output would endanger a node.
         self.is_pressed: Callable[[], bool] = bool
         # The lambda looks `is_pressed` up each time, because it is replaced later.
         self.stdout = stdout or _Output(1, lambda: self.is_pressed())  # noqa: PLW0108

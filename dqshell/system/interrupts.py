@@ -61,8 +61,8 @@ class _Signals:
         self.pressed = 0.0  # time of the last Ctrl-C
         self.raised = 0  # how many interrupts have become an error
         self.thread = -1  # the thread that handles interrupts
-        self.woken, self.waker = -1, -1  # a pipe; signals write to its second end
-        self.end: Callable[[], int] = lambda: 130  # see `listen`
+        self.woken, self.waker = -1, -1  # the read and the write end of a pipe, to which each signal writes
+        self.end: Callable[[], int] = lambda: 130  # reports a forced end, and returns the exit code
 
 
 _signals = _Signals()

@@ -92,6 +92,7 @@ def plan(
 
 
 def _objection(node: Node, view: View, policy: Policy) -> str:
+    """Why the node should not lead, such as "is evacuated"; "" if nothing speaks against it."""
     member = next(member for member in policy.members(view) if member.id == node.id)
     return "was drained and may go down" if member.drained else member.avoided
 
@@ -114,6 +115,11 @@ def _best(view: View, policy: Policy) -> Node:
 
 
 def _check_that_it_can_lead(node: Node, view: View) -> None:
+    """Raise Refused if the node cannot take over.
+
+    A node `is_replaced` if another node answers at its address, and `cut_off` if it answers, but does not follow the
+    leader. `node.said` is its answer in words.
+    """
     if node not in view.voters:
         role = f"a {node.role_name}" if node.role_name else "not a member"
         advice = "Make it a voter first."
@@ -175,7 +181,11 @@ def consequences(leaders: Sequence[str], network: Network) -> str:
 
 
 def risk_to_quorum(change: Plan, network: Network) -> str:
-    """A sentence if a leader hands over that may fall silent then, although its vote is needed; otherwise ""."""
+    """A warning if a handover in this plan may stop the cluster; otherwise "".
+
+    On some releases, a leader that hands over falls silent until its running query ends. That stops the cluster if the
+    quorum cannot spare its vote. `change.states` has the members before each step.
+    """
     for step, members in zip(change.steps, change.states, strict=False):
         if isinstance(step, TransferStep) and step.next_leaders and QuorumState(members).tolerates <= 0:
             leader = next(member.address for member in members if member.leads)
@@ -199,9 +209,9 @@ def move(
 ) -> tuple[str, float | None]:
     """Carry out a plan, and try again if it fails.
 
-    anywhere       no node was requested, so any new leader is fine, and the next voter is tried. Otherwise, the
-                   leadership is moved on if another node takes it
-    few_elections  try only once more after a lost election that the network may have caused
+    anywhere       True if no node was requested: any new leader is fine, and the next voter is tried if one cannot take
+                   over. If False, and another node takes the leadership, it is moved on to the requested one
+    few_elections  give up when the old leader has won the election twice, if there are more than three voters
 
     Returns the address of the new leader, and for how many milliseconds there was none; None if that was not seen.
     Raises as `hand_over` does, and Refused if the requested node serves nobody.
@@ -294,22 +304,31 @@ class _Move:
         return None
 
     def _is_final(self, problem: Error, plan: TransferPlan) -> bool:
-        """Whether to give up after this problem. `plan.is_guarded`: the user expects this leader (--expect-leader)."""
+        """Whether to give up after this problem. `plan.is_guarded`: the user expects this leader (--expect-leader).
+
+        If the old leader keeps winning, the other voters may be unable to reach each other, and each further attempt
+        would stop all writes for seconds. That cannot be the cause with a quorum of 2, where the old leader's vote is
+        enough for the candidate.
+
+        The old leader may win once in a sound cluster, too, so only its second win counts. Followers do not talk to
+        each other. So they send their votes over connections from before the candidate's last restart, and only then
+        notice that these connections are dead.
+        """
         if isinstance(problem, LeaderElsewhere):
-            # If only the old leader can win, the others may be out of each other's reach, and each attempt would stop
-            # all writes for seconds. Not so with up to three voters: the old leader's vote is enough there.
-            # But it happens once in a sound cluster, too. Followers do not talk to each other, so they send their
-            # votes over connections from before the candidate's last restart, and only then notice that these are dead.
             return self._few_elections and self._times_taken_back > 1 and plan.view.quorum > 2
         if isinstance(problem, _NODE_UNFIT):
             return not self._anywhere
         return plan.is_guarded
 
     def _next_to_try(self, view: View) -> Node | None:
+        """The node for the next attempt; None if there is none.
+
+        A drained node is tried only if the original plan chose it, because the user has not been told about any other.
+        """
         if not self._anywhere:
             return next((node for node in view.voters if node.address == self._plan.next_leader.address), None)
         best = best_leader(self._policy.members(view), self._unfit)
-        if best is None or (best.drained and best.id != self._plan.next_leader.id):  # no plan has shown that one
+        if best is None or (best.drained and best.id != self._plan.next_leader.id):
             return None
         return view.find(best.address)
 

@@ -39,8 +39,9 @@ class CatchUpCheck:
     """A test write in `database`, and where to look for it.
 
     directory    the node's data directory, to read its log; "" to ask the node for a copy
-    is_required  a copy is safe, so the check is possible on any machine, and a node that fails it stays drained.
-                 Otherwise it only warns, so that no exit code depends on where a command runs
+    is_required  True if the node can safely send a copy. Then the check is possible on any machine, and a node that
+                 fails it stays drained. If False, the check is possible only on the node's machine. A failure is then
+                 only a warning, so that the exit code does not depend on where the command runs
     """
 
     address: str
@@ -49,11 +50,15 @@ class CatchUpCheck:
     is_required: bool
 
     def run(self, target: Target, listener: Listener) -> bool | None:
-        """Whether the node has caught up; None if that is unknown. A required check returns True, or raises."""
+        """Whether the node has caught up; None if that is unknown. A required check returns True, or raises.
+
+        A required check that reads the log passes True for `waits_for_lock`, so that its test write waits for other
+        writers for longer than the busy timeout.
+        """
         if not self.is_required:
             return self._run_with_warnings(target, listener)
         if self.directory:
-            with suppress(OSError):  # the copy tells it, too
+            with suppress(OSError):  # if the log cannot be read, the node is asked for a copy below
                 if has_stored_test_write(self.address, self.database, self.directory, target, listener, True):
                     return True
                 raise not_caught_up(self.address, target, _NOT_IN_LOG)
@@ -86,7 +91,11 @@ class CatchUpCheck:
 def choose_check(
     address: str, database: str, directory: str, target: Target, listener: Listener
 ) -> CatchUpCheck | None:
-    """The node's check; None if there is no way. `directory`: its data directory, or "". Raises DatabaseError."""
+    """Return the check for this node; None if neither its log nor a copy can be used. Raises DatabaseError.
+
+    `directory` is the node's data directory, or "". `danger` says why a copy might crash the node, and is "" if a copy
+    is safe.
+    """
     danger = why_unsafe(address, database, target, listener)
     if danger and not directory:
         listener.detail(f"dqshell cannot check whether {address} has caught up without reading its log: {danger}")
@@ -95,7 +104,10 @@ def choose_check(
 
 
 def needs_only_database(address: str, directory: str, target: Target) -> bool:
-    """Whether the node can be checked with any database."""
+    """Whether a check is certainly possible once the name of some database is known.
+
+    That is the case if the node's `directory` is given, or if no copy can crash its release.
+    """
     return bool(directory) or not may_crash_on_copy(address, target)
 
 

@@ -57,6 +57,10 @@ def drain(
 
     After an error whose exit code says that nothing was changed, marker and record are as before. Raises as
     `change.carry_out` does; ConfigurationError if the record cannot be written; Error if the node must not go down.
+
+    `take_back` resets the weight only if the node had no marker before, and has no marker of another drain now.
+    `forget_early_undrain` removes the note that the node was once undrained without a restart (see
+    `perhaps_shutting_down`).
     """
     _log.info("draining %s", node.address)
     earlier_record = drain_records.find(node, plan.before)
@@ -121,13 +125,15 @@ def _mark(admin: ClusterAdmin, node: Member, marker: DrainMarker) -> None:
 
 
 def _judge(admin: ClusterAdmin, plan: Plan, node: Member) -> DrainResult:
-    """Judge the finished drain. Raises Error if the node must not go down, unless forced.
+    """Judge the finished drain. Raises Error if the node must not go down, unless `admin.force` is set.
 
-    Probes the members again, because somebody who had not seen the marker may have changed them. A node that was
-    marked later does not matter: that drain has seen our marker, and stops. The dangers are those of a plan without
-    steps, after which the node goes down. `plan.leaves` is the id of that node.
+    The members are probed again, because somebody who had not seen the marker may have changed them. To find the
+    dangers, a Plan without steps is made, in which the node goes down (`plan.leaves` is the id of that node).
+
+    In that Plan, only the other nodes that were drained before ours count as drained. A drain that has marked its node
+    later will see our marker, and stop.
     """
-    forget_connections(admin.target.network)  # a node that takes no new ones must not count
+    forget_connections(admin.target.network)  # a node that accepts no new connections must not count as online
     try:
         _, members = admin.members()
     except (NoLeader, Refused) as error:
@@ -153,7 +159,10 @@ def _keep_running(node: Member) -> str:
 
 
 def _changes_since_last_step(admin: ClusterAdmin, plan: Plan) -> list[str]:
-    """The changes that make the drain unsafe: a quorum check holds only for its voters, and the node must not lead."""
+    """The changes that make the drain unsafe: a quorum check holds only for its voters, and the node must not lead.
+
+    `approval.check` compares the cluster with what the approved plan expects, and lists the differences in `lapsed_by`.
+    """
     approval = admin.approval_of(plan)
     try:
         approval.check(admin.view, ignored=(*REACHABILITY_CHANGES, DifferenceKind.DRAINED))

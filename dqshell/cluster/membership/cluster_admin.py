@@ -44,10 +44,10 @@ class ClusterAdmin:
 
     force      ignore safety checks
     view       the result of the latest probe
-    done       the part of `taken` that belongs to finished plans; the error of a failed plan names its own steps
-    taken      the steps of plans, as they were really done
-    approval   that of the latest plan; None before the first one
-    is_proven  False if a node is given up although no quorum check has shown that the other voters can commit
+    taken      the steps that were really done, in words
+    done       those of them that belong to finished plans. The error of a failed plan names that plan's steps itself
+    approval   the latest plan, with the state of the cluster for which it was approved; None before the first plan
+    is_proven  False once a plan has taken a node away without a quorum check that the other voters can commit
     """
 
     def __init__(self, target: Target, listener: Listener, policy: Policy, force: bool = False) -> None:
@@ -67,6 +67,8 @@ class ClusterAdmin:
         It always waits for an election. If no majority of the voters even answers, it fails at once, unless `patient`.
 
         Raises NoLeader, Refused (there are several clusters, or a member has an unknown role).
+
+        `policy.awaited` has the nodes that get the whole --timeout to answer, whatever their role.
         """
         is_first = not self.view.nodes
         if is_first:
@@ -86,7 +88,11 @@ class ClusterAdmin:
         return self.view
 
     def _first_probe(self, patient: bool) -> View:
-        """Right after a recovery, members with their old list look like another cluster. Wait until the lists agree."""
+        """Right after a recovery, members with their old list look like another cluster. Wait until the lists agree.
+
+        NoLeader may have that cause, too. So after it, the nodes are probed once more if time is left. The error is
+        raised only if that probe finds neither old lists nor a confirmed leader.
+        """
         poller = ClusterPoller(self.target, self.listener, self.policy.awaited)
         try:
             view = wait_for_confirmed_leader(self.target, self.listener, patient, self.policy.awaited)
@@ -165,7 +171,7 @@ class ClusterAdmin:
             return None
 
     def approval_of(self, plan: Plan) -> Approval:
-        """The approval that this plan was given. One about which nobody was asked counts as approved as it is."""
+        """The approval that this plan was given. If the user was not asked, the plan counts as approved as it is."""
         if self.approval is None or self.approval.plan is not plan:
             self.approval = Approval(plan, force=self.force)
         return self.approval
@@ -216,8 +222,9 @@ def _with_old_lists(view: View) -> list[str]:
     """The members that seem to be of another cluster only because their list of members is older than the leader's.
 
     A node `is_stranger` if its list is not that of the expected cluster, and `is_replaced` if it does not seem to be
-    the member that is listed at its address. If the old list was taken for the expected one, the leader is the stranger
-    instead. Such members are recognised by their list, which has both the leader's id (`named_id`) and their own.
+    the member that is listed at its address. If dqshell has taken the old list for the expected one, the leader seems
+    to be the stranger instead. In all these cases, a node is a true member if its list has both the leader's id
+    (`named_id`) and the id that the leader lists for that node, and if it names no other leader.
     """
     found = []
     for leader in (node for node in view.nodes if node.claims_to_lead):

@@ -2,6 +2,8 @@
 
 The sizes of tables and indexes come from SQLite's virtual table dbstat. If the server's SQLite cannot measure them, the
 database is copied to a temporary folder, and the SQLite of this machine measures the copy.
+
+`sizes.gain` is the estimated number of pages that a VACUUM would give back.
 """
 
 from __future__ import annotations
@@ -31,7 +33,10 @@ _MIN_BYTES_FOR_DISK_NOTICE = 5_000_000
 
 
 def show_size(session: Session, console: Console, *, is_on_files: bool = False) -> None:
-    """Measure the session's database, and show the result. Raises Error."""
+    """Measure the session's database, and show the result. Raises Error.
+
+    `is_on_files`: the database was opened from files and not on a cluster, so the notices about nodes are left out.
+    """
 
     def ask(sql: str) -> list[Any]:
         return session.run(sql).fetchall()
@@ -50,7 +55,7 @@ def show_size(session: Session, console: Console, *, is_on_files: bool = False) 
 
 
 def _tell_about_disk(session: Session, console: Console, sizes: DatabaseSizes) -> None:
-    """Say that making room first takes room. docs/guides/data.md has the measurements."""
+    """Tell the user that DELETE and VACUUM need more disk space at first. See docs/guides/data.md for measurements."""
     is_read_by_a_person = console.is_for_a_person or console.settings.mode in ("table", "box")
     if not is_read_by_a_person or sizes.pages * sizes.page_size < _MIN_BYTES_FOR_DISK_NOTICE:
         return
@@ -67,6 +72,11 @@ def _tell_about_disk(session: Session, console: Console, sizes: DatabaseSizes) -
 
 
 def _warn_of_dumps(session: Session, console: Console, sizes: DatabaseSizes) -> None:
+    """Warn if a VACUUM would shrink the database below CHECKPOINT_PAGES.
+
+    On some releases, a node may then crash when it is asked for a copy. `curing_command` makes the database large
+    enough again.
+    """
     would_be_small = sizes.pages - sizes.gain < CHECKPOINT_PAGES <= sizes.pages
     if would_be_small and console.is_for_a_person and session.kind.may(CRASHES_ON_DUMP):
         shape = Shape.from_row(session.run(SHAPE).fetchall()[0])

@@ -25,7 +25,11 @@ from .unknown_words import is_no_sql
 
 
 def _first(command: str) -> str:
-    """Arguments are run before any -e, and with -e, stdin is not read. So the SQL needs an -e, too."""
+    """The hint to run this dot-command before the SQL.
+
+    The hint gives the SQL an -e, too. As a plain argument, the SQL would run before any -e, and with -e, stdin is not
+    read.
+    """
     return f"Make `{command}` the first line of the input, or use `-e '{command}' -e SQL`."
 
 
@@ -78,7 +82,11 @@ def instead_of_option(flag: str) -> str:
 
 
 def first_unknown(command: click.Command, words: Sequence[str]) -> str:
-    """The first option among the words that the command lacks, such as -F for `-qF,`; "" if there is none."""
+    """The first option among the words that the command lacks, such as -F for `-qF,`; "" if there is none.
+
+    `peek` parses the words, and leaves those that it does not know in `args`. `option_words` yields each option with
+    its value.
+    """
     options = [param for param in command.params if isinstance(param, click.Option)]
     for word, _ in option_words(options, peek(options, words).args):
         return word.partition("=")[0] if word.startswith("--") else word[:2]
@@ -86,7 +94,11 @@ def first_unknown(command: click.Command, words: Sequence[str]) -> str:
 
 
 def check_words(command: click.Command, name: str, words: Sequence[str]) -> None:
-    """Raise InterfaceError for a word with one dash that is not meant as short options. `name` is for the message."""
+    """Raise InterfaceError for a word with one dash that is not meant as short options. `name` is for the message.
+
+    Three forms are left to click: known or single options, words with two dashes, and -c, -k or -s with the name of an
+    existing file attached. `-vNAME=VALUE` is psql's way to set a variable, but `-vC...` is our -v followed by -C.
+    """
     flags = {flag for param in command.params for flag in param.opts}
     runs_sql = "--execute" in flags
     for word, value in option_words(command.params, words):

@@ -6,6 +6,8 @@ changes, and this module prints them: as lines for people, as a table, or as JSO
 
 Kubernetes regularly removes old rows, which is called compaction. A node's log still has them for some time. If the
 changes are read from there, `entries` has the number of the log's entry for each revision.
+
+`source.complete_after()` is the revision up to which rows are missing, or 0 if the history is complete.
 """
 
 from __future__ import annotations
@@ -125,7 +127,10 @@ def _show(
 
 
 def _since(selected: Iterable[ObjectChange], begin: float) -> Iterator[ObjectChange]:
-    """The changes from a time on. One without a time is left out only if the next dated change is too old."""
+    """Yield the changes from the time `begin` on.
+
+    A change without a time shares the fate of the next change that has one. If none follows, it is kept.
+    """
     undated: list[ObjectChange] = []
     for change in selected:
         undated.append(change)

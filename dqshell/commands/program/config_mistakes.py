@@ -34,9 +34,10 @@ def mistakes(call: Call, path: str) -> list[str]:
 
 
 def mistakes_of_machine(call: Call, path: str) -> tuple[list[str], list[str]]:
-    """The mistakes in the machine's file, and what this user may not read, and so cannot check.
+    """Check the machine's file. Returns its mistakes, and messages about the files that this user may not read.
 
-    A lack of permission is no mistake: the file, or a key that it names, may be meant for root alone.
+    A lack of permission is no mistake: the configuration file, or a private key that it names, may be meant for root
+    alone. `file.messages` words whatever is in `file.problems`, so it is called once for each of the two lists.
     """
     try:
         file = read(path)
@@ -50,10 +51,14 @@ def mistakes_of_machine(call: Call, path: str) -> tuple[list[str], list[str]]:
 
 
 def settings_left_out(variables: Mapping[str, str]) -> Iterator[str]:
-    """Notices about valid settings of the machine's file that do not apply. They are no mistakes."""
+    """Notices about valid settings of the machine's file that do not apply. They are no mistakes.
+
+    Settings that can run programs are ignored if the file cannot be trusted (`drop_foreign_commands`). And the
+    machine's `read_only` is lost if the user's file replaces that cluster's section (`lifted_read_only`).
+    """
     try:
         configuration = settings.load(variables)
-    except ConfigurationError:  # a mistake in the user's file, which is listed
+    except ConfigurationError:  # a mistake in the user's file, which `mistakes` reports
         return
     if configuration is None:
         return
@@ -88,7 +93,10 @@ def _findings(call: Call, file: ConfigFile) -> Iterator[_Finding]:
 
 
 def _findings_of_cluster(call: Call, file: ConfigFile, alone: Configuration, name: str) -> Iterator[_Finding]:
-    """The mistakes of one cluster: files that cannot be read, and settings that a command would refuse."""
+    """The mistakes of one cluster: files that cannot be read, and settings that a command would refuse.
+
+    A Problem is a message and the path of its key in the file. `alone` is the configuration of this file only.
+    """
     values = file.clusters[name]
     unreadable = [key for key, value in values.items() if CLUSTER[key].kind.is_path and not _is_usable(str(value))]
     for key in unreadable:

@@ -24,7 +24,7 @@ def _tables(shell: Shell, pattern: str = "%") -> None:
     lines = list(table_lines(shell.session, pattern))
     for line in lines:
         shell.console.line(line)
-    if not lines and shell.session.is_new():
+    if not lines and shell.session.is_new():  # the database is empty and always was, so its name may be wrong
         shell.console.notice(shell.console.no_such_database(shell.session.database))
 
 
@@ -47,7 +47,10 @@ def _databases(shell: Shell) -> None:
 
 
 def _is_wrong(session: Session) -> bool:
-    """Whether the database is certainly missing. A script that names a right one gets no message."""
+    """Whether the session's database is certainly missing, so that even a script gets the hint.
+
+    `session.is_missing` connects and looks the name up. So it is called only for a name that is not known.
+    """
     wait, session.limits.wait = session.limits.wait, 0.0  # a hint is not worth waiting for a leader
     try:
         return not is_known(session) and session.is_missing()
@@ -58,12 +61,25 @@ def _is_wrong(session: Session) -> bool:
 
 
 def known_names(session: Session) -> list[str]:
-    """The databases of the session's cluster, also before it has connected."""
+    """The names of the databases that are known in the session's cluster, without asking a node.
+
+    Once the session has connected, it knows the members, and has the names that are cached for them or configured.
+    Before that, the cache is searched by the addresses of the servers.
+    """
     return session.known_databases if session.members else names_at(session.addresses)
 
 
 def is_known(session: Session) -> bool:
-    """False if the name of the session's database may be wrong. No node is asked, because that can cost a copy."""
+    """Whether the name of the session's database needs no check. False means that it may be wrong.
+
+    No node is asked, because a node may have to copy the whole database to show that it exists. `session.databases` is
+    the cache of names that were found earlier. A session without it opens any name unchecked, and `creation.is_settled`
+    means that the session needs no further check.
+
+    Otherwise the name must be cached or configured: `session.known_databases` has the configured names even before the
+    session has connected, and `known_names` the cached ones. `databases.has` also accepts the databases of
+    applications, which always exist.
+    """
     if session.databases is None or session.creation.is_settled:
         return True
     name = session.database
@@ -80,7 +96,7 @@ def _schema(shell: Shell, *patterns: str, indent: bool = False, nosys: bool = Fa
       .schema
       .schema --indent people
     """
-    for pattern in patterns or [None]:
+    for pattern in patterns or [None]:  # `own` below means SQLite's own tables
         for statement in create_statements(shell.session, pattern and pattern.removeprefix("main."), own=not nosys):
             if indent:
                 statement = indented(statement)

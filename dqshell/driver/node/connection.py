@@ -9,6 +9,11 @@ over: routing/ and sessions/ do that on top of it. Its base class in exchange.py
 
 A node answers requests in their order, so several can be sent at once, to save round trips. This is called sending
 "ahead" or "in advance" (`foresee`, and `behind` of `query`). The later call for such a request only reads its answer.
+
+These attributes of the base class recur here. `_ahead` has the requests that were sent in advance, oldest first.
+`_awaiting` is true while the last request has no complete answer, and `_heard` once the node has ever answered.
+`_spool` is a temporary file with answers that were read before the program asked for them. A "schema byte" is the
+version of a request's format.
 """
 
 from __future__ import annotations
@@ -117,9 +122,9 @@ class Connection(Exchange, ABC):
         super().__init__(stream, address, timeout)
         self.server: messages.Server | None = None
         self.reply_timeout: Patience | None = None
-        self.release: object = None  # what `identify` has found out; see quirks/releases.py
+        self.release: object = None  # the releases that the node may run, cached by quirks/releases.py
         self.dial: Dial = dial
-        self.find_loss: Callable[[str, Awaited], str] | None = None  # see routing/packet_loss.py
+        self.find_loss: Callable[[str, Awaited], str] | None = None  # asks if the network lost an answer
         self._prepared: dict[int, str] = {}  # the SQL of statements that are not finalized, by their ids
         self._room = 0  # the size of the largest answer that `make_room` has asked for
         self._kept: dict[str, messages.Stmt] = {}  # the prepared statements of `exec_again`, by their SQL
@@ -493,6 +498,9 @@ class Connection(Exchange, ABC):
 
         If the node has never answered, the error names the handshake, which is sent with the first request, and has a
         guess why.
+
+        The stream has the guesses: `if_silent` for a node that has not answered, and `if_ended` for one that has closed
+        the connection. `mismatch_if_ended` is the short form of the latter.
         """
         was_heard = self._heard
         try:
@@ -529,7 +537,7 @@ class Connection(Exchange, ABC):
             self._check(messages.Rows, frame, "query", sql)
         try:
             page, complete = self._decoder.decode(frame.body)
-        except LocalProtocolError as error:  # this result has no end, and its query has read nothing
+        except LocalProtocolError as error:  # the result would never end, so the connection is closed
             self._close(error)
             raise
         except RemoteProtocolError as error:
@@ -559,7 +567,7 @@ class Connection(Exchange, ABC):
             return response
         if not isinstance(response, messages.Failure):
             answer = f"{type(response).__name__} where {expected.__name__} was expected"
-        elif response.tail:  # its code may really be a number of columns
+        elif response.tail:  # bytes follow the text, so this may be rows, with their number of columns as the code
             text = f"code {response.code}, {response.message[:100]!a}, and {len(response.tail)} bytes more"
             answer = f"a failure that cannot be read: {text}"
         else:
@@ -610,6 +618,8 @@ def make_room(
 
     Every method that sends a query calls it. The request is not sent along with the queries, because a node that
     refuses it during a checkpoint might still run those.
+
+    The buffer is enlarged by a query whose syntax error has a message of the needed length.
     """
     room = max(connection._room, at_least)
     for sql in queries:

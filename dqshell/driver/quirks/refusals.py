@@ -24,7 +24,7 @@ from .releases import CANNOT_SHRINK, CRASHES_ON_FILES, CRASHES_ON_SETTINGS, LOSE
 
 _log = Logger(__name__)
 
-# Opening a second name is enough (see MIXES_DATABASES).
+# Merely opening a second database is enough to cause this (see MIXES_DATABASES in releases.py).
 MIXING = "dqlite 1.17.0 to 1.18.1 (but not 1.17.3) crashes and mixes data up if there is more than one database"
 SEVERAL_DATABASES = f"{MIXING}, and this server may be such a release"
 
@@ -65,8 +65,8 @@ _DANGEROUS: dict[str, tuple[tuple[str | None, ...], Releases | None, str]] = {
     "wal_checkpoint": ((), CRASHES_ON_SETTINGS, _MANAGED),
 }
 
-# Settings that programs send when they connect, and that newer servers refuse although they hold anyway. Whatever
-# `synchronous` is, a commit is on the disks of a majority before it is answered.
+# PRAGMAs that programs send when they connect. Newer servers refuse them, although they already behave as these values
+# ask. Whatever `synchronous` is, a commit is on the disks of a majority before it is answered.
 _HOLDING = {
     "journal_mode": ("wal",),
     "locking_mode": ("normal",),
@@ -128,13 +128,18 @@ def instead_of_attach() -> str:
 
 
 def _check_change(statement: Statement, kind: Releases) -> None:
+    """Refuse an INSERT, UPDATE or DELETE with a RETURNING that the server loses, or one that edits the schema.
+
+    `is_checked_edit` marks dqshell's own edits of the schema, whose caller makes the server read the new schema before
+    the COMMIT.
+    """
     if statement.returning and kind.may(LOSES_RETURNING):
         raise _refusal(
             "RETURNING is refused: this server returns the rows without applying the change, and crashes at the next "
             "write",
             "Run the statement without RETURNING, then SELECT the rows; or do both inside BEGIN IMMEDIATE and COMMIT.",
         )
-    if statement.is_checked_edit:  # the caller lets the server read the edited schema before the COMMIT
+    if statement.is_checked_edit:
         return
     # If such a change leaves SQL that SQLite cannot parse, every node crashes, and crashes again each time it starts
     # (dqlite src/fsm.c).
@@ -191,10 +196,10 @@ def holds_anyway(statement: Statement) -> bool:
 
 
 def spills(statement: Statement, kind: Releases) -> bool:
-    """Whether the statement may make the server write temporary data to a file, which crashes it. PRAGMA
-    temp_store=MEMORY prevents that.
+    """Whether the statement may make the server write temporary data to a file, which crashes it.
 
-    Once something has opened the temporary database, a transaction can no longer run this PRAGMA.
+    PRAGMA temp_store=MEMORY prevents that. But a transaction can no longer run this PRAGMA once the temporary database
+    is open. So every statement that opens that database counts, even if it only reads.
     """
     creates = statement.makes_temporary and statement.verb == "CREATE"
     if creates or statement.pragma_schema == "temp":

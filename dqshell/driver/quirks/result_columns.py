@@ -21,7 +21,7 @@ _MAX_QUERY_CHARACTERS = 1 << 20  # characters of a query that is examined
 
 _BLANKS = " \t\n\f\r"
 _ENDS = frozenset("FROM WHERE GROUP HAVING ORDER LIMIT UNION INTERSECT EXCEPT ON RETURNING".split())
-# Keywords after which an expression goes on, and those that end it and are no name.
+# An expression goes on after one of _OPERATORS. One of _LAST_WORDS ends an expression, and is no alias.
 _OPERATORS = frozenset("AND OR NOT IS IN LIKE GLOB MATCH REGEXP ESCAPE BETWEEN COLLATE OVER FROM".split())
 _LAST_WORDS = frozenset("NULL ISNULL NOTNULL END".split())
 _is_name = re.compile(r"""[A-Za-z_'"`\[]|[^\x00-\x7f]""").match
@@ -68,8 +68,8 @@ class ResultColumn:
 
 
 def is_column_name(words: Sequence[Token]) -> bool:
-    """Whether an expression is only a name, perhaps with those of a table and a schema before it."""
-    if len(words) == 1 and words[0].startswith("'"):  # next to a dot, SQLite would take a text for a name
+    """Whether an expression is only the name of a column, as in `a`, `t.a` or `main.t.a`."""
+    if len(words) == 1 and words[0].startswith("'"):  # alone, 'a' is a text; only in t.'a' is it a name
         return False
     return all(word == "." for word in words[1::2]) and bool(_is_name(words[-1]))
 
@@ -96,7 +96,7 @@ def result_columns(sql: str, words: Sequence[Token], keyword_place: int) -> Iter
 def _ends_the_items(words: Sequence[Token], place: int) -> bool:
     """Whether this word begins the clause after the items."""
     word = words[place].upper()
-    if word == "WINDOW":  # which is also a name
+    if word == "WINDOW":  # this may also be a name; the clause is WINDOW name AS
         return place + 2 < len(words) and words[place + 2].upper() == "AS"
     return word in _ENDS and words[place - 1].upper() != "DISTINCT"  # IS DISTINCT FROM
 
@@ -107,6 +107,7 @@ def long_names(query: str) -> list[str] | None:
 
 
 def may_list_long_names(query: str) -> bool:
+    """A quick test whether the query is long enough for its names to fill a page, and short enough to be examined."""
     if not _RESULT_PAGE_BYTES // 8 <= len(query) <= _MAX_QUERY_CHARACTERS:
         return False
     # On the wire, each name takes its bytes and up to 8 more. This spares most queries the reading of their tokens.

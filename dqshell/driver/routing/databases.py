@@ -8,9 +8,9 @@ The request DUMP, which returns a database's files, creates nothing. It is cheap
 copies the whole database into the server's memory if it does. So we ask a follower, and remember the names that were
 found.
 
-Servers on which DUMP may crash get none. There, we open the name on the leader, and a database to which nothing was
-ever written counts as missing. It costs that node one page. The same is done on all servers with a name that the
-configuration or an earlier run says exists.
+Servers on which DUMP may crash are never sent that request. There, we open the name on the leader, and a database to
+which nothing was ever written counts as missing. That costs the leader one page of memory. The same is done on all
+servers with a name that the configuration or an earlier run says exists.
 
 A node that stays silent after DUMP is making the copy, so the name exists. But if the caller goes on to make a backup,
 a second node would then be busy at the same time. Such a caller passes `preparing`: we then wait that many seconds for
@@ -66,10 +66,11 @@ def look_up(
     kind: Releases | None = None,
     preparing: float = 0.0,
 ) -> str:
-    """As `find`, but no node makes a copy if `known` vouches for the name. Adds what it has found to `known`.
+    """Return what `find` returns, but spare the nodes a copy if the cache `known` says that the database exists.
 
-    A name is `vouched` for if the configuration says that it exists. `surely_there` has those that earlier runs have
-    found in this cluster.
+    It says so if an earlier run has found the name in this cluster (`surely_there`), or if the configuration names it
+    (`vouched`). Such a name is simply opened. But a vouched name is still looked for if an old server might take it for
+    another database. A name that was found is added to `known`.
     """
     was_seen = database in known.surely_there(members)
     if was_seen or (database in known.vouched and not may_confuse(database, leader, network, preparing)):
@@ -170,8 +171,9 @@ def found_by(
 ) -> str:
     """The name of the database that one node would open for this name, as for `find`. Raises DatabaseError.
 
-    A follower on which DUMP may crash is not asked. `members`: the list that the address is from, if it was not
-    checked yet that the node is that member. `seems_missing`: another node has had nothing to copy.
+    If DUMP may crash the node, the name is opened instead if the node `leads`, and a follower returns "". With
+    `members`, it is first checked that the node is the member that this list has at its address. `seems_missing`:
+    another node has found no such database, so DUMP is expected to be harmless.
     """
     with closing(_Copies(address, network, preparing, members)) as copies:
         connection = copies.connect()
@@ -218,7 +220,8 @@ class _Copies:
     def name_of(self, database: str, kind: Releases) -> str:
         """The name of the database that the node opens for this name; "" if there is none.
 
-        A negative `content` means a large database, and KINDS[0] the oldest releases.
+        A negative `content` means a large database, and KINDS[0] the oldest releases. If the node does not answer DUMP,
+        or cannot make the copy, the database is taken to exist.
         """
         try:
             content = self.content(database)
@@ -248,14 +251,14 @@ class _Copies:
                 if isinstance(event, bytes):
                     checksum = crc32(event, checksum)
                     if deadline is not None and deadline.has_passed:
-                        self._large = 0  # so that later copies are described in the same way
+                        self._large = 0  # later copies must count as large, too, or the results could not be compared
                         return -main_size
                 elif hasattr(event, "size"):  # a file begins: first the main file, then the WAL
                     main_size = main_size or event.size
                     deadline = deadline or Deadline(_SLOW_COPY_SECONDS)
                     size += event.size
                     if size > self._large:
-                        return -main_size  # which seldom changes
+                        return -main_size  # the size of the main file seldom changes, unlike that of the WAL
         except ProgrammingError as error:
             if error.code != _NO_SUCH_DATABASE_CODE:
                 raise
@@ -292,6 +295,9 @@ def apply_log(
 
     A leader answers DUMP before it has applied its log, but runs a query only afterwards. Followers cannot do this, so
     their copies may lag behind. Raises DatabaseError.
+
+    So a query is sent, at first without opening a database. Only if the leader refuses that is the name looked up and
+    opened, and the query sent again.
     """
     query = QuerySql(0, "SELECT 1")
     answer = connection.ask(query)

@@ -30,7 +30,7 @@ _log = Logger(__name__)
 
 _ONLY_ONE = "Use only one database, unless you know that no node has such a release"
 _MAX_NAMED_MEMBERS = 3
-WARNING_PROBE_SECONDS = 1.0  # for the other members once one has answered, if silence only leads to a warning
+WARNING_PROBE_SECONDS = 1.0  # the `seconds` of `_ask`, if a silent member only leads to a warning
 
 
 def members_that_may(
@@ -46,7 +46,8 @@ def members_that_may(
 def _ask(members: Sequence[ServerInfo], network: Network, seconds: float | None = None) -> dict[str, Releases | None]:
     """The kind of each member by its address; None if it does not answer.
 
-    With `seconds`, the others get only that much longer than the quickest, whose answer shows how slow the link is.
+    All are asked at once. With `seconds`, the wait ends that long after the first answer, which has shown how slow the
+    network is.
     """
 
     def ask(address: str) -> tuple[str, Releases | None]:
@@ -81,7 +82,10 @@ def _with_flaw(flaw: Releases, kinds: dict[str, Releases | None]) -> str:
 
 
 def risk_of_another_database(leader: Releases, members: Sequence[ServerInfo], network: Network) -> str:
-    """The warning for somebody who creates a database, which opening it is enough for; "" if that is safe."""
+    """The warning for somebody who is about to create a database; "" if that is safe.
+
+    Merely opening a new name creates a database. `leader` is the kind of the leader.
+    """
     if leader.may(MIXES_DATABASES):
         return f"{SEVERAL_DATABASES}. {_ONLY_ONE}"
     if len(members) == 1:

@@ -66,6 +66,10 @@ def failed_search(
     """The error for a search. `headline` says how it has ended, and nobody has led for `seconds`.
 
     `verdicts`: the last one of each known node; None if it has not answered so far. `known`: the members from before.
+
+    `census` has sorted the nodes by the lists of members that they gave. `census.own` has the lists of this cluster's
+    members, and `census.strangers` those of other nodes, both by address. An Outage draws the conclusions: `present`
+    are the voters that answer, and `out_of_reach` returns an error if the others name a leader that we cannot reach.
     """
     from .advice.next_steps import no_leader_error  # most searches succeed
     from .advice.outage import Outage
@@ -74,7 +78,7 @@ def failed_search(
     members = known if source is None else census.own[source]
     answers = {address: verdict for address, verdict in verdicts.items() if verdict and verdict.answered}
     errors = {address: one.error if one else None for address, one in verdicts.items() if address not in answers}
-    # A voter lists its members. If the node at its address lists none, it is a different node.
+    # A real voter knows the members. So a node that gave no such list at a voter's address is not that voter.
     blank = {member.address for member in members if member.role == VOTER}.difference(census.own)
     lists = {address: census.own.get(address, []) for address in answers if address not in {*blank, *census.strangers}}
     leaders = {address: verdict.leader.address for address, verdict in answers.items() if verdict.leader}

@@ -45,8 +45,8 @@ if TYPE_CHECKING:  # every run of the program ends with `finish_all`, but many n
 _log = Logger(__name__)
 
 _TICK_SECONDS = 0.05  # seconds between two polls of the sessions
-_HEAD_START_SECONDS = 0.1  # seconds for which a program may be slower than the node
-_MAX_ROUND_SECONDS = 2.0  # seconds within which a round of reading on is over, also on a busy machine
+_HEAD_START_SECONDS = 0.1  # seconds without a wait for rows, after which a program counts as slower than the node
+_MAX_ROUND_SECONDS = 2.0  # the longest time for which a thread that reads on holds the lock, on a busy machine
 _PAUSE_SECONDS = 0.005  # seconds for which the program has the connection between two rounds of reading on
 
 
@@ -63,10 +63,10 @@ class Keeper:
         self.when_free: Callable[[], None] | None = None
         self._lock = RLock()
         self._depth = 0  # how many `with` the owner of the lock is in
-        self._interrupt: BaseException | None = None  # see `drop`
-        self._is_working = False  # whether a thread was started for it
+        self._interrupt: BaseException | None = None  # was raised during `drop`, and is raised at the next `with`
+        self._is_working = False  # whether a thread is running `_work`
         self._ran = 0.0  # when the last statement was answered
-        self._is_stuck = False  # whether no more of that statement's result can be read on
+        self._is_stuck = False  # whether reading on has failed for that statement's result
         _all.add(self)
 
     def __del__(self, is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
@@ -106,8 +106,8 @@ class Keeper:
         return Pages(self, pages)
 
     def skip(self, pages: Iterator[Page]) -> None:
-        """Read pages that nobody wants, if the node needs that. The connection and its transaction stay."""
-        # A finalizer may run in a thread that has a lock for which the session waits. So it must not wait for ever.
+        """Read and discard the remaining pages, if the node needs that. The connection and its transaction stay."""
+        # The time limit prevents a deadlock: a finalizer may run in a thread that holds a lock which the session needs.
         if not (self._has_unread_results and self._lock.acquire(timeout=_MAX_ROUND_SECONDS)):
             return
         try:
@@ -134,7 +134,11 @@ class Keeper:
                 return
 
     def drop(self, pages: Iterator[Page]) -> None:
-        """`skip` for a finalizer. Python would ignore what a signal handler raises there, so that is kept for later."""
+        """`skip` for a finalizer, such as `__del__`.
+
+        Python ignores exceptions in finalizers. So an exception that a signal handler raises meanwhile is kept, and
+        raised later.
+        """
         try:
             self.skip(pages)
         except BaseException as interrupt:
@@ -191,7 +195,10 @@ class Keeper:
 
     @property
     def _is_behind(self) -> bool:
-        """Whether the program is slower than the node. If it keeps waiting for rows, a file would only cost time."""
+        """Whether the program is slower than the node, because it has not had to wait for rows for a while.
+
+        While the program keeps up with the node, storing the rows in a file would only cost time.
+        """
         connection = self._state.link.connection
         return connection is not None and clock.monotonic() - max(self._ran, connection.last_wait) > _HEAD_START_SECONDS
 
@@ -298,8 +305,8 @@ class Pages:
 class _Watcher:
     """The thread that polls the keepers.
 
-    A session that its program has dropped may be collected as garbage, which closes its connection. But not before its
-    result is read: that long, its keeper is also in `_reading`.
+    A session that its program has dropped may be collected as garbage, which closes its connection. That must not
+    happen before its result is read. So until then, `_reading` holds a strong reference to its keeper.
 
     A worker of multiprocessing runs no `atexit` functions, but waits for its threads. So there, this thread is no
     daemon, and finishes the results when it is the last one.
@@ -322,12 +329,12 @@ class _Watcher:
             if self._is_running:
                 return
             self._is_running = True
-        # Under gevent, the start lets others run. They would wait for ever for a lock that it has not patched.
+        # This is outside the lock: under gevent, a start lets other greenlets run, which would block on it for ever.
         try:
             start_thread(self._run, (), daemon=not _is_worker())
         except BaseException as error:
             self._is_running = False
-            if not isinstance(error, Error):  # if no thread is left, the statement has succeeded all the same
+            if not isinstance(error, Error):  # Error means that no thread can be started; the statement has succeeded
                 raise
 
     def remove(self, keeper: Keeper) -> None:
@@ -348,7 +355,7 @@ class _Watcher:
             keepers = list(self._watched)
             self._is_running = bool(keepers)
         for keeper in keepers:
-            with suppress(Error):  # no thread is left; try again
+            with suppress(Error):  # no thread can be started now; the next poll tries again
                 keeper.look()
         return bool(keepers)
 

@@ -76,10 +76,13 @@ class Phase(Enum):
 
 
 class Sender:
-    """Sends one statement, as often as `attempt` is called. For the last arguments, see Session.run.
+    """Sends one statement, as often as `attempt` is called.
 
     statement       as it is sent; it may have the values of its parameters, or that of changes(), written into it
     once            adds the commit tokens of exactly_once (see exactly_once/); None if that is off
+    behind          the SELECTs that will be run next, and may be sent along with this query
+    is_repeated     the statement is run often, so it is prepared only once
+    meanwhile       is called until the answer arrives, to do other work
     had_changes     whether its transaction had changes before it
     phase           how far the present attempt has come
     was_sent_ahead  the statement is a query that was sent along with another, so the next attempt only reads
@@ -125,7 +128,7 @@ class Sender:
         is_ordinary = statement.changes_rows and not (statement.returning or statement.mentions("sqlite_"))
         self._is_checked = not (state.unsafe or is_ordinary)
         self._has_values_in_text = False
-        self._replaced_call: tuple[str, str] | None = None  # see _write_in_changes
+        self._replaced_call: tuple[str, str] | None = None  # the text that replaces changes(), and its spelling
         self._has_lost_leader = False  # during a routine request before the statement
         self._would_commit = False  # in the present attempt
         self._requests_before = 0  # on this connection, before the statement
@@ -144,7 +147,11 @@ class Sender:
         return connection is None or connection.requests > self._requests_before
 
     def attempt(self, connection: Connection, params: Params | BulkWork) -> Result:
-        """Run the statement on this connection. Raises Error."""
+        """Run the statement on this connection. Raises Error.
+
+        `params` may be BulkWork, which sends many rows by itself. `counters._overwritten_changes` is the right value of
+        changes() while the server has a wrong one, and otherwise None.
+        """
         if self.was_sent_ahead:
             self.was_sent_ahead = False
             self._enter(Phase.HARMLESS, connection)
@@ -270,12 +277,13 @@ class Sender:
     def _send_wrapped(self, connection: Connection, params: Params | BulkWork) -> Result:
         """Send the statement, in a transaction of its own or with a commit token if it needs that.
 
-        `commits_apart`: the COMMIT needs a request of its own (see `_commit`).
+        `commits_apart`: the COMMIT needs a request of its own (see `_commit`). `goes_alone`: the statement must not
+        share a request with the commit token or the COMMIT.
         """
         state, statement = self._state, self.statement
         transaction = state.transaction
         would_commit = self._would_commit = transaction.would_commit(statement)
-        # A commit must not arrive late. Within a transaction, other requests may: our close follows them.
+        # If the connection ends, an undelivered commit is discarded. Other requests in a transaction may arrive late.
         connection.discard_at_end(would_commit or not transaction.is_open)
         if transaction.is_open and statement.changes_rows:
             return self._send(connection, params, Phase.HARMLESS)
@@ -358,7 +366,12 @@ class Sender:
         before: str = "",
         then_commit: bool = False,
     ) -> Result:
-        """Send the statement in one request, with the SQL `before` it, and perhaps a COMMIT after it."""
+        """Send the statement in one request, with the SQL `before` it, and perhaps a COMMIT after it.
+
+        `is_confirmed`: a majority has just named this leader, so the rows will be current. `is_wrapped`: we may have
+        begun a transaction just for this statement, so it may hold the write lock. `link.keep` remembers a PRAGMA for
+        later connections.
+        """
         state, statement = self._state, self.statement
         is_confirmed = statement.reads and state.confirm_leader(self.begun)
         # An interrupt waits a moment for the answer to a commit, so that its outcome is usually known.
@@ -397,7 +410,11 @@ class Sender:
     def _execute_first(
         self, connection: Connection, params: Params, limit: ReplyTimeout, before: str, then_commit: bool
     ) -> messages.Result:
-        """`_execute` outside a transaction. Whatever begins one goes through large_commits.py."""
+        """`_execute` outside a transaction. Whatever begins one goes through large_commits.py.
+
+        That is needed only if `commits.are_dangerous`, and the request `begins` a transaction. Deleting the database,
+        and a transaction statement with parameters, are sent as they are.
+        """
         commits, statement = self._state.commits, self.statement
         execute = partial(self._execute, connection, params, limit, then_commit=then_commit)
         begins = before or then_commit or statement.control in _OPENERS

@@ -74,7 +74,10 @@ class Session:
                        that was not applied is run again, a transaction that was not applied raises an error
     journal            opens the file for tokens that could not be settled in time
     consent            called before the table of tokens is created; raises Refused to prevent it
-    create, databases  see Creation
+    create             True: a missing database is created. None: the same, but the listener is told first. False:
+                       nothing is run in a missing database (see Creation)
+    databases          the cache of known names, with which a name is looked up before it is opened; without it, any
+                       name is opened
     """
 
     def __init__(
@@ -170,7 +173,10 @@ class Session:
         return self._state.link.found_no_leader
 
     def take_cause(self) -> str:
-        """Why the last connection ended. The caller tells the user, so the notice of the next connection will not."""
+        """Return why the last connection ended.
+
+        The caller must tell the user, because the notice about the next connection then leaves the cause out.
+        """
         return self._state.link.take_cause()
 
     @property
@@ -180,7 +186,10 @@ class Session:
 
     @property
     def cluster(self) -> KnownCluster:
-        """Which cluster this is. Give it to other sessions in place of `addresses`, which may go to other nodes."""
+        """The identity of this cluster.
+
+        Give it to other sessions in place of `addresses`, because those addresses may later lead to other nodes.
+        """
         return self._state.link.cluster
 
     @property
@@ -213,7 +222,11 @@ class Session:
         return self._once
 
     def _begin_once(self, on: bool) -> None:
-        """Make the object that adds commit tokens if they are `on`, and otherwise forget it."""
+        """Make the object that adds commit tokens if they are `on`, and otherwise forget it.
+
+        `_state.look_back` is called with each new connection, to settle in-doubt transactions. It has nothing to do
+        with the method `look_back` of this class, which checks reads.
+        """
         self._once = self._state.look_back = None
         if on and not self.readonly:  # a read-only session has nothing to settle
             from .exactly_once.writes import ExactlyOnce
@@ -282,10 +295,10 @@ class Session:
                 self._state.check()
 
     def look_back(self) -> ReadCheck | None:
-        """Start a check whether the rows read on this connection are current. Returns None if there is nothing to
-        check.
+        """Start a check whether the rows read on this connection were current. Raises DatabaseError.
 
-        Raises DatabaseError.
+        Returns None if there is nothing to check, or if the check must wait for the end of the open transaction. In the
+        second case, `reads.unconfirmed` stays true.
         """
         self._check_process()
         link = self._state.link
@@ -322,6 +335,8 @@ class Session:
         """Why rows that were read may be out of date; "" if all were current. Call it once, after reading.
 
         `seconds`: how long to wait for the voters; by default 2, or a longer `timeout` setting. Raises Cancelled.
+
+        `reads.take_lost` returns a reason that was noted earlier for reads that can no longer be confirmed.
         """
         if lost := self.reads.take_lost():
             return lost
@@ -419,8 +434,11 @@ class Session:
         return Atomic(self, write, meanwhile)
 
     def arrived(self, behind: Iterable[Statement]) -> Iterator[tuple[list[str], Page]]:
-        """The columns and rows of the next queries that were sent along with another, as far as their whole answers are
-        here already. Each that is returned counts as run. `run` handles the first one that is not."""
+        """Return the columns and rows of queries that were sent in advance (see `behind` of `run`), without waiting.
+
+        It stops at the first query whose answer has not completely arrived. The returned queries count as run, and the
+        caller passes the next one to `run`.
+        """
         self._check_process()
         connection = self._state.link.connection
         if connection is None:
@@ -430,11 +448,11 @@ class Session:
             return iter([*connection.arrived(statement.sql for statement in behind)])
 
     def holds_snapshot(self) -> bool:
-        """Whether an open transaction endangers the node for as long as it lasts."""
+        """Whether a transaction is open that has only read, on a release that may crash if others write meanwhile."""
         return self.transaction.is_open and self.transaction.only_reads and self.kind.may(DIES_OF_READERS)
 
     def freeze(self, plan: object) -> None:
-        """Kept for earlier programs, to which None means that they must run their queries themselves."""
+        """Do nothing. It is kept for earlier programs, which run their queries themselves when it returns None."""
 
     def in_flight(self) -> Error:
         """The outcome of the running statement if nobody waits for its answer any longer."""

@@ -13,6 +13,9 @@ There are two questions, which must not be confused:
 
     in_progress  Does the user count on a transaction? Ask this to decide whether work is a part of it.
     is_open      Does the server have one? The idle limit can make this false at any time, from another thread.
+
+`statement.control` is BEGIN, COMMIT, SAVEPOINT and so on for a statement that controls transactions, and is empty for
+any other.
 """
 
 from __future__ import annotations
@@ -54,11 +57,11 @@ class Event(Enum):
     DISCONNECTED = auto()
     FORKED = auto()
     EXPIRED = auto()
-    ROLLED_BACK = auto()  # by surprise, which an error or a warning tells
+    ROLLED_BACK = auto()  # not at the user's wish; an error or a warning tells the user
     READ_REFUSED = auto()
     WRITE_REFUSED = auto()  # or any other statement that is no read
     USER_BEGINS = auto()  # the next statement is BEGIN
-    USER_RETRIES = auto()  # it is the very SAVEPOINT that has failed to begin the transaction
+    USER_RETRIES = auto()  # the next statement repeats the SAVEPOINT that has failed to begin the transaction
 
 
 # An event that a stage does not list leaves it as it is. So nothing but these lines leads out of a loss.
@@ -66,7 +69,7 @@ TRANSITIONS = {
     Stage.NONE: {
         Event.BEGAN: Stage.OPEN,
         Event.BEGIN_FAILED: Stage.UNBEGUN,
-        Event.ROLLED_BACK: Stage.UNDONE,  # it has ended, but the user counts on it, as with --transaction
+        Event.ROLLED_BACK: Stage.UNDONE,  # the user counts on one that has ended, as with --transaction
     },
     Stage.OPEN: {
         Event.ENDED: Stage.NONE,
@@ -176,7 +179,10 @@ class Transaction:
 
     @property
     def only_reads(self) -> bool:
-        """Whether a new transaction that sees the same data could take its place."""
+        """Whether it has changed nothing, and is not known to hold the write lock.
+
+        A new transaction that sees the same data could then take its place.
+        """
         return not self.has_changes and self.lock is not Lock.WRITE
 
     @property

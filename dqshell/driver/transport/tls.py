@@ -6,6 +6,9 @@ the first answer.
 `Client` loads the certificates that a `Tls` (dial.py) names, decides which nodes are trusted, and dials. Much of it
 turns OpenSSL's errors into messages that show both certificates and a remedy. Each such error has a cause from dial.py,
 such as `Rejected`, by which later advice tells a running node from one that is down.
+
+`with_mismatch` attaches a Mismatch to an error: a short form with which one sentence can describe several nodes. Its
+parts are the verb in singular and plural, the rest of the sentence, and the remedy.
 """
 
 from __future__ import annotations
@@ -55,9 +58,12 @@ class TlsStream(Stream):
     """Bytes to and from one peer through TLS. The handshake must end before `deadline`, and may raise SSLError.
 
     Later TLS errors are raised as OSError, as in a plain stream.
+
+    `if_ended` and `if_silent` are the hints for the user if the peer closes the connection, or stays silent, before its
+    first answer.
     """
 
-    _answers_later = False  # judging by the socket; TLS may have read the data already
+    _answers_later = False  # read before waiting for the socket, because TLS may have buffered the data already
 
     def __init__(self, sock: ssl.SSLSocket, address: str, client: Client, deadline: float) -> None:
         super().__init__(sock)
@@ -110,6 +116,7 @@ class TlsStream(Stream):
         return False
 
     def _awaited(self, error: OSError, events: int) -> int:
+        """The poll event to wait for after this error; 0 if it is a real failure."""
         if isinstance(error, ssl.SSLWantReadError):
             return POLLIN
         if isinstance(error, ssl.SSLWantWriteError):
@@ -128,7 +135,8 @@ class TlsStream(Stream):
 class Client:
     """The client side of TLS: our certificate, and the rules for which nodes are trusted.
 
-    With `newest_only`, only TLS 1.3 is used. Raises ConfigurationError for unusable files.
+    `passphrase` asks the user for the passphrase of an encrypted key, and `via` has the tunnels to nodes. With
+    `newest_only`, only TLS 1.3 is used. Raises ConfigurationError for unusable files.
     """
 
     def __init__(
@@ -151,7 +159,7 @@ class Client:
         self._via = via
         self._trusts_only_own = not tls.ca
         self.was_rejected = False  # by a node, after the handshake
-        self.passphrase = ""  # that has opened the key
+        self.passphrase = ""  # the one that the user has entered for the key, if any
         self._own_source = where_from(tls.cert or "")
         self.own = certificate.read(tls.cert)[0] if tls.cert else None  # the certificate that we show
         self._context = context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -160,7 +168,7 @@ class Client:
         # Python refuses CERT_NONE while this is on. It is switched on again below if certificates are verified.
         context.check_hostname = False
         self._pin: str | None = None
-        # The node's certificate must have one of them; "" stands for the host that is dialled.
+        # The node's certificate must have one of these names; "" stands for the host that is dialled.
         self._names: list[str] = [""]
         self._own_name = ""  # the name in our certificate, which is accepted if the node shows the same one
         if tls.cert:
@@ -369,7 +377,7 @@ class Client:
         mismatch = None
         if isinstance(error, TimeoutError):
             causes = "the node is frozen, or the network loses large packets"
-            if seconds > 0.4:  # a little of the user's limit had passed before we began
+            if seconds > 0.4:  # show the user's limit, such as 5 s, although a little of it had passed before
                 seconds = round(seconds, 1)
             problem = f"no end of the handshake within {seconds:.3g} s: {causes}"
             advice = None

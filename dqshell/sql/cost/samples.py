@@ -24,10 +24,10 @@ from .table_sizes import MAX_COUNTED_ROWS, counting
 _COMPARED_ROWS = 1_000  # rows at each end whose values are compared
 _SCATTERED_ROWS = 500  # rows from all over a table; each costs the server a page
 _TESTED_ROWS = 10_000  # rows at each end that the server tests
-_SAMPLED_BYTES = 500_000  # that the expressions read in one sample
-_MAX_VALUE_BYTES = 20_000  # a sample ends before a longer one, because LIKE or instr() may take quadratic time
+_SAMPLED_BYTES = 500_000  # the most bytes of values that one sample reads
+_MAX_VALUE_BYTES = 20_000  # a sample ends before a longer value, on which LIKE or instr() may take quadratic time
 _USUAL_TEST_CHARACTERS = 200  # longer tests get a smaller sample
-_SEEKING = frozenset(("=", "==", "<", "<=", ">", ">=", "IS", "IN", "BETWEEN"))
+_SEEKING = frozenset(("=", "==", "<", "<=", ">", ">=", "IS", "IN", "BETWEEN"))  # operators that can use an index
 # What is added up over the values of a sample. `head`, `tail` and `apart` count the first, the last and the scattered
 # rows with one value.
 _FREQUENCIES = {
@@ -50,7 +50,7 @@ class Spread(NamedTuple):
 
 
 class Samples:
-    """Samples of tables with these sizes.
+    """Samples of tables. `sizes` has the number of rows of each.
 
     To save round trips, the methods send nothing. They note which queries they lack, and answer with a guess. Call them
     again after `fetch`.
@@ -100,7 +100,12 @@ class Samples:
         return _spread(totals, size) if totals.get("rows") else Spread(1, 1, 1)
 
     def passing(self, table: StoredTable, tests: Sequence[Condition]) -> float:
-        """How many rows pass all these tests."""
+        """Estimate how many rows pass all these tests.
+
+        `share` shrinks the sample if the tests are long. `counts` has the rows that passed and the rows that were
+        tested, for each end. If long values have cut the sample short, each test is also tried alone, and the smallest
+        estimate wins.
+        """
         size = self._sizes[table]
         if not tests:
             return size
@@ -129,7 +134,7 @@ class Samples:
             return size
         if plan.count("?") < len(tests) or "ANY(" in plan:
             return self.passing(table, tests)
-        # The count stops at a limit. No round trip is left to ask for a sample after that.
+        # The count stops at MAX_COUNTED_ROWS. A sample is needed then, and must be asked for now, in the same `fetch`.
         sampled = self.passing(table, tests) if size > MAX_COUNTED_ROWS else 0
         [count] = self._numbers.setdefault(counting(rows), []) or [size]
         return count if count < MAX_COUNTED_ROWS else max(count, sampled)
@@ -169,14 +174,15 @@ def _scattered(table: StoredTable, size: int) -> str:
 
 
 def _sample(expression: str, columns: Sequence[str], rows: str, most: int, share: float = 1) -> str:
-    """A query for an expression over these columns, as x. It ends before the row that would exceed a limit.
+    """A query that yields an expression over these columns, as x, for up to `most` rows.
 
-    `rows` is what follows FROM. `share`: how much of the usual number of bytes it may read.
+    It ends before the first row that is too long, or that would exceed the bytes of a sample. `fitting` is the number
+    of rows before that one. `rows` is what follows FROM. `share` is the part of _SAMPLED_BYTES that the query may read.
     """
     length = " + ".join(f"ifnull(length(CAST({quoted(name)} AS BLOB)), 0)" for name in columns)
     lengths = f"(SELECT {length} AS bytes FROM {rows} LIMIT {most})"
     limit = _SAMPLED_BYTES * share
-    # To add up is slow, and only needed if some value is longer than its equal part.
+    # The running sum is slow, and is only needed if some row is longer than the limit allows on average.
     has_long = f"EXISTS (SELECT 1 FROM {lengths} WHERE bytes > {min(limit / max(most, 1), _MAX_VALUE_BYTES)})"
     sums = f"""SELECT bytes, count(*) OVER w - 1 AS earlier, sum(bytes) OVER w AS so_far
         FROM {lengths} WINDOW w AS (ROWS UNBOUNDED PRECEDING)"""
@@ -200,14 +206,19 @@ def _passing(counts: Sequence[Sequence[float]], size: int) -> float:
 
 
 def _spread(totals: dict[str, float], size: int) -> Spread:
-    """Extrapolate the totals of _FREQUENCIES to a table of this size."""
+    """Extrapolate the totals of _FREQUENCIES to a table of this size.
+
+    `in_sample`, `across` and `scattered` are three estimates of the skew. They count the pairs of rows with the same
+    value: among all rows of the two ends, between one end and the other, and among the scattered rows. The highest
+    estimate wins.
+    """
     different, rows = totals["different"], totals["rows"]
     scale = max(size / totals["sampled"], 1)
     # If the two ends have the same values, the rows between them have no others. If they share none, the number of
     # values grows with the table.
     values = different * scale ** log2(2 * different / totals["different at each end"])
     average = rows * scale / values
-    # From the chance that two rows have the same value. One that is frequent at both ends is so in the whole table.
+    # A value that is frequent at both ends is taken to be frequent in the whole table.
     in_sample = totals["pairs"] / rows**2 * different
     across = 4 * totals["pairs across"] / rows**2 * values
     scattered = totals["scattered pairs"] / _SCATTERED_ROWS**2 * size / average

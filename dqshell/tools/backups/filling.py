@@ -23,12 +23,15 @@ from .contents import FileValues
 from .restoring_session import RestoringSession
 from .sqlite_file import FileTable
 
-_WIDE_ROWS_PER_BATCH = 50  # in a batch, if each has more than MAX_PARAMS values
+_WIDE_ROWS_PER_BATCH = 50  # rows in one batch, if each row has more than MAX_PARAMS values
 _PAGE_BYTES = 4096  # bytes that even the smallest table or index adds to a commit
 
 
 class SharedBatch:
-    """Collects small pieces of work, and commits as many together as fit into a batch. Methods raise Error."""
+    """Collects small pieces of work, and commits as many together as fit into a batch. Methods raise Error.
+
+    With `again=True`, the session repeats a transaction once if it was certainly lost.
+    """
 
     def __init__(self, session: RestoringSession) -> None:
         self._session = session
@@ -53,9 +56,10 @@ class SharedBatch:
 
 
 class TableFiller:
-    """Copies tables: in the open transaction, or else in batches. `encoding` is that of the database.
+    """Copies the rows of tables: in the open transaction if there is one, and otherwise in batches.
 
-    It counts the rows that were `read` from the file.
+    `contents` reads the rows from the file, and `encoding` is the text encoding of the database that gets them. `read`
+    counts the rows that were read so far, and `total` is the expected number, for the progress line.
     """
 
     def __init__(self, session: RestoringSession, contents: FileValues, encoding: str, total: int) -> None:
@@ -71,9 +75,11 @@ class TableFiller:
         self._insert(table, columns, "", self._rows(table, columns))
 
     def stage(self, table: FileTable, prefix: str, shared: SharedBatch) -> int:
-        """Add the rows of a table whose name has this `prefix`: with the `shared` batch if they fit. Raises Error.
+        """Copy the rows of a table into the table whose name has `prefix` before it. Raises Error.
 
-        Returns how many bytes of a batch they count for, at most a whole one.
+        Rows are collected in `first` until they fill a batch. If they do, the whole table is inserted now, in batches
+        of its own. If not, its insertion is added to the `shared` batch. Returns the estimated bytes of the table, but
+        at most MAX_BATCH_BYTES.
         """
         insert = partial(self._insert, table.name, table.columns, prefix)
         rows = self._rows(table.name, table.columns)
@@ -91,8 +97,8 @@ class TableFiller:
     def _insert(self, table: str, columns: Sequence[str], prefix: str, rows: Iterable[Row]) -> None:
         """Insert rows into the table whose name is `prefix` and `table`.
 
-        `around` is the SQL before and after the rows. `careless` saves the savepoints that Bulk needs to leave out a
-        bad row, because here such a row ends the whole transaction.
+        `around` is the SQL before and after the rows. With `careless`, Bulk sets no savepoints. It needs them only to
+        leave out a bad row, and here a bad row ends the whole transaction.
         """
         around = self._contents.insert(table, columns, self._encoding, prefix)
         if len(columns) > MAX_PARAMS:
@@ -114,7 +120,10 @@ class TableFiller:
             self.read = before
 
     def _copy_wide(self, insert: Statement, rows: Iterator[Row]) -> None:
-        """Insert rows of more than MAX_PARAMS values. A session gets any number of them to any server."""
+        """Insert rows of more than MAX_PARAMS values, one by one.
+
+        Unlike Bulk, `Session.run` can send that many parameters to any server.
+        """
 
         def send(batch: Sequence[Row]) -> None:
             for row in batch:

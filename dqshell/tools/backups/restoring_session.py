@@ -71,7 +71,7 @@ class RestoringSession:
     def set(self, pragma: str) -> None:
         """Run a PRAGMA that only one transaction needs. The session does not report its loss after a reconnect."""
         setting = Statement(pragma)
-        setting.is_local = False  # or the session would keep it for later connections
+        setting.is_local = False  # the session keeps local settings, and sets them again on later connections
         self._session.run(setting)
 
     def hurry(self, seconds: float) -> None:
@@ -81,7 +81,10 @@ class RestoringSession:
 
     @contextmanager
     def atomic(self, **options: Any) -> Iterator[Atomic]:
-        """As Session.atomic, on a connection that has the settings."""
+        """Run a block in a transaction, on a connection that has the _SETTINGS. `options` go to Session.atomic.
+
+        `with_one_more_leader` repeats a request once if the leader fails.
+        """
         while True:
             for setting in _SETTINGS:
                 with_one_more_leader(partial(self.set, setting))
@@ -89,10 +92,14 @@ class RestoringSession:
                 if not self.value("PRAGMA foreign_keys"):
                     yield block
                     return
-                block.discard()  # it was begun on a new connection
+                block.discard()  # foreign keys are on, so the connection is new and lacks the settings
 
     def commit(self, work: Callable[[], None], again: bool) -> None:
-        """Do the work in a transaction. If that is certainly lost, repeat it once if `again` allows it."""
+        """Do the work in a transaction. If that is certainly lost, repeat it once if `again` allows it.
+
+        `attempts.failed` raises the error if no attempt is left. `keeping_copies_safe` keeps changes of the schema from
+        making the database look vacuumed, because some releases may crash on a copy of a vacuumed one.
+        """
         # A restore runs no query of the user's and no trigger, and sizes its own statements so that none takes long.
         attempts = Attempts(self.retry_rule, most=2 if again else 1, is_short=True)
         while True:

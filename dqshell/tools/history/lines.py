@@ -5,6 +5,10 @@
 A line has the entry, its estimated time, the kind of change, the table, the key, and the changed columns. Many changes
 of one kind in one table and entry are *bulk*, which a terminal shows as a count with a few examples. `masked` hides the
 passwords and keys of known applications.
+
+`change.change` is the kind of a change, such as INSERT. UNKNOWN means that the log lacks the old content of a page, and
+UNREADABLE that rows cannot be decoded. `longest` is the most characters that are shown of a value, or None for no
+limit.
 """
 
 from __future__ import annotations
@@ -28,9 +32,9 @@ from .history import MEMBERS, HistoryEntry
 from .reach import shown_time
 
 _MAX_VALUE_CHARACTERS = 60  # characters of a value on a terminal
-_MAX_NAMED_KEYS = 10  # of rows that may have changed
-_MAX_LISTED_ROWS = 20  # on a terminal, for one kind of change in one table and entry
-_EXAMPLE_ROWS = 3  # of more than those
+_MAX_NAMED_KEYS = 10  # keys that are named when rows may have changed
+_MAX_LISTED_ROWS = 20  # more changes of one kind in one table and entry than this are bulk
+_EXAMPLE_ROWS = 3  # rows that are shown as examples of bulk changes
 _INDENT = "    "
 _MASK, _OTHER_MASK = "(secret)", "(another secret)"
 
@@ -59,7 +63,7 @@ def masked(change: Change, application: Application) -> Change:
 
 
 def _secret_columns(table: str, rows: Sequence[Fields], application: Application) -> set[str]:
-    """The columns that hold a secret in one of these rows. An empty value is none."""
+    """The columns that hold a secret in one of these rows. An empty value is no secret."""
     names = {name for row in rows for name in row if application.is_secret(table, name, row)}
     return {name for name in names if any(row.get(name) not in (None, "", b"") for row in rows)}
 
@@ -88,7 +92,11 @@ def bulk_changes(changes: Iterable[Change]) -> Bulk:
 
 
 def step_lines(step: HistoryEntry, with_database: bool, width: int | None, bulk: Bulk) -> Iterator[str]:
-    """Yield a line for each changed row, with its entry and time, but sum up the `bulk`. A `width` wraps lines."""
+    """Yield a line for each changed row of one entry, with the entry's index and time, but sum up the `bulk`.
+
+    `width` is that of the terminal, or None. On a terminal, lines are wrapped, and long values are shortened.
+    `with_database`: put the name of the database before each table.
+    """
     time = shown_time(step.time)
     longest = None
     if width is not None:  # a terminal is narrow

@@ -4,8 +4,9 @@
 After `ALTER TABLE users ADD role DEFAULT 'guest'`, an older row has no role in its bytes, and yet SELECT shows 'guest'.
 
 So SQLite does the decoding, and each value is exactly what a SELECT returns. It knows the types, such defaults,
-generated columns, and the order of columns in a table WITHOUT ROWID. It gets an empty table with the same definition,
-in a small file of its own. The cells to decode are written into that file as the table's only page, and selected.
+generated columns, and the order of columns in a table WITHOUT ROWID. TableDecoder creates an empty table with the same
+definition, in a small temporary database. The cells to decode are written into that file as the table's only page, and
+selected.
 
 A large restore fills *staged* tables under temporary names, and then *swaps* them in by renaming them (see
 backups/unfinished.py). `Schema` hides the staged tables, so that the history shows the restore as one change.
@@ -39,7 +40,7 @@ SCHEMA_ROOT_PAGE = 1
 """The root page of the schema's own tree."""
 
 OBJECTS = "CREATE TABLE objects(type TEXT, name TEXT, tbl_name TEXT, rootpage INTEGER, sql TEXT)"
-_CELLS_AT_ONCE = 64  # that are tried on one page
+_CELLS_AT_ONCE = 64  # cells that are offered for one page; `leaf` takes as many of them as fit
 _ENCODINGS = "UTF-8", "UTF-16le", "UTF-16be"  # the header of a database numbers them from 1
 
 
@@ -68,7 +69,7 @@ class TableDecoder:
             table = schema.table(name)
             if table is None:
                 raise UnreadableRows(f"the stored definition of the table {name!r} describes another table")
-            self._root = min(entry.root for entry in schema.objects() if entry.root)  # that of the table
+            self._root = min(entry.root for entry in schema.objects() if entry.root)  # the table's root page
             self._own_pages = int(self._run("PRAGMA page_count")[0][0])  # type: ignore[arg-type]
         except BaseException:
             self.close()
@@ -83,7 +84,9 @@ class TableDecoder:
     def _create(self, sql: str) -> None:
         """Create the table, with a stand-in for each function and collation that this SQLite lacks.
 
-        The node's SQLite may have more. Collations, and functions in checks and stored columns only need to exist.
+        The node's SQLite may have functions and collations that ours lacks. Reading rows never calls a collation, or a
+        function in a CHECK or in a stored column, so these only need to exist. A stand-in function fails if it is
+        called.
         """
         try:
             self._connection.execute(sql)
@@ -179,6 +182,8 @@ class Schema:
     """The tables, indexes, views and triggers of a database, from the `rows` of its sqlite_schema.
 
     The tables that a large restore has `staged` are not yet content, so only `by_root` and `roots` include them.
+
+    `all` has the other objects, by kind and name. `by_root` has each table and index by its root page.
     """
 
     def __init__(self, rows: Iterable[Row] = (), is_whole: bool = True) -> None:
@@ -212,8 +217,9 @@ class Schema:
     def renamed(self, new: Schema, written: Container[int]) -> dict[str, str]:
         """The new names of renamed tables. They keep their root.
 
-        A new table may get the root of a dropped one. Then that page is `written`, and only the SQL can tell: ALTER
-        TABLE quotes the name, and keeps the rest.
+        The result maps old names to new ones. A new table may get the root of a dropped table, which looks like a
+        renaming. But then the root page is among the `written` pages. So if it is, the table counts as renamed only if
+        its SQL is exactly what ALTER TABLE makes of the old SQL.
         """
         names = {}
         for root, old in self.by_root.items():

@@ -1,7 +1,8 @@
 """Write a database as SQL, as `.dump` does in sqlite3, as of one moment.
 
-A dump is first planned from the schema, as a list of texts and of queries for rows. consistent_read.py then chooses
-where those queries run. The output has this form, with indexes, triggers and views after the tables:
+A dump is first planned from the schema, as a list of texts and of queries for rows. consistent_read.py then chooses the
+`reader` on which those queries run: the session, or a local copy of the database. It may plan again for another reader.
+The output has this form, with indexes, triggers and views after the tables:
 
     PRAGMA foreign_keys=OFF;
     BEGIN TRANSACTION;
@@ -12,6 +13,9 @@ where those queries run. The output has this form, with indexes, triggers and vi
 dqshell's own tables are included only if they are named, because their rows have no meaning in another database, or
 later. These are the table of commit tokens, by which a session finds out whether a COMMIT was applied, and the tables
 that an unfinished restore has staged: filled under temporary names, which begin with the name of a marker table.
+
+A server cuts a text off at a NUL character. So the rows are read through WholeTexts (nul_texts.py), which gets such
+texts whole.
 """
 
 from __future__ import annotations
@@ -88,7 +92,7 @@ class SqlDump:
         self._writable_schema = False
         self._indexed_by_rowid: set[str] = set()  # the folded names of tables that must keep their rowids
         self._planned: list[_Part] = []
-        self._markers: list[str] = []  # of the restores whose tables are left out
+        self._markers: list[str] = []  # the marker tables of the unfinished restores that are left out
         self._damage = ""  # the first sign of damage, as a message
         self._saved: dict[str, int] = {}  # how many rows of each damaged table were written
 
@@ -126,7 +130,10 @@ class SqlDump:
                 write(part)
 
     def _queries(self, reader: Queryable, rows: _Rows) -> list[WholeTexts]:
-        """Return the query for the rows of a table; for a damaged table, the queries for its readable rows."""
+        """Return the query for the rows of a table; for a damaged table, the queries for its readable rows.
+
+        WholeTexts needs a name for each column, but the output does not use these names.
+        """
         names = ["_"] * len(rows.columns)
         table = self._schema.table(rows.table) if self._may_be_damaged else None
         if table is None:
@@ -170,7 +177,11 @@ class SqlDump:
                 self._console.caveat(f"nothing matches {pattern!r}, so the dump does not contain it")
 
     def _parts(self) -> Iterator[_Part]:
-        """Yield the statements that follow from the schema, with a placeholder for the rows of each table."""
+        """Yield the statements that follow from the schema, with a placeholder for the rows of each table.
+
+        With `data_only`, a table does not keep its rowids for the sake of a virtual table, because its rows may be
+        loaded into a table that already uses those rowids.
+        """
         self._writable_schema = False
         if not self._data_only:
             yield "PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n"
@@ -182,7 +193,7 @@ class SqlDump:
         )
         staged = set() if self._patterns else set(staged_among([name for name, _ in tables]))
         self._markers = list(filter(is_marker, staged))
-        # Rows without their table may be added to others, which have the same rowids.
+        # A virtual table, such as a full-text index, may store the rowids of another table, which must then keep them.
         if not self._data_only and self._schema.objects("table", mentioning=["VIRTUAL"]):
             self._indexed_by_rowid = tables_with_indexed_rowids(self._schema.objects())
         for name, sql in tables:
@@ -227,8 +238,14 @@ class SqlDump:
         )
 
     def _rows(self, name: str) -> _Rows:
+        """Return the placeholder for the rows of a table, with their query.
+
+        There are no columns if SQLite cannot read the table's definition. On the server, that is an error. On a local
+        copy, the query is built without columns on purpose: it fails, and consistent_read.py then plans again on the
+        server, whose SQLite may be newer.
+        """
         columns = [column.name for column in self._schema.columns(name) if not column.is_generated]
-        if not columns and self._reader is self._session:  # on a copy, the query fails, and the server is asked instead
+        if not columns and self._reader is self._session:
             advice = "A newer SQLite has written it, or it is damaged. To dump other tables, name them after .dump."
             raise Error(f"SQLite cannot read the definition of the table {name!r}", advice=advice)
         # Every message of a result repeats the names, so make them short.
@@ -245,6 +262,7 @@ class SqlDump:
         return _Rows(name, columns, bool(rowid), sql)
 
     def _write_rows(self, rows: _Rows, whole: WholeTexts, write: Write) -> None:
+        """Write the rows of one query as INSERT statements. A page that is a `str` is formatted already."""
         settings = Settings("insert")
         settings.table = rows.table
         settings.lossless = True

@@ -7,6 +7,8 @@ Comparing the two gives the fields that have changed. Items of lists are paired 
 
 A row records neither its time nor its author. The time is estimated by clock.py. The author is inferred from the
 object's metadata.managedFields, where the API server notes which program has set which fields, and when.
+
+`decoded.lacks` is a sentence about the parts of a value that we cannot decode, or "".
 """
 
 from __future__ import annotations
@@ -70,7 +72,7 @@ class ObjectChange:
 
 
 def differences(old: Any, new: Any, path: Path = ()) -> Iterator[FieldDifference]:
-    """Yield the innermost fields that differ, except the record of who manages which."""
+    """Yield the innermost fields that differ, except metadata.managedFields (_BOOKKEEPING)."""
     if path == _BOOKKEEPING or old is new:
         return
     if old == new and _json_text(old) == _json_text(new):  # for Python alone, True equals 1
@@ -114,6 +116,8 @@ def writer(old: Object, new: Object) -> str:
 
     The API server notes for each program which fields it has set, and in which second. It notes no user, and nothing of
     a deletion.
+
+    So the writer is the program with the newest entry that the old object lacked. A Lease names its writer itself.
     """
     if new.get("kind") == "Lease" and (holder := dig(new, "spec", "holderIdentity", of=str)):
         return str(holder)
@@ -173,7 +177,11 @@ class ObjectFilter:
         return is_there and (self.everything or key.path not in SHORT_LIVED_RESOURCES | INTERNAL)
 
     def rows(self, kine: Kine, last: int | None) -> Iterator[Row]:
-        """Yield the rows in their order; with `last`, only so many. Raises Error."""
+        """Yield the rows in their order; with `last`, only so many. Raises Error.
+
+        `kine.past` yields the rows of one key. `kine.outline` yields the id, key and size of every row, without its
+        values.
+        """
         key = self._only_key()
         if key is not None:  # the index finds its rows, so the other ones need not be read
             if last is None:

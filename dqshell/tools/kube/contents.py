@@ -26,15 +26,15 @@ from .values import ENCRYPTED, MAX_VALUE_BYTES, PROTOBUF, Encrypted, decode, dig
 
 _BATCH_KEYS, _BATCH_BYTES = 250, 1_000_000  # old servers take 255 parameters
 _ROWS_PER_QUERY = 2_000  # rows in which one query looks for clear text
-_EVENTS_PER_SAMPLE = 100  # of so many events, one is asked for its reason
+_EVENTS_PER_SAMPLE = 100  # one in so many events is decoded, to count its field `reason`
 
 _PODS, _EVENTS = BUILT_IN["pods"].prefix, BUILT_IN["events"].prefix
-_POD_STATUS_TAG = 3 << 3 | SIZED
+_POD_STATUS_TAG = 3 << 3 | SIZED  # the protobuf tag of a pod's field 3, which is its status
 _ENDS = ("Succeeded", "Failed")
 _STORED_ENDS = tuple(encode_field(1, phase.encode()) for phase in _ENDS)
 _STORED_PHASES = (encode_field(1, b"Running"), encode_field(1, b"Pending"), *_STORED_ENDS)
 
-# A node sends rows in messages of 4 KB, and their number is what costs. One long blob arrives four times as fast.
+# A node sends rows in many small messages, which is slow. The values arrive four times as fast if joined into one blob.
 _JOINED = """SELECT group_concat(id), group_concat(ifnull(length(value), 0)), CAST(group_concat(value, '') AS BLOB)
     FROM kine WHERE id IN ({})"""
 _CLEAR = f"ifnull(length({{0}}) > 0 AND CAST(substr({{0}}, 1, {len(ENCRYPTED)}) AS BLOB) != ?4, 0)"
@@ -114,7 +114,11 @@ def read_contents(kine: Kine, keys: CurrentKeys, progress: Callable[[str], None]
 
 
 def _values(kine: Kine, batch: _Batch) -> Iterator[tuple[str, bytes]]:
-    """Yield the keys of a batch that still exist, with their values."""
+    """Yield the keys of a batch that still exist, with their values.
+
+    One query returns their ids, their sizes, and all values joined. If the sizes do not add up to the length of that
+    blob, the values are read again as ordinary rows.
+    """
     [(ids, sizes, joined)] = kine.query(_JOINED.format(",".join("?" * len(batch.ids))), *batch.ids)
     found = dict(zip(_numbers(ids), _numbers(sizes), strict=True))
     ends = [0, *accumulate(found.values())]
@@ -134,7 +138,11 @@ def _numbers(joined: str | None) -> list[int]:
 
 
 class _Reader:
-    """Checks one value after the other. Most are neither decoded nor is their key split, which would take too long."""
+    """Checks one value after the other. Most are neither decoded nor is their key split, which would take too long.
+
+    `is_sound` is a quick test without decoding. A value that fails it is decoded, and may still turn out to be
+    undamaged. `decoded.lacks` is set if it has parts that we cannot decode.
+    """
 
     def __init__(self) -> None:
         self.contents = ValueFindings()

@@ -62,8 +62,8 @@ class Inspection:
     newest: bool = False  # no other directory has a newer log, apart from those that it has parted from
     alone: tuple[int, int] | None = None  # the first and last entry that the newest directory does not have
     strange: bool = False  # it has no member in common with the newest directory
-    parting: Parting | None = None  # from the newest directory of another side; `alone` then refers to that one
-    own_part: str = ""  # what it has since then, in words
+    parting: Parting | None = None  # where its log leaves that of another side, to which `alone` then refers
+    own_part: str = ""  # what its log has after the parting, in words
 
     @property
     def members(self) -> list[StoredMember]:
@@ -83,6 +83,10 @@ def inspect(
 
     In the code, `reason` says why a node seems to be running on the directory, and `left_behind` why its node has
     stopped getting changes. Each is "" if nothing shows that. Raises OSError if the directory cannot be read.
+
+    `owner` is the node that the application's files name, and `owner.roles` has the roles in the application's list. A
+    node that is left behind, but is still in that list, is shown as a spare. `PredictedStart(file)` means that the
+    start fails because of that file. `place.path` is "" for a directory in a tar file.
     """
     owner = owner_of(place.files)
     with stable_files(place.files) as (files, reason), closing(DatabaseCopies()) as copies:
@@ -108,7 +112,7 @@ def inspect(
     notes += check_both_missing(directory, owner, member)
     notes += _note_if_left_behind(left_behind)
     by_release: list[tuple[Diagnosis, bool]] = []  # findings that are fatal only with some releases of dqlite
-    if not any(finding.kind == DELETED for finding in directory.damage):  # otherwise, its remedy names the release
+    if not any(finding.kind == DELETED for finding in directory.damage):  # such a finding names the release itself
         by_release += check_deletions(directory, library)
     if directory.snapshot:
         by_release += check_format(directory.snapshot, library(), application.compresses)
@@ -170,7 +174,7 @@ def read_and_check(
     files: Folder, copies: DatabaseCopies, progress: ReportProgress, *, to_start: bool = False
 ) -> DataDirectory:
     """Read a directory, and let SQLite check `copies` of its databases. Adds a finding for each damaged one, and
-    a note for what was not checked. `to_start`: as for `read_directory`.
+    a note for what was not checked. With `to_start`, a snapshot that no release loads counts as damaged.
 
     Checksums do not show if a node wrote wrong data. libdqlite 1.17.0 to 1.18.1 does that if there are several
     databases: pages of one end up in the snapshot of another. Raises OSError.
@@ -250,7 +254,11 @@ def compare(inspections: Sequence[Inspection]) -> Inspection:
 
 
 def _compare_sides(inspection: Inspection, inspections: Sequence[Inspection]) -> None:
-    """Note whether a log has parted from another at a recovery, and whether it is the newest of its own side."""
+    """Note whether a log has parted from another at a recovery, and whether it is the newest of its own side.
+
+    It is compared with the others from the newest to the oldest, and the first parting is noted. A directory from which
+    it has certainly parted is of another side, and so does not count for `newest`.
+    """
     directory = inspection.directory
     inspection.newest = True
     for other in sorted(inspections, key=lambda other: election_rank(other.directory), reverse=True):
@@ -293,11 +301,14 @@ def only_in(directory: DataDirectory, newest: DataDirectory) -> tuple[int, int] 
 
 
 def find_odd_entries(directories: Sequence[DataDirectory]) -> list[FileFinding | None]:
-    """The finding for each directory: its first entry that differs from the one in most others, although index and term
-    are equal. If only two differ, either may be wrong.
+    """Find the first entry that has the same index and term in several directories, but different contents.
 
-    Raft rules this out, and no node notices it. But if the disk of a leader with libdqlite 1.11.1 is full, it sends an
-    entry to the others, fails to write it itself, and uses its index again. Then one log lacks a transaction.
+    Returns an item for each directory: a finding if its content of that entry is not that of a majority, and otherwise
+    None. So if there are only two directories, both get a finding. `directory.entries` has the term and a checksum of
+    each entry.
+
+    Raft rules such entries out, and no node notices them. But if the disk of a leader with libdqlite 1.11.1 is full, it
+    sends an entry to the others, fails to write it itself, and uses its index again. Then one log lacks a transaction.
     """
     for index in sorted(set().union(*(directory.entries for directory in directories))):
         contents = [directory.entries.get(index) for directory in directories]

@@ -40,7 +40,7 @@ from .packed_file import FileHeader, TimeMark, read_head, unpack, unpack_as_need
 SUFFIX = ".packed"
 
 END_INDEX = 1 << 63
-"""After all entries."""
+"""An index that is greater than that of any entry."""
 
 
 def is_packed(path: str) -> bool:
@@ -92,7 +92,7 @@ class PackedFolder(Folder):
             )
 
     def has_before(self, first: int) -> bool:
-        """Whether there are entries before this one, without a gap between them."""
+        """Whether the archive has the entry just before entry `first`."""
         return any(run[0].first < first <= run[-1].last + 1 for run in self.runs())
 
     def _choose_run(self, runs: list[list[ClosedSegment]]) -> int:
@@ -100,7 +100,11 @@ class PackedFolder(Folder):
         return max([position for position, run in enumerate(runs) if run[0].first <= self._range[1]], default=0)
 
     def names(self) -> list[str]:
-        """The files that a node would have: the snapshot before the wanted entries, and all from there to the last."""
+        """The files that a node would have: the snapshot before the wanted entries, and all from there to the last.
+
+        `base` is the index of that snapshot, or 0 if there is none so early. Then the segments are shown up to the
+        run's first snapshot at least, because it tells what the pages contained that those entries do not write.
+        """
         first, last = self._range
         runs = self.runs()
         run = runs[self._choose_run(runs)]
@@ -108,9 +112,9 @@ class PackedFolder(Folder):
         # The databases are rebuilt from the newest snapshot before the first wanted entry.
         base = max([snapshot.index for snapshot in snapshots if snapshot.index <= first], default=0)
         if not base and snapshots:
-            last = max(last, snapshots[0].index)  # up to the first snapshot, which tells what older pages contained
+            last = max(last, snapshots[0].index)
         begin = next((position for position, segment in enumerate(run) if segment.last >= base), len(run))
-        begin = max(begin - 1, 0)  # one more segment, for its time
+        begin = max(begin - 1, 0)  # the segment before, whose time tells when the wanted ones began
         chosen = [segment for segment in run[begin:] if segment.first <= last]
         end = max([base, *(segment.last for segment in chosen)])
 
@@ -142,7 +146,7 @@ class PackedFolder(Folder):
         return marks[-1].time  # the packed file was written later than the node's
 
     def marks(self, name: str) -> list[TimeMark]:
-        """Up to which entries a file was written, and when."""
+        """The archive's notes for this file, each with an entry and a time by which that entry was written."""
         try:
             return self.head(name).marks
         except FileNotFoundError:
@@ -174,7 +178,8 @@ class PackedFolder(Folder):
     def runs(self) -> list[list[ClosedSegment]]:
         """The segments, without a gap between those of each run.
 
-        If a node had only a snapshot, the last run is a segment without entries and without a file.
+        If the newest snapshot is beyond all segments, a placeholder is added after it, so that this snapshot is the
+        base of a run, too. The placeholder is a segment without entries, whose `file` is "".
         """
         segments = self.segments()
         snapshots = self.snapshots()

@@ -13,7 +13,9 @@ that dqshell does not know.
 
 The steps depend on these facts of a Recovery:
 
-    target     the directory that was recovered
+    target     the directory that was recovered; `source` is the one whose log was used
+    kept       the members that remain, the recovered node first
+    obstacles  reasons why the node may abort even after the recovery
     machine    set only if that is an archive: which of the member's own files it has `saved`, and their `root`
     lacks      the application's files that the member needs, and does not have
     answers    what was found at the members' addresses; a `foreign` node belongs to another cluster
@@ -74,6 +76,12 @@ def _steps_of_a_drill(recovery: Recovery) -> Iterator[NextStep]:
 
 
 def _before_the_start(recovery: Recovery) -> Iterator[NextStep]:
+    """The steps that come before the recovered node is started.
+
+    `answers.answering` and `answers.listening` are the addresses of old members at which something still runs.
+    `files.is_tested` means that our list of the application's files is reliable, because a test brings the application
+    back from them.
+    """
     answers, application, target = recovery.answers, recovery.application, recovery.target
     recovered = recovery.for_the_application
     first = recovery.kept[0]
@@ -124,10 +132,15 @@ def _about_lacking_files(recovery: Recovery, root: str) -> Iterator[NextStep]:
 
 
 def _starting(recovery: Recovery, service: Service) -> Iterator[NextStep]:
+    """The steps that start the recovered node, and then the other remaining members.
+
+    The command of `service.with_quorum()` also waits until the node is ready. Members are `moved` if they get new
+    addresses. The kind APP means a program made with go-dqlite's package `app`.
+    """
     target, recovered = recovery.target, recovery.for_the_application
     first, *others = recovery.kept
     named = recovered.named
-    # The next steps need this node, so wait until it is ready. But if it fails, that wait would last ten minutes.
+    # The next steps need this node, so wait for it, unless it may fail to start: the wait would then take ten minutes.
     command = service.start if recovery.obstacles or recovery.lacks else service.with_quorum().start
     start = partial(NextStep, f"Start {named(first)}", command)
     if recovery.obstacles:
@@ -160,6 +173,11 @@ def _starting(recovery: Recovery, service: Service) -> Iterator[NextStep]:
 
 
 def _about_the_lost(recovery: Recovery) -> Iterator[NextStep]:
+    """The step that keeps the lost members from starting with their old data.
+
+    If the user cannot reach that data, the remaining members can get new addresses instead. `exposed` are those that
+    still have an old one.
+    """
     answers = recovery.answers
     lost = [member for member in recovery.lost if member.address not in answers.foreign]
     if not lost:
@@ -186,15 +204,22 @@ def _about_the_lost(recovery: Recovery) -> Iterator[NextStep]:
 
 
 def _is_protected_by_a_move(recovery: Recovery) -> bool:
-    """Whether the members can get new addresses, which the lost ones would not learn."""
+    """Whether the members can get new addresses, which the lost ones would not learn.
+
+    That is impossible if the application keeps lost members as spares (`keeps_lost`), or has a reason against new
+    addresses (`move_objection`).
+    """
     application = recovery.application
-    if recovery.machine and application is not PLAIN:  # its archive is moved only for a drill
+    if recovery.machine and application is not PLAIN:  # an application's archive gets new addresses only in a drill
         return False
     return not (application.keeps_lost or application.move_objection(recovery.source.tables)[0])
 
 
 def _growing(recovery: Recovery) -> Iterator[NextStep]:
-    """The steps that give the cluster several voters again."""
+    """The steps that give the cluster several voters again.
+
+    A BARE directory has none of the files of go-dqlite's package `app`, which would assign the roles.
+    """
     application = recovery.application
     first, *others = recovery.kept
     if application is not PLAIN and first.address.isdecimal():  # a server that is not clustered has no real address

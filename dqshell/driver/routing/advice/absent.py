@@ -69,19 +69,23 @@ class Absent:
     Each is `down`, `silent` or `unusable`. Of the silent ones, `accepting` are known to have accepted the connection,
     and for the `busy` ones, the network cannot be the cause. The unusable ones answer, but cannot be asked anything;
     some of them are `rejecting` our certificate, and some are `other_programs`, which answer as no node does.
+
+    The kind of failure is the `__cause__` of an error (see transport/dial.py). `via.routes` has the addresses that are
+    reached through a tunnel. There, the tunnel may be what accepts or refuses a connection, so neither says anything
+    about the node.
     """
 
     def __init__(self, errors: Mapping[str, Error | None], via: Via) -> None:
         self._via = via
         self.down: list[str] = []
-        self.refused_or_closed: list[str] = []  # those of `down` whose own machine has done that to the connection
+        self.refused_or_closed: list[str] = []  # those of `down` whose machine has refused or closed the connection
         self.silent: list[str] = []
         self.accepting: list[str] = []
         self.busy: list[str] = []
         self.unusable: list[str] = []
         self.rejecting: list[str] = []
         self.other_programs: list[str] = []
-        self._unreached: list[str] = []  # those of `down` whose machine has not said so
+        self._unreached: list[str] = []  # those of `down` to which the connection timed out or was dropped
         for address, error in errors.items():
             cause = None if error is None else error.__cause__
             if answer := answer_in(error):
@@ -181,7 +185,7 @@ class Absent:
     def how_to_get_back(self, faulty: Collection[str]) -> str:
         """The advice for all of them, without a capital and a full stop. `faulty` nodes cannot simply be started."""
         if self.rejecting:
-            # If this member was left out by a recovery, those that are down may be, too, and would form a majority.
+            # A recovery may have left out this member and those that are down. They must not form a majority again.
             return f"change nothing yet. {self.about_those_not_down()}".removesuffix(".")
         steps = []
         if self.down:

@@ -39,7 +39,15 @@ from .rehearsal import has_new_constraints, rehearse
 
 
 class TableRestore(restore.Restore):
-    """A planned restore of the tables with these `names`, to which it narrows the file `source`. Raises Error."""
+    """A planned restore of the tables with these `names`, to which it narrows the file `source`. Raises Error.
+
+    `force` allows replacing the rows of tables that exist. `_live` runs queries on the database, and `source.query` on
+    the file. A `ChosenTable` has the table's rows in `stored`, and its definition, indexes and triggers in the file in
+    `saved`.
+
+    The base class decides whether the restore is `in_batches`. It sets `no_swap` to a reason if the old tables cannot
+    be kept until the new ones are loaded.
+    """
 
     restored = "every chosen table"
 
@@ -80,7 +88,7 @@ class TableRestore(restore.Restore):
                 WHOLE_INSTEAD,
             )
         if not self.in_batches:
-            self.unfinished = []  # the tables of other unfinished restores stay, because this one needs no room
+            self.unfinished = []  # do not drop what earlier restores have left behind: this one needs no room
         progress("checking the foreign keys")
         self._is_all_utf8 = contents.encoding == self._encoding == UTF8
         self._references = ReferenceCheck(source.query, self._live, self._names, self._is_all_utf8)
@@ -94,7 +102,11 @@ class TableRestore(restore.Restore):
         return self._comparison.choose(self._in_file[fold(name)])
 
     def _size_of(self, table: ChosenTable, progress: ReportProgress) -> int:
-        """At most how many bytes it needs. Raises Refused if its rows break a constraint that is new."""
+        """Return an upper limit for the bytes that the table needs. Raises Refused if its rows break a new constraint.
+
+        `rehearse` finds out both, by inserting the rows into a temporary table on this machine. That is skipped if the
+        whole file fits into one transaction, and the table has no new constraint.
+        """
         source = self.source
         if source.size <= restore.MAX_ONE_TRANSACTION_BYTES and not has_new_constraints(table):
             return source.size
@@ -112,7 +124,7 @@ class TableRestore(restore.Restore):
             return source.size
 
     def _replaced_size(self) -> int:
-        """An estimate, which takes the old rows to be as large as the new ones."""
+        """Estimate the bytes of the rows that are replaced, assuming that an old row is as large as a new one."""
         sizes = zip(self.chosen, self._sizes, strict=True)
         return min(self._old_size, sum(size * table.rows_before // (table.stored.count or 1) for table, size in sizes))
 
@@ -142,11 +154,13 @@ class TableRestore(restore.Restore):
         return self._how_to_add(others)
 
     def _with_needed(self, wanted: Sequence[str], dangling: Sequence[FoldedReference] = ()) -> list[str]:
-        """The `wanted` tables, those of the `dangling` keys, and all that these need in turn, except the chosen ones.
+        """Return the tables that must be restored besides the chosen ones, so that no foreign key breaks.
 
-        Raises Refused, with a whole sentence, if they cannot be restored.
+        The search begins with the `wanted` tables, or with those of the `dangling` keys, and adds all that these need
+        in turn. A foreign key is dangling if some of its rows would refer to a missing row after the restore. If a key
+        dangles although both of its tables are restored, it must be newer than the file.
 
-        A foreign key is `dangling` if some of its rows would refer to a missing row after the restore.
+        Raises Refused, with a whole sentence, if the tables cannot be restored.
         """
         others: list[str] = []
         while wanted or dangling:

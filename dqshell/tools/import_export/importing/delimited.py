@@ -49,7 +49,7 @@ class Separators:
         return options
 
 
-_NUL = "\0" if sys.version_info >= (3, 11) else "\udc00"  # csv of Python 3.10 refuses NULs
+_NUL = "\0" if sys.version_info >= (3, 11) else "\udc00"  # replaces NUL for csv, which refuses it in Python 3.10
 
 CSV = Separators(",")
 ASCII = Separators("\x1f", "\x1e", quote="")
@@ -67,6 +67,9 @@ class DelimitedRecords(RecordsInLines):
     """Reads the records of csv and similar formats. Each is the line in which it begins, and its fields.
 
     Invalid UTF-8 becomes lone surrogates. Raises InterfaceError if a record is too long.
+
+    `_lines` yields each line as bytes, and whether it had a line end. Blank lines are skipped unless `keeps_empty` is
+    set.
     """
 
     def __init__(self, file: Readable, separators: Separators) -> None:
@@ -99,7 +102,7 @@ class DelimitedRecords(RecordsInLines):
                     fields = [str(field).replace(_NUL, "\0") for field in fields]
             except (csv.Error, MemoryError) as error:
                 raise InterfaceError(f"line {line}: {_reason_of(error)}") from None
-            if self._is_over:  # so a quote is still open
+            if self._is_over:  # csv reads beyond the last line only if a quote is still open
                 return line, OpenFields(fields, line + "".join(fields[:-1]).count("\n"))  # type: ignore[arg-type]
             # A blank line has no field, or a single one of blanks.
             if self.keeps_empty or len(fields) > 1 or (fields and str(fields[0]).strip()):
@@ -145,7 +148,11 @@ class DelimitedRecords(RecordsInLines):
         return [field or ("" if quote else None) for field, quote in zip(fields, quotes, strict=True)]
 
     def take(self, most: int, width: int) -> Pack | None:
-        """Split many lines at once. Returns None if one of them is not an ordinary record of `width` fields."""
+        """Split up to `most` lines at once. Returns None if one of them is not an ordinary record of `width` fields.
+
+        Nothing is consumed then, and the caller reads the records one by one. The function `record` makes the record at
+        a position in the pack, if one is needed later.
+        """
         lines = self._lines.peek(most)
         if not lines or self._parts or self._separators.has_blanks:
             return None

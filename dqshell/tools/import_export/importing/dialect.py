@@ -45,7 +45,7 @@ class FileForm:
     quote: str | None = None
     encoding: str = ""
     has_nulls: bool = True  # an empty field is NULL, unless it is quoted
-    has_gaps: bool = False  # its writer may not tell an empty text from a missing value
+    has_gaps: bool = False  # the program that wrote the file may write an empty text like a missing value
     is_like_list: bool = False  # it has vertical bars like `-f list`, which writes '' and NULL alike
     is_assumed_cp1252: bool = False  # it is not UTF-8, and the user has named no encoding
     header_warning: str = ""  # a warning that the first record, which names the columns, looks like a row
@@ -92,6 +92,7 @@ def find(
     """Return the separators of a file that begins with `text`. Raises InterfaceError if they are not certain.
 
     `width` is the expected number of fields, or 0 if unknown. `names_columns` says that the first record is a header.
+    `delimiter` is None if it is to be detected.
     What is above and left of the table is noted in `form`.
     """
     head = text.decode("utf-8", "replace")
@@ -179,13 +180,17 @@ def _detect_delimiter(lines: Sequence[str], quote: str, width: int, listener: Li
 
 
 def _likely_delimiters(lines: Sequence[str], quote: str, width: int) -> list[str]:
-    """The characters that make the most regular table of the lines, preferably one of the expected `width`."""
+    """The characters that make the most regular table of the lines, preferably one of the expected `width`.
+
+    A shape's `others` are the records that do not have the width of its table. If even the best characters leave some,
+    the one that makes the most columns wins.
+    """
     shapes = {char: _Shape(_records(lines, Separators(char, quote=quote))) for char in _DELIMITERS}
     likely = [char for char in _DELIMITERS if shapes[char].is_table]
     likely = [char for char in likely if shapes[char].width == width] or likely
     fewest_others = min((shapes[char].others for char in likely), default=0)
     likely = [char for char in likely if shapes[char].others == fewest_others]
-    if fewest_others:  # a title or a number may contain commas
+    if fewest_others:  # commas in a title or in numbers can make a table, too, but a narrower one
         widest = max(shapes[char].width for char in likely)
         likely = [char for char in likely if shapes[char].width == widest]
     return likely
@@ -201,9 +206,9 @@ class _Shape:
         self.others = len(widths) - count  # records of another width
         title = widths.index(self.width) if count else 0  # the number of records above the table
         below_title = len(widths) - title
-        # A table that is perfectly regular may have a title of any length, unless it is so small that it may be chance.
+        # If all records below the title have one width, the title may have any length. Up to 4 fields may be chance.
         is_regular = count == below_title and count > 1 and count * self.width > 4
-        # Otherwise it must be the larger part of the file; and below a title, fewer records may differ.
+        # An irregular table must be the larger part of the file. If it has a title, fewer of its records may differ.
         least_share = 0.75 if title else 0.5
         is_steady = count >= least_share * below_title
         is_most = count > self.others or (count == self.others and count > 1)
@@ -230,7 +235,11 @@ def check_header(records: Sequence[Numbered], form: FileForm, listener: Listener
 
 
 def _check_title(records: Sequence[Numbered], listener: Listener) -> None:
-    """Refuse a title above the table."""
+    """Refuse a file whose first record is a title, while a later record looks like the header.
+
+    A record looks like a header if it `_names_most` columns. If the first two both do, and the second has texts above a
+    column of numbers, the file is refused only if a blank line separates the two. Otherwise the user gets a warning.
+    """
     sample = records[:20]
     if len(sample) < 2:
         return
@@ -258,7 +267,10 @@ def _check_title(records: Sequence[Numbered], listener: Listener) -> None:
 
 
 def _names_most(record: Sequence[object], width: int) -> bool:
-    """Whether more than half of the columns are not empty, or all but the first, which may have numbers of rows."""
+    """Whether a record has enough filled fields to be the header of a table of this width.
+
+    More than half of the fields must be filled, or all but the first: a column of row numbers often has no name.
+    """
     filled = [field is not None and str(field).strip() != "" for field in record]
     return len(record) >= width and (2 * sum(filled) > width or all(filled[1:width]))
 

@@ -57,7 +57,11 @@ def _separators_of_mode(settings: Settings) -> Separators:
 
 
 class DotImport:
-    """One run of `.import`. `run` raises Error if rows were left out, or if the import ended early."""
+    """One run of `.import`. `run` raises Error if rows were left out, or if the import ended early.
+
+    `_loader` (loading.py) inserts the rows. Its `read` counts all records so far, including the `skipped` ones, which
+    --skip or the header take. It `is_complete` once every record is inserted or rejected.
+    """
 
     def __init__(self, session: Session, console: Console, path: str, table: str, options: Mapping[str, Any]) -> None:
         self._session = session
@@ -93,7 +97,7 @@ class DotImport:
         if self._verbose >= 2 or (self._verbose and self._is_by_mode):
             row, column = c_literal(self._separators.row.encode()), c_literal(self._separators.column.encode())
             self._console.line(f"Column separator {column}, row separator {row}")
-        if self._separators.row == "\n" or not self._separators.quote:  # without quotes, Python's csv is not needed
+        if self._separators.row == "\n" or not self._separators.quote:  # only quotes need csv, which needs newlines
             records = DelimitedRecords(source, self._separators)
         else:
             records = _RecordsWithOtherEnd(source, self._separators)
@@ -167,7 +171,10 @@ class DotImport:
         return self._loader.read - self._loader.skipped - self._failed
 
     def interrupted(self, error: Interrupted | None = None) -> Interrupted:
-        """The error for an interrupt, also for one outside of a statement, or after the end."""
+        """The error for an interrupt, also for one outside of a statement, or after the end.
+
+        `interrupted_behind` makes the error for an interrupt that came after the work was done.
+        """
         if self._is_in_transaction or not self._loader.is_complete:
             return self._with_progress(error or Interrupted("interrupted"))
         too_late = interrupted_behind(".import")
@@ -188,10 +195,11 @@ class DotImport:
     def _with_progress(self, error: AnyError) -> AnyError:
         """The error, with how far the import came if it has committed a part by itself.
 
-        `loader.bulk` inserts the rows, and is None until the loading begins.
+        `loader.bulk` inserts the rows, and is None until the loading begins. Creating the table is progress, too. It
+        shows in `loader.skipped`, which then also counts the header.
         """
         loader = self._loader
-        has_begun = loader.bulk is not None or loader.skipped != self._skip  # creating the table skips a record
+        has_begun = loader.bulk is not None or loader.skipped != self._skip
         if self._is_in_transaction or not has_begun or loader.is_complete:
             return error
         return loader.with_progress(error)
@@ -246,7 +254,7 @@ class _TextRowMaker(RowMaker):
     def _fields(self, record: Record) -> Sequence[str | None]:
         line, fields = record
         width = self.width
-        if line > self._line:  # a record may be converted twice
+        if line > self._line:  # a record may be converted twice, but is warned about only once
             self._line = line
             if isinstance(fields, OpenFields):
                 self._warn(fields.line, 'unterminated "-quoted field')
@@ -258,7 +266,10 @@ class _TextRowMaker(RowMaker):
         return [*fields, *[None] * width][:width]  # padded with NULL, or cut
 
     def _pack(self, taken: Pack) -> Pack:
-        """Keep the fields as they are in the file, unless a column needs a conversion, or a text has a NUL."""
+        """Keep the fields as they are in the file, unless a column needs a conversion, or a text has a NUL.
+
+        A Pack holds the values of many rows. A JoinedPack holds them as the bytes of the file, in `data`.
+        """
         if isinstance(taken, JoinedPack) and not self._converters and b"\0" not in taken.data:
             return taken
         return Pack(self._values(taken.values), self.width, taken.origin)  # type: ignore[arg-type]  # texts

@@ -4,9 +4,10 @@ Each batch is committed by itself, unless the user has a transaction. So an impo
 file, and must tell the user the value of --skip with which to resume. `dqshell import` and `.import` share this module.
 They differ in how they read a file, handle bad records, and report.
 
-Records are read in chunks, each for one INSERT, and in advance while the servers are busy. Bulk (driver/bulk/insert.py)
-sends the rows and counts them. A row is settled once it is known to be committed, left out or rejected. It is doubtful
-if its COMMIT had no answer.
+A record is an item of the file, and becomes a row once it is converted. Records are read in chunks, each for one
+INSERT, and in advance while the servers are busy. The rows of a chunk are its `pack`, and a batch consists of one or
+more chunks. Bulk (driver/bulk/insert.py) sends the rows and counts them. A row is settled once it is known to be
+committed, left out or rejected. It is doubtful if its COMMIT had no answer.
 
 For example, if record 3 has too few fields, it never becomes a row. Then 4 settled rows are the records 1, 2, 4 and 5,
 and the import resumes with `--skip 5`.
@@ -111,6 +112,9 @@ class FileLoader:
         """Load all records.
 
         Raises Error; `bulk` says how far the load came, and `done` where to resume.
+
+        `batch` is the number of rows in a batch. `source.total` is the size of the file in bytes, and `source.size` and
+        `chunk.size` are offsets: how far the file has been read.
         """
         table = self._table
         chunks = ReadAhead(rows.take, most_rows(rows.width), batch, source)
@@ -174,7 +178,11 @@ class FileLoader:
         self.bulk = bulk
 
     def _row(self, record: Record, rows: RowMaker, widen: Widen) -> Pack | DataError:
-        """The row for a record, or why it is bad. Raises Error if a column cannot be added."""
+        """Return a Pack with the one row for a record, or the error that makes the record bad.
+
+        If the record has keys for which there is no column yet, `widen` adds the columns, if that is allowed. Raises
+        Error if it fails.
+        """
         while True:
             try:
                 return rows.pack_records([record])
@@ -189,7 +197,11 @@ class FileLoader:
             widen(names)
 
     def _add_one_by_one(self, records: Iterable[Record], rows: RowMaker, widen: Widen) -> None:
-        """Add records of which some are bad, or need more columns."""
+        """Add records of which some are bad, or need more columns.
+
+        A lookalike is a second value that a field may stand for, such as the number 1 for the text '1' (see
+        lookalikes.py). `bulk.add` takes only plain values, so a row with lookalikes is passed on as its Pack.
+        """
         for record in records:
             row = self._row(record, rows, widen)
             bulk = self.bulk  # adding a column has replaced it
@@ -206,20 +218,24 @@ class FileLoader:
                 if len(self._waiting) >= MAX_BATCH_ROWS:
                     bulk.flush()
                 self.settle()
-            elif row.lookalikes:  # second values of some columns, for a Merge; only a Pack can carry them
+            elif row.lookalikes:
                 bulk.extend(row)
             else:
                 bulk.add(row.values, record)
 
     def _stop_at(self, bad: RejectedRow, bulk: Bulk) -> NoReturn:
-        """Commit the rows before a record that is no row, and raise its error."""
+        """Commit the rows before a record that is no row, and raise its error.
+
+        If those rows fail, too, because one of them may refer to a later row, `bulk.fell_short` notes that good rows
+        before the bad record were not applied. `bulk.stopped_at` notes the bad record.
+        """
         try:
             bulk.flush()
         except IntegrityError as error:
             # A row whose parent may come after the bad record is not to blame, so that record is reported instead.
             if not self.may_be_out_of_order(error):
                 raise
-            bulk.fell_short = True  # good rows before the bad one are not applied
+            bulk.fell_short = True
         bulk.stopped_at = bad
         raise bad.error
 
@@ -242,7 +258,7 @@ class FileLoader:
 
     @property
     def is_complete(self) -> bool:
-        """Whether an interrupt now would be too late."""
+        """Whether the whole file was read and all its records are done, so that an interrupt has nothing to stop."""
         return self._has_read_all and self.bulk is not None and self.done(self.bulk.settled) == self.read
 
     def done(self, settled: int) -> int:
@@ -273,6 +289,11 @@ class FileLoader:
         return error.amended(partial=Partial(imported, unknown), advice=advice)
 
     def _how_to_resume(self, error: Error, settled: int, doubtful: int) -> str:
+        """The advice for resuming. If a bad record has stopped the load, it begins with what to do about that record.
+
+        Skipping the bad record is offered only if all good rows before it were applied. If they were not
+        (`bulk.fell_short`), `done + 1` would skip a good record instead.
+        """
         done = self.done(settled)
         advice = error.advice
         if error.outcome is Outcome.UNKNOWN:
@@ -306,6 +327,9 @@ class ReadAhead:
     """Yields all records in chunks, and can read some in advance while the servers work.
 
     A chunk has `chunk_size` records, unless they are large, or it is the last one of a batch.
+
+    Despite their names, `source.size` and `chunk.size` are offsets in the file, in bytes. So `chunk.size - self._read`
+    is the length of a new chunk.
     """
 
     def __init__(self, take: Take, chunk_size: int, batch: int, source: ImportSource) -> None:

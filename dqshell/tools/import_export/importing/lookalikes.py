@@ -8,7 +8,8 @@ the text '1', which would overwrite the number, or as a key would find no row. S
 value. A row that has the lookalike is found by it, and keeps it. conflicts.py builds that SQL, with the functions at
 the end of this module.
 
-Outside of keys, 2.50 has the lookalike 2.5, too, so that it can replace a number. As a key, it finds no such row.
+`export` never writes a number as 2.50. That field still has the lookalike 2.5, so that it can replace a number. But it
+has none in a key column, so it does not find the row with the key 2.5.
 """
 
 from __future__ import annotations
@@ -41,6 +42,9 @@ class Lookalikes:
     """Finds the lookalikes of the fields for columns of these declared types.
 
     `null` is the text that means NULL, and `keys` has the places of the columns by which a record finds its row.
+
+    A "place" is the position of a column, and `kinds` has the declared types. A Pack holds the values of many rows in
+    one flat list, so `[place :: width]` is one column.
     """
 
     def __init__(self, kinds: Sequence[str], form: FileForm, null: str | None, keys: Collection[int]) -> None:
@@ -52,9 +56,11 @@ class Lookalikes:
         self._numeric = {place for place, kind in enumerate(kinds) if is_for_numbers(kind)} - self._untyped
 
     def may_be_in(self, pack: JoinedPack, texts: Sequence[str]) -> bool:
-        """Whether rows that need no conversion, and have no blobs, may have lookalikes. `texts` are their fields.
+        """A quick test whether a pack may have lookalikes, for rows that need no conversion and have no blobs.
 
-        They always may if the file is not UTF-8 and was read as cp1252 for lack of a named encoding.
+        `texts` are the fields of the pack. The answer is always yes if the file is not UTF-8, and was read as cp1252
+        because the user has named no encoding. It is also yes if the pack has NULLs, and the file writes NULL like an
+        empty text.
         """
         if self._form.is_assumed_cp1252 or (pack.has_nulls and self._form.is_like_list):
             return True
@@ -137,15 +143,19 @@ def are_same(values: Mapping[str, str]) -> str:
 
 
 def is_number_text(value: str) -> str:
-    """The SQL for whether a value is a number as a text, also with commas. The comparison converts only such a text."""
+    """The SQL for whether a value is a text that spells a number, perhaps with commas.
+
+    To compare a text with the CAST, SQLite converts it to a number only if it is one as a whole. So '12' is equal to
+    its CAST, and '12x' is not.
+    """
     digits = f"replace({value}, ',', '')"
     return f"(typeof({value}) = 'text' AND {digits} = CAST({digits} AS NUMERIC))"
 
 
 def is_garbled_to(old: str, value: str, form: FileForm) -> str:
-    """The SQL for whether `value` is what `export` leaves of the text in the column `old`, when it loses a part.
+    """The SQL for whether `value` is what an export makes of the text in the column `old`, if it loses a part.
 
-    The lost part cannot be told from the field, so such a field has no lookalike.
+    The field does not tell what was lost, so no lookalike can be computed for it. The server compares the two instead.
     """
     if form.is_json:  # each byte that is not UTF-8 has become U+FFFD
         return f"""(instr({value}, char(65533)) AND typeof({old}) = 'text'

@@ -33,9 +33,9 @@ class ImportSource:
         self.name = name  # for messages
         self.path = path  # where it can be opened again, or ""
         self.size = 0  # bytes that were read so far
-        self.is_ahead = False  # it is read in advance: interrupts are left to the caller, who waits for a server
-        self.total = size_of(file)  # 0 if unknown
-        self._start = file.tell() if self.total else 0  # another program may have read the beginning
+        self.is_ahead = False  # True while the caller reads ahead; `read` then leaves interrupts to the caller
+        self.total = size_of(file)  # the bytes of the whole file; 0 if unknown
+        self._start = file.tell() if self.total else 0  # not 0 if another program has read a part of stdin
         self._file = file
         self._again: BinaryIO | None = None
         self._process = process

@@ -37,7 +37,7 @@ POLICY = ("spec", "persistentVolumeReclaimPolicy")
 
 # The earlier revisions of a workload. Its controller makes them, but cannot make the old ones again.
 REVISIONS = frozenset(("replicasets", "controllerrevisions"))
-# Resources that are derived if they have a controller. Others, such as Secrets, may hold what nobody can make again.
+# Only these count as derived when they have a controller. A Secret, for example, may hold data that nobody can remake.
 _MADE_BY_OWNERS = REVISIONS | {"pods", "jobs", "endpointslices"}
 
 _DECLARED_METADATA = ("uid", "labels", "annotations", "ownerReferences", "finalizers")
@@ -103,7 +103,11 @@ class ObjectState:
         return is_being_deleted(self.object)
 
     def fingerprint(self, ignored: Sequence[Path] = ()) -> bytes:
-        """Return a digest of what is declared about the object, apart from the `ignored` fields."""
+        """Return a digest of what is declared about the object, apart from the `ignored` fields.
+
+        An encrypted or damaged value is digested as a whole. `_decoded.lacks` is set if the value has fields that we
+        cannot decode. Then its raw bytes are digested, too, without the metadata and the fields in `paths`.
+        """
         if not self.object:
             return sha256(self.value).digest()
         paths = (STATUS, *self._undeclared_fields(), *ignored)
@@ -116,8 +120,9 @@ class ObjectState:
         return digest.digest()
 
     def _undeclared_fields(self) -> tuple[Path, ...]:
+        """The fields besides the status that do not count as declared for this kind of object."""
         if self.key.path == VOLUMES.path:
-            return POLICY, FINALIZERS  # a plan never restores the policy, and the finalizers follow it
+            return POLICY, FINALIZERS  # a plan never restores the policy, and the finalizers depend on the policy
         if self.object.get("type") == "kubernetes.io/service-account-token":
             return (("data", "ca.crt"),)
         return ()
@@ -141,7 +146,7 @@ def _without(obj: Object, path: Path) -> Object:
 
 
 def lasting(heads: Iterable[NewestRow]) -> Iterator[tuple[NewestRow, ObjectKey]]:
-    """Yield the keys of objects other than leases and events."""
+    """Yield each head with its parsed key, except for leases, events, and keys that name no object."""
     for head in heads:
         key = split(head.name)
         if key is not None and key.path not in SHORT_LIVED_RESOURCES:
@@ -155,7 +160,7 @@ def states(kine: Kine, heads: Iterable[NewestRow]) -> Iterator[ObjectState]:
 
 
 def is_derived(state: ObjectState, table: Kine) -> bool:
-    """Whether Kubernetes makes and removes this object by itself. `table` is the one that has it.
+    """Whether Kubernetes makes and removes this object by itself. `table` is the table that contains the object.
 
     OF_MACHINES are the resources that describe the present machines and addresses, and INTERNAL those that the API
     server keeps for itself.

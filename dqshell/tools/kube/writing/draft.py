@@ -33,7 +33,7 @@ from .steps import CREATING, WriteAction, WriteStep, retained
 
 Edit = Callable[[bytes], bytes]  # returns the new value, given the present one
 
-_REMEMBERED_PATHS = (CLAIMS.path, VOLUMES.path, SERVICES.path)  # warnings need their values; there are few of them
+_REMEMBERED_PATHS = (CLAIMS.path, VOLUMES.path, SERVICES.path)  # `written` keeps these objects, for the warnings
 
 
 class Draft:
@@ -49,12 +49,16 @@ class Draft:
         self.is_partial = False  # something that was asked for cannot be written
 
     def delete(self, present: ObjectState) -> None:
+        """Delete an object. Its edit is `bytes`, which leaves the value as it is."""
         self._add(WriteAction.DELETE, present, present, bytes)
 
     def create(
         self, wanted: ObjectState, present: ObjectState | None = None, load: Callable[[], bytes] | None = None
     ) -> None:
-        """Create an object, in place of the present one if there is one. `load` reads its value again."""
+        """Create an object, in place of the `present` one if there is one.
+
+        `load` reads the wanted value again when the step is written, so that a large plan need not hold all values.
+        """
         if not self._is_sound(wanted):
             return
         read = load or (lambda: wanted.value)
@@ -66,7 +70,7 @@ class Draft:
             self._add(WriteAction.CHANGE, wanted, present, edit, ignored)
 
     def cancel(self, present: ObjectState, edit: Edit = bytes) -> None:
-        """Cancel the deletion of an object, and then edit it."""
+        """Cancel the deletion of an object, and then `edit` it. The default, `bytes`, leaves the value as it is."""
         if present.key.path == PODS.path:  # its kubelet stops the containers, and never changes its mind
             self.leave_out(
                 f"{present.key} can come back only after Kubernetes has finished deleting it. If this command does "
@@ -111,8 +115,8 @@ class Draft:
     def _check_tombstone(self, present: ObjectState) -> None:
         """Warn if the API servers cannot decode the row that deletes this object, which repeats its old value.
 
-        They can if the value is sound or encrypted, or if a `stand_in` with its kind and name can be written in its
-        place.
+        There is no warning if the old value is sound or encrypted. Nor is there one if a `stand_in` can be written in
+        place of the old value: an object that has only the same kind and name.
         """
         if not (present.object or encryption(present.value) or stand_in(present.key, present.value)):
             self.advise_restart(f"{present.key} is so damaged that the API servers may miss its deletion. Afterwards")
@@ -157,7 +161,7 @@ class Draft:
 
     @cached_property
     def ending_claims(self) -> dict[str, EndingClaim]:
-        """The claims that are being deleted before the plan, by their keys."""
+        """The claims whose deletion had begun before the plan, by their keys."""
         return ending_claims(self.kine.query).found
 
     def present(self, name: str) -> ObjectState | None:
@@ -177,6 +181,7 @@ class Draft:
         return resource.key(namespace if resource.is_namespaced else "", dig(owner, "name", of=str))
 
     def has_owner_afterwards(self, namespace: str, owner: Object) -> bool:
+        """Whether the object that this entry of ownerReferences names will exist after the plan, with the same uid."""
         name = self.owner_name(namespace, owner)
         if not name:
             return True  # the garbage collector leaves alone what it cannot look up

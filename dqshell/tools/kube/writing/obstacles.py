@@ -8,6 +8,10 @@ For example:
     a claim's volume is bound to another claim     the claim will be Lost
     a Job comes back unfinished                    it will run again
     a Service comes back                           another Service may have its address or node port by now
+
+A "claim" is a PersistentVolumeClaim, and a "volume" a PersistentVolume. `draft.present(name)` is an object as it is
+now, and `draft.afterwards(name)` as it will be after the plan. `draft.written` has the claims, volumes and Services
+that the plan writes.
 """
 
 from __future__ import annotations
@@ -31,7 +35,11 @@ _MAX_NAMED_OBJECTS = 10  # ports or Jobs in a sentence
 
 
 def obstacles(draft: Draft) -> Iterator[str]:
-    """Yield warnings. Raises Error."""
+    """Yield the warnings about a plan. Raises Error.
+
+    The first is about a stall: a watch or a controller manager that has stopped, so that Kubernetes does not react to
+    changes.
+    """
     if stall := stalled_watch(draft.kine):
         yield f"{stall.what} Until that is repaired, this plan will not take its full effect. {stall.advice}"
     for step in draft.steps.values():
@@ -48,6 +56,11 @@ def obstacles(draft: Draft) -> Iterator[str]:
 
 
 def _missing_parents(draft: Draft, step: WriteStep) -> Iterator[str]:
+    """Warn if an object comes back without any of its owners, or without its CustomResourceDefinition.
+
+    The path of a custom resource has a slash after its group. The catalog knows no `kind` for it if its definition is
+    gone.
+    """
     key, owners = step.key, step.references.owners
     if owners and not any(draft.has_owner_afterwards(key.namespace, owner) for owner in owners):
         owner = f"{owners[0].get('kind')} {owners[0].get('name')}"
@@ -112,6 +125,11 @@ def _of_volumes(draft: Draft, volumes: list[ObjectState]) -> Iterator[str]:
 
 
 def _of_services(draft: Draft, services: list[ObjectState]) -> Iterator[str]:
+    """Warn if the Services that are written collide with others.
+
+    `taken` has the addresses and node ports of the Services that the plan leaves alone. `reserved` has the node ports
+    of all present Services.
+    """
     taken: dict[str, ObjectKey] = {}
     reserved: set[int] = set()
     for present in states(draft.kine, draft.kine.heads(SERVICES.prefix)):

@@ -10,6 +10,9 @@ commits by itself, and the lock is never held across a round trip:
 A statement has the rows of several steps. It inserts all of them, or none if one of their keys has been written since
 we read it. Then we read them again. A step is skipped if its object is no longer as the plan has found it, and the
 steps that need it are held back. The groups come from order.py: their steps share a statement if they fit.
+
+In _INSERT, each row of `wanted` has a `kind`: create, change, delete, or recreate. A "recreate" directly follows the
+*tombstone* of the same key, which is the row that deletes the old object. `place` numbers the rows from 0.
 """
 
 from __future__ import annotations
@@ -62,7 +65,7 @@ class WrittenStep(NamedTuple):
     """A step that was written."""
 
     step: WriteStep
-    revision: int  # no later row of its key is ours
+    revision: int  # the id of the statement's last row; any later row of this key is from somebody else
     fingerprint: bytes  # of the value that was written
 
 
@@ -91,7 +94,11 @@ class _Ready(NamedTuple):
 
 
 def write(kine: Kine, groups: Sequence[Group], written: WriteResult, progress: Callable[[str], None]) -> None:
-    """Write the steps in their order, and note them in `written`. Raises an Error that says how many were written."""
+    """Write the steps in their order, and note them in `written`. Raises an Error that says how many were written.
+
+    `limit` is the size of a statement in bytes. `total` counts only the steps that are shown to the user. If an
+    interrupt leaves the outcome of a statement unknown, `cancelled.doubt` is the error that says so.
+    """
     total = len(written.done) + sum(step.is_shown for group in groups for step, _ in group)
     _log.info("writing a plan of %d steps in %d groups", sum(map(len, groups)), len(groups))
     waiting = deque(groups)
@@ -146,7 +153,10 @@ def _next_batch(waiting: deque[Group], limit: int) -> Group:
 
 
 def _write_batch(kine: Kine, batch: Group, written: WriteResult, missing: set[str]) -> float:
-    """Write what can be written of a batch. Returns the seconds that its statement took."""
+    """Write what can be written of a batch. Returns the seconds that its statement took.
+
+    If the keys keep changing during all attempts, the steps are skipped.
+    """
     for _ in range(_MAX_ATTEMPTS):
         ready = _prepare(kine, batch, written, missing)
         begun = clock.monotonic()
@@ -217,7 +227,7 @@ def _insert(kine: Kine, ready: Sequence[_Ready], written: WriteResult) -> bool:
     _log.debug("wrote %d steps with one statement", len(ready))
     for step, _, _, fingerprint, _ in ready:
         written.done.append(WrittenStep(step, result.last_insert_id or 0, fingerprint))
-        written.skipped.pop(step.name, None)  # by an earlier plan
+        written.skipped.pop(step.name, None)  # an earlier plan may have left this key out
         written.held_back.pop(step.name, None)
     return True
 
