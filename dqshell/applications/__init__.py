@@ -32,7 +32,7 @@ __all__ = ["ALL", "PLAIN", "PROFILES", "Application"]
 ALL: tuple[Application, ...] = (MICROK8S, K8S, K8SD, LXD, INCUS, JUJU, MICROCLOUD, MICROOVN, MICROCEPH)
 """The applications that the user can choose with -C NAME."""
 
-PROFILES: tuple[Profile, ...] = (*ALL, SANDBOX)
+PROFILES: tuple[Profile, ...] = (*ALL, SANDBOX)  # all that -C can find on this machine, including the sandbox
 
 _KNOWN = (MICROCLUSTER, *ALL)  # if the applications of a family cannot be told apart, the first one is taken
 
@@ -70,14 +70,15 @@ def by_files(files: Folder) -> Application:
 def by_path(family: Application, path: str, compresses: bool = True) -> Application:
     """The application whose name is in the path of a data directory, or else the `family` that `by_files` has found.
 
-    `compresses`: False if the directory has a snapshot that is not compressed.
+    The candidates are the applications of that family, which all have the same file `beside` their data directory.
+    `compresses` is False if the directory has a snapshot that is not compressed.
     """
     parts = os.path.realpath(path).split("/")
     candidates = [application for application in ALL if application.beside == family.beside]
     for application in candidates:
         if application.folder in parts:
             return application
-    if not compresses:  # this tells Incus from LXD in a copy
+    if not compresses:  # the path of a copied directory has no name, but this still tells Incus from LXD
         return next((application for application in candidates if not application.compresses), family)
     return family
 

@@ -9,6 +9,8 @@ An application such as LXD keeps its own list of members beside dqlite's, and ha
 The methods here give the defaults, which suit an unknown application (PLAIN). A family of applications that are built
 alike, such as LXD and Incus, is a subclass, and each application is an instance. In the comments and docstrings of the
 class, "it" is the application. A lost member is one whose machine is gone for good.
+
+`variables` are the environment variables. A patch is a change of its data that an application applies only once.
 """
 
 from __future__ import annotations
@@ -48,7 +50,7 @@ class Application:
     title: str  # its name in messages
     tool: str = ""  # the command with which operators manage it
     directories: tuple[str, ...] = ()  # where it may keep its files
-    variable: str = ""  # the environment variable that names that directory instead
+    variable: str = ""  # an environment variable that, if set, replaces `directories`
     own_table: str = ""  # a table that the others of its family lack
     keeps: str = ""  # if it runs two clusters: what this one stores, such as "its own members"
     home: str = ""  # its directory on this machine, once `here` has found it
@@ -71,7 +73,7 @@ class Application:
     signs: ClassVar[tuple[frozenset[str], ...]] = ()  # a database is the family's if it has all tables of one set
     noise: ClassVar[tuple[str, ...]] = ()  # TABLE or TABLE.COLUMN that it writes all the time, such as heartbeats
     secrets: ClassVar[tuple[str, ...]] = ()  # TABLE.COLUMN that is secret, although its name does not say so
-    secret_settings: ClassVar[tuple[str, ...]] = ()  # the same for the keys in its tables of settings
+    secret_settings: ClassVar[tuple[str, ...]] = ()  # keys in its tables of settings that are secret in the same way
     secret_documents: ClassVar[tuple[str, ...]] = ()  # TABLE.COLUMN with JSON, which is secret if one of its fields is
     secret_fields: ClassVar[tuple[str, ...]] = ()  # those fields that are secret, although their names do not say so
 
@@ -79,7 +81,7 @@ class Application:
     model_tables: ClassVar[tuple[str, ...]] = ()  # the same for `models_sql`
     identities: ClassVar[IdentityColumns | None] = None  # None if a restore cannot put other members into a backup
     local_list: ClassVar[str] = ""  # the name of the file or folder that `local_members` reads
-    manages: ClassVar[bool] = False  # if another program changes dqlite's members, it reverts that, or breaks
+    manages: ClassVar[bool] = False  # it controls dqlite's members: a change by others is reverted, or breaks it
     re_adds_members: ClassVar[bool] = False  # if a member of its own list is missing in dqlite, it adds it again
     keeps_role: ClassVar[bool] = False  # each member has a copy of its dqlite role, which only the application updates
     default_failure_domain: ClassVar[int] = 0  # that of a node for which nobody has set one
@@ -95,7 +97,7 @@ class Application:
     in_memory: ClassVar[str] = ""  # why it must restart after a restore; continues a sentence that begins with `title`
     cached_tables: ClassVar[tuple[str, ...]] = ()  # patterns for the tables in which it overlooks changes by others
     has_one_time_patches: ClassVar[bool] = False  # it records changes that it applies only once; see Patch
-    patches: ClassVar[tuple[Patch, ...]] = ()  # those that are known to work when they are repeated
+    patches: ClassVar[tuple[Patch, ...]] = ()  # the patches that are known to work when they are repeated
 
     # Its files on this machine.
 
@@ -155,7 +157,7 @@ class Application:
             except AccessDenied as error:
                 failure = error
             except NotInstalled as error:
-                if not isinstance(failure, AccessDenied):  # a denial wins, because the application may be installed
+                if not isinstance(failure, AccessDenied):  # keep an earlier denial: it may be installed there
                     failure = error
         raise failure
 
@@ -183,7 +185,8 @@ class Application:
     def root_for(self, former: str, variables: Mapping[str, str]) -> str:
         """Choose the directory on this machine into which a member's saved `files` belong.
 
-        `former` is where they were saved from. That may differ, as when a snap has replaced a package.
+        `former` is the directory from which they were saved. The right one may be another, as when a snap has replaced
+        a package. The environment variable wins, then the first directory that exists, with `former` tried first.
         """
         roots = [self.files.root_of(self.data_directory(place)) for place in self._places(variables)]
         if variables.get(self.variable):
@@ -329,7 +332,10 @@ class Application:
         return ""
 
     def recover_command(self, directory: str) -> str:
-        """Its own command for a recovery, if `dqshell recover` must not do it. `directory`: "" for the usual one."""
+        """Its own command for a recovery, if `dqshell recover` must not do it.
+
+        `directory` is the data directory, or "" if that is in its usual place.
+        """
         return ""
 
     def repeat_patches_command(self, patches: Sequence[Patch]) -> str:
@@ -388,13 +394,16 @@ class Application:
         return f"Run:\n  {self.dqshell('remove', '--yes', address)}"
 
     def upgrade_sql(self, tables: Tables, member: ListedMember, newest: ListedMember) -> str:
-        """The statement after which it stops waiting for the upgrade of a member that is gone."""
+        """The statement after which it stops waiting for the upgrade of a `member` that is gone.
+
+        `newest` is a member that is upgraded already.
+        """
         return ""
 
     # Recovery.
 
     def recovery_objection(self) -> str:
-        """Advice if `dqshell recover` needs --force for it; "" if it does not."""
+        """The advice with which `dqshell recover` refuses its data without --force; "" if there is no objection."""
         return ""
 
     @property

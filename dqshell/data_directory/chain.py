@@ -143,7 +143,8 @@ class _Path:
     def committed(self) -> int:
         """The index of the last transaction that was certainly committed, or 0.
 
-        A leader writes the next transaction of a database only after the one before is committed.
+        A leader writes the next transaction of a database only after the one before is committed. So this is the last
+        transaction that is followed by another one of the same database.
         """
         changed = set()
         for path in self.steps():
@@ -175,8 +176,12 @@ def _paths_in(files: Folder, segment: ClosedSegment, covered: int) -> Iterator[_
 
 
 def _link(paths: Sequence[_Path]) -> None:
-    """Give each path its predecessor: of the paths that adjoin or overlap it with equal entries, the earliest one."""
-    # In this order, each candidate has been extended already.
+    """Set `before` of each path, and extend its `first` to that of the whole series.
+
+    The predecessor is a path that adjoins or overlaps this one, with equal entries. Of several, the one that begins
+    earliest is taken.
+    """
+    # In this order, each possible predecessor has already been linked to its own.
     by_end = sorted((path for path in paths if path.last >= path.first), key=lambda path: path.last)
     ends = [path.last for path in by_end]
     for path in by_end:
@@ -211,7 +216,7 @@ def _best_of(files: Folder, group: Sequence[ClosedSegment], covered: int, *, goe
 
     best = max(paths, key=rank)
     chosen = [path.segment.part(path.own_first, path.last) for path in best.steps()][::-1]
-    # What follows is damaged, or comes after a gap. The reader must find that, or it would go on with open segments.
+    # Add the rest, though damage or a gap precedes it. log.py must stop there, and not go on with open segments.
     chosen[-1] = best.segment.part(best.own_first, best.segment.last)
     for path in paths:
         if path.segment.last > chosen[-1].last and best.agrees_with(path):
@@ -222,8 +227,9 @@ def _best_of(files: Folder, group: Sequence[ClosedSegment], covered: int, *, goe
 def _lead_to_snapshot(files: Folder, opened: Sequence[str], last: int, snapshot: int) -> bool:
     """Whether the open segments have the entries after `last`, up to the snapshot.
 
-    A node closes its segments before it writes a snapshot. So more likely, a closed segment is missing, and these
-    entries are later ones. Then the pages of the last transaction are not those of the snapshot.
+    Open segments do not record the indexes of their entries. A node closes its segments before it writes a snapshot, so
+    it is more likely that a closed segment is missing, and that these entries are later ones. To tell, assume that they
+    follow `last`, and take the last transaction up to the snapshot's index. The snapshot must then have its pages.
     """
     items = [(name, item) for name in opened for item in read_contents(files, name).items][: snapshot - last]
     if len(items) < snapshot - last:

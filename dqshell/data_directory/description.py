@@ -46,7 +46,7 @@ class Snapshot:
     has_meta: bool = True  # nodes ignore a snapshot without its second file
     headers: Mapping[str, bytes] = field(default_factory=dict)  # the SQLite header of each database
     deleted: list[str] = field(default_factory=list)  # the databases whose header says that they have no pages
-    half_deleted: list[str] = field(default_factory=list)  # those of them that have further pages all the same
+    half_deleted: list[str] = field(default_factory=list)  # those of `deleted` that have pages nevertheless
 
 
 @dataclass
@@ -74,7 +74,7 @@ class DataDirectory:
 
     @property
     def path(self) -> str:
-        """Where it is; "" if it is in an archive."""
+        """The path of the directory; "" if it is inside an archive file."""
         return self.files.path
 
     @property
@@ -113,7 +113,7 @@ class DataDirectory:
 
     @property
     def dropped(self) -> list[LeftOut]:
-        """The transactions that are left out because of damage. The others are in files that were put aside."""
+        """Those of `left_out` that are in damaged files. The rest of `left_out` is in files that were put aside."""
         damaged = {finding.file for finding in self.damage}
         return [left_out for left_out in self.left_out if left_out.file in damaged]
 

@@ -9,7 +9,7 @@ note where those end, and read on from there:
         transactions = tail.read()
 
 A segment is followed by its inode, because the node renames it when it is full, and uses the names again after a
-restart. No other file is read: a new closed one may be a shortened copy with old entries.
+restart. A closed segment that was never followed is not read, because it may be a shortened copy with old entries.
 """
 
 from __future__ import annotations
@@ -43,7 +43,8 @@ class _Followed:
 class LogTail:
     """The transactions of one database that a node stores from now on. Close it afterwards. Raises OSError.
 
-    `has_gap`: the last `read` may have missed some, which came in a snapshot, or in a segment that was full at once.
+    `has_gap` says that the last `read` may have missed transactions. That happens if a new snapshot has appeared, or a
+    closed segment that we never saw while it was open.
     """
 
     def __init__(self, path: str, database: str) -> None:

@@ -34,7 +34,10 @@ from .scope import CheckScope
 def read_database(
     database: str, context: CommandContext, view: View, scope: CheckScope, network: Network
 ) -> tuple[Membership, HealthFindings]:
-    """The application's list of members, and what is wrong with the content.
+    """Return the application's list of members, and the findings about the content of the database.
+
+    `membership.unchecked` says why the list could not be read. It is cleared if the database is not expected to have
+    such a list, so that `health` does not report a missing one.
 
     Raises Interrupted, and ConfigurationError if the user has named a database that does not exist.
     """
@@ -48,7 +51,7 @@ def read_database(
     else:
         expects_members = bool(scope.database) or database in applications.DATABASES
     if not expects_members:
-        # Without a leader, the verdict says enough. And most programs have no list of members to check.
+        # Without a leader, `health` reports the outage, and need not add that the content was not checked.
         if membership.is_unread and view.leader_is_confirmed:  # not even the names of the tables were read
             found.unchecked.append(f"the content of the database: {membership.unchecked}")
         membership.unchecked = ""
@@ -60,8 +63,9 @@ def _read(
 ) -> Membership:
     """Return the application's members, and add the findings about the content to `found`.
 
-    `scope.database` is a database that the user has named: if that cannot be opened, it may be an error instead of a
-    check that was left out. `scope.write_to` is the database for the test write of `health --write`.
+    A database that cannot be opened is normally reported as not checked. But if the user has named it
+    (`scope.database`), two cases raise an error: it is missing and is no application's, or reading it would endanger
+    the server. `scope.write_to` is the database for the test write of `health --write`.
     """
     assert view.leader is not None
     is_of_application = database in applications.DATABASES
@@ -94,9 +98,11 @@ def why_not_open(
 ) -> str:
     """Why the database must not be opened, which would create a missing one; "" if it may. Raises DatabaseError.
 
-    To tell whether the database exists, a node may have to copy it. That must not happen in every run, so it is done
-    only if the answer can be cached, or if the database `is_named` in the command. If it `is_needed`, a leader of
-    1.18.3 or later is asked even while a member of an unknown release is down.
+    To tell whether the database exists, a node may have to send a copy of it. That must not happen in every run, so it
+    is done only if the answer can be cached, or if the database `is_named` in the command.
+
+    `is_needed` says that the database is expected in this cluster. Then a leader of 1.18.3 or later is asked even while
+    a member of an unknown release is down. Without it, a negative answer may only mean that no node was asked.
     """
     network, policy = context.target.network, context.policy()
     command = shell_command("dqshell", "health", "--", database)
@@ -116,7 +122,10 @@ def why_not_open(
 
 
 def _can_remember_names() -> bool:
-    """The file and its folders are made on first use, so the nearest one that exists decides."""
+    """Whether the file that caches the names of existing databases can be written.
+
+    The file and its folders are made on first use, so the nearest one that exists decides.
+    """
     path = Path(settings.databases())
     nearest = next(place for place in (path, *path.parents) if os.path.exists(place))
     return os.access(nearest, os.W_OK, effective_ids=True) and os.statvfs(nearest).f_bavail > 0
@@ -139,7 +148,10 @@ def _check_restore(found: HealthFindings, connection: Connection, membership: Me
 
 
 def _about_the_lock_of_a_restore(database: str, is_readonly: bool) -> str:
-    """A reader cannot see the write lock, and to take it would disturb the application."""
+    """The note that `health` has not checked whether an unfinished restore holds the write lock.
+
+    A reader cannot see that lock, and to take it would disturb the application.
+    """
     options = ["--no-readonly"] if is_readonly else []
     command = shell_command("dqshell", "health", *options, "--write", "--", database)
     return (

@@ -33,7 +33,8 @@ def prompt(
     """Build the prompt from the `cluster`'s name, the database, the connected node (or `leader`), and an indicator.
 
     The indicator is `*` for an open transaction, `!` for a lost one, and `?` if the outcome of the last statement is
-    `unknown`. `own` is the user's setting. With few `columns`, the prompt is shortened to leave room for typing.
+    `unknown`. `own` is the user's own template for the prompt, such as "{database}> ". If the terminal has few
+    `columns`, the prompt is shortened to leave room for typing.
     """
     indicator = "?" if unknown else _INDICATORS.get(session.transaction.state, "")
     values = {
@@ -42,7 +43,7 @@ def prompt(
         "{node}": ("class:prompt.node", session.node or leader or "(no leader)"),
         "{state}": ("class:prompt.mark", f"[read-only]{indicator}" if session.readonly else indicator),
     }
-    # From the longest form to the shortest. The cluster's name stays longest, because it may warn of production.
+    # From the longest form to the shortest. The cluster's name is dropped last, because it may warn of production.
     name = "{cluster}/{database}" if cluster else "{database}"
     shortest_name = "{cluster}" if cluster else "{database}"
     for form in (_with_state(own or name + "@{node}> "), name + "{state}> ", shortest_name + "{state}> ", "{state}> "):
@@ -71,7 +72,7 @@ def text_of(parts: StyleAndTextTuples) -> str:
 
 _BAR = "class:bottom-toolbar"
 _BAD = f"{_BAR}.bad"
-_MIN_CLUSTER_COLUMNS = 30  # columns for the cluster beside a reminder
+_MIN_CLUSTER_COLUMNS = 30  # the nodes are shown beside a reminder only if more columns are left
 
 
 def transaction_reminder(transaction: Transaction, now: float) -> str:

@@ -3,7 +3,11 @@
 The words before the cursor decide what is offered (context.py): tables after FROM, columns after `alias.`, and so on.
 Each offer has a *rank*, and lower ranks come first. A name ranks best if it begins with the typed text, then if a part
 of it does, and last if it has the text elsewhere. So `SELECT * FROM us` offers users, group_users and abusers in this
-order, and then the keyword USING. completer.py passes the result to prompt_toolkit.
+order, and then the keyword USING. The numbers that are passed as `rank` below only fix the order of the kinds of
+offers. completer.py passes the result to prompt_toolkit.
+
+`context.before` has the earlier words and signs of the statement, in capitals. A "relation" is a table or a view, and a
+"source" is a relation or subquery that the statement names, with its alias and its columns.
 """
 
 from __future__ import annotations
@@ -35,7 +39,11 @@ class Candidate(NamedTuple):
 
 
 def candidates(text: str, cursor: int, catalog: SchemaNames, requested: bool = True) -> list[Candidate]:
-    """The completions for SQL, best first. Unless they were `requested`, only where the context is clear."""
+    """The completions for SQL, best first.
+
+    `requested` means that the user has pressed Tab. Without that, and before the first letter of a word, there are
+    offers only where few things can follow, as after FROM.
+    """
     context = CursorContext(text, cursor)
     if context.quiet:  # the cursor is in a string, a comment or a number
         return []
@@ -60,7 +68,7 @@ class _Offers:
             self.typed = self.typed[1:]
         self.wanted = bool(self.typed) or requested  # without a typed letter or Tab, only some places get offers
         self._capitals = not word or not word[-1].islower()
-        self._ranked: dict[str, tuple[int, int, int, str]] = {}  # by text: rank, place, number and kind
+        self._ranked: dict[str, tuple[int, int, int, str]] = {}  # by text: rank, place in its list, arrival, kind
 
     def words(self, words: Iterable[str], rank: int, kind: str = "keyword", end: str = "") -> None:
         """Add the keywords or other fixed words that begin with the typed text. `end` is inserted after each."""
@@ -85,7 +93,7 @@ class _Offers:
     def sorted_names(self, names: Names, rank: int, kind: str, *, inside: bool = True) -> None:
         """Add the names in a sorted list, which may be long, that begin with the typed text.
 
-        If these are few, also add those that have it `inside`.
+        With `inside`, and if there is room for more candidates, also add the names that contain the text elsewhere.
         """
         by_prefix = matching(names, self.typed)[:_MAX_CANDIDATES]
         self._add_names(by_prefix, rank, kind)
@@ -155,7 +163,10 @@ def _offer_by_position(offers: _Offers, context: CursorContext, catalog: SchemaN
 
 
 def _joinable(sources: Sequence[FromItem], catalog: SchemaNames) -> list[str]:
-    """The tables that share a foreign key with these: first the new ones, and first those of the last source."""
+    """The tables that share a foreign key with these sources.
+
+    Tables that are not yet in the query come first. Within each group, those linked to later sources come first.
+    """
     tables = [link.table for source in reversed(sources) for link in catalog.links_of(source.name)]
     present = {source.name.lower() for source in sources}
     return sorted(dict.fromkeys(tables), key=lambda table: table.lower() in present)

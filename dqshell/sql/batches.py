@@ -13,7 +13,9 @@ This must change nothing except the time. So we combine only statements that cha
 after one of the same kind was run there alone, with all checks. If one of them fails, none is applied, and all are run
 again one by one, so that the error names a single statement and its line.
 
-The "counters" are SQL functions such as changes(), whose values depend on the statements before them.
+To "join" INSERTs means to turn them into one INSERT with many rows, which is faster still. The "counters" are SQL
+functions such as changes(), whose values depend on the statements before them. A batch that is rolled back does not
+restore them, so a statement or trigger that reads them prevents batches.
 """
 
 from __future__ import annotations
@@ -73,9 +75,9 @@ class CombinedStatements(SplitStatement):
 
     texts  the SQL that is sent, with the same effect. INSERTs into one table become one with many rows where that means
            the same, which takes half the time
-    kinds  the keys of the kinds whose batch size is adjusted by the time that this batch takes
-    done   how many statements are finished: all after a success, and 0 if they must be run again one by one. It stays
-           1 if `Combiner.run` raises an error
+    kinds  the keys of its kinds; the time that this batch takes adjusts the size of their next batches
+    done   how many statements the caller must pass over: all after a success, and 0 if they must be run again one by
+           one. It stays 1 if `Combiner.run` raises an error, which counts as that of the first statement
     """
 
     def __init__(self, statements: Sequence[SplitStatement], texts: Sequence[str], kinds: set[str]) -> None:
@@ -111,7 +113,11 @@ class Combiner:
         self._counters: Counters | None = None  # of the session
 
     def ran(self, statement: Statement, session: Session, seconds: float) -> None:
-        """Learn from a statement that was run alone, and has taken this long."""
+        """Learn from a statement that was run alone, and has taken this long.
+
+        A change of rows makes its kind known. All kinds are forgotten when the transaction ends, and after any other
+        statement that is no read, because that may have changed the schema.
+        """
         self._counters = session.counters
         if not session.transaction.is_open:
             self._kinds.clear()
@@ -148,7 +154,7 @@ class Combiner:
         try:
             with session.own_reads():
                 texts = self._texts(groups, session)
-        except Interrupted:  # the noted interrupt stops the next statement
+        except Interrupted:  # `note` records the interrupt again, so that it stops the next statement
             note()
             texts = []
         except Error:  # the next statement causes and reports the same error
@@ -192,7 +198,7 @@ class Combiner:
 
     def _texts(self, groups: list[Group], session: Session) -> list[str]:
         """The SQL to send for these statements; none if they must run one by one. Raises Error."""
-        # A head says nothing about the rest of its statements. A form was checked as a whole.
+        # Check what follows the heads. Statements with a form need no check, because their form has had one.
         words = plain_words(";".join([";".join(rows) for head, rows in groups if head]))
         if words is None or words & _NOT_IN_BATCHES or any("\0" in "".join(rows) for _, rows in groups):
             return []

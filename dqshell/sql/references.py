@@ -148,6 +148,7 @@ class _ChildFinder:
         return count, children
 
     def _query(self, selected: str, parents: Sequence[Identity]) -> str:
+        """The query for `selected` of the rows that refer to these parents."""
         values = ",".join(f"({parent})" for parent in parents)
         identity = ", ".join(f"parent.{quoted(name)}" for name in _identifying_columns(self._parent))
         is_one_of_them = f"({identity}) IN (VALUES {values})"
@@ -162,8 +163,12 @@ class _ChildFinder:
         return any(re.match(_SCAN, step) for *_, step in plan)
 
     def _fetch_all(self) -> dict[Identity, list[Identity]]:
-        # The first comparison is that of `_query`. With the plus, the second takes the type of the parent's column, as
-        # the foreign key itself does, so it can always use the parent's index. CROSS JOIN fixes the order of the loops.
+        """Read all references of this key with one query, and return the children of each parent.
+
+        Each pair of columns is compared twice. `child = parent` matches the same rows as `_query` does. In `parent =
+        +child`, the plus makes SQLite convert the value to the type of the parent's column, as the foreign key itself
+        does, so the parent's index can always be used. CROSS JOIN makes the child table the outer loop.
+        """
         pairs = zip(self._child_columns, self._parent_columns, strict=True)
         refers = " AND ".join(f"{child} = {parent} AND {parent} = +{child}" for child, parent in pairs)
         parent_identity = _identity(self._parent, "parent")

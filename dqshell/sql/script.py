@@ -76,9 +76,10 @@ class Script:
         return self._splitter.unfinished
 
     def read(self, pieces: Iterable[str] | Iterable[bytes]) -> Iterator[tuple[str | bytes, list[Item]]]:
-        """All pieces, each with the items that it completes. The last one is empty, with the end of the input.
+        """Yield each piece with the items that it completes, and finally an empty piece for the end of the input.
 
-        Raises UnreadableScript, IncompleteStatement and Cancelled, after the items in front of that.
+        Raises UnreadableScript, IncompleteStatement and Cancelled, but first yields the items before the problem.
+        Pieces of bytes are also checked for SQL of another database, from which SQLite would store other values.
         """
         detector: DialectDetector | None = None
         piece: str | bytes = ""
@@ -89,7 +90,7 @@ class Script:
             completed = self.feed(piece) if isinstance(piece, str) else self.feed_bytes(piece)
             try:
                 for item in completed:
-                    items.append(item)  # noqa: PERF402  # also those in front of what is unreadable
+                    items.append(item)  # noqa: PERF402  # list() would lose them all at an error
             except UnreadableScript as error:
                 unreadable = error
             if isinstance(piece, bytes):
@@ -118,7 +119,7 @@ class Script:
 
         The text consists of whole lines, or is a piece of one. Only the last line may lack its newline.
         """
-        first_line = text.find("\n") if self._is_within_line else 0  # the rest of a line is no command
+        first_line = text.find("\n") if self._is_within_line else 0  # no command begins in the middle of a line
         self._is_within_line = not text.endswith("\n")
         begin = 0
         for place, end in _commands(text, first_line):
@@ -129,7 +130,7 @@ class Script:
                 continue
             line = self._splitter.line
             command = text[place:end]
-            # A piece of a long line may lack a character of up to 4 bytes.
+            # A command that fills a whole piece was cut off. The cut may be up to 4 bytes early, before a character.
             if end == len(text) and len(command.encode()) > script_file.PIECE_BYTES - 4:
                 raise UnreadableScript(f"a dot-command of more than {script_file.PIECE_BYTES >> 20} MiB", line)
             command = command.strip()
@@ -160,6 +161,11 @@ class Script:
         yield from self._split_at_semicolons(text[begin:])
 
     def _split_at_semicolons(self, text: str) -> Iterator[SplitStatement]:
+        """Split SQL with the splitter, and apply the two changes for dumps, and the limit on the size.
+
+        `from_locale` reads bytes that are not UTF-8 in the encoding of the locale. `begun` is the line on which the
+        open statement begins, or 0.
+        """
         was_begun, first_line = self._splitter.begun, self._splitter.line
         statements = self._splitter.feed(from_locale(text))
         if "ROLLBACK; --" in text:
@@ -291,6 +297,7 @@ def _character(escape: re.Match[str]) -> str:
 
 
 def _text_of(call: re.Match[str]) -> str:
+    """The replacement for a match of _CALL: a literal for a call of unistr(), and anything else as it is."""
     if call[1] is None:
         return call[0]
     try:

@@ -35,7 +35,7 @@ class Condition(NamedTuple):
 
     column, operator  what it begins with, if it has that form; the operator in capitals, such as "<=" or "NOTIN"
     other             the column after the operator, if nothing else follows
-    columns           all that it reads; None stands for a subquery, or a function that may be costly
+    columns           all columns that it reads; None stands for a subquery, or a function that may be costly
     sql               its text without the names of tables
     """
 
@@ -64,6 +64,7 @@ def conditions(clause: Sequence[TreeNode]) -> Iterator[Condition]:
 
 
 def _between_ands(clause: Sequence[TreeNode]) -> Iterator[list[TreeNode]]:
+    """Split a clause at each AND, except the one that belongs to a BETWEEN."""
     part: list[TreeNode] = []
     is_in_between = False
     for node in clause:
@@ -78,6 +79,7 @@ def _between_ands(clause: Sequence[TreeNode]) -> Iterator[list[TreeNode]]:
 
 
 def _comparison(nodes: Sequence[TreeNode]) -> Condition:
+    """Read `column operator ...`. The result is an empty Condition if the nodes do not begin like that."""
     length = 3 if word_at(nodes, 1) == "." else 1
     column, rest = column_name(nodes[:length]), nodes[length:]
     operator = list(takewhile(_OPERATORS.__contains__, (node.word for node in rest)))
@@ -106,6 +108,7 @@ def _columns(nodes: Sequence[TreeNode]) -> Iterator[ColumnName | None]:
 
 
 def _without_tables(nodes: Sequence[TreeNode]) -> list[TreeNode]:
+    """A copy of the nodes with `year` in place of `b.year`. The column gets a blank before it (`is_apart`)."""
     return [
         TreeNode(node.text, node.is_apart or word_at(nodes, place - 1) == ".", _without_tables(node.inside))
         for place, node in enumerate(nodes)

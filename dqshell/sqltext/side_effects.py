@@ -9,7 +9,8 @@ Here, `DELETE FROM person` also deletes from `item`, and inserts into `log`. `IN
 driver's work-arounds (driver/quirks/) need this, for example to tell what a failed statement may have left behind.
 
 The answer errs towards too many tables. It does not evaluate the conditions of triggers, and assumes that foreign keys
-and recursive triggers are on. A temporary table and a stored one with the same name count as one. All names are folded.
+and recursive triggers are on. A temporary table and a stored one with the same name count as one. All names are folded:
+their ASCII letters are in lower case.
 """
 
 from __future__ import annotations
@@ -87,7 +88,7 @@ class _Reference(NamedTuple):
 class SideEffects:
     """The triggers, conflict clauses and foreign keys in these `schemas`, except triggers with the `ignored_prefix`.
 
-    After `read_all`, no method asks anything. Without it, each table is read when a change first reaches it. The
+    After `read_all`, no method runs a query. Without it, each table is read when a change first reaches it. The
     methods raise what `ask` raises.
     """
 
@@ -159,7 +160,7 @@ class SideEffects:
     def _references_to(self, table: str, ask: Ask) -> list[_Reference]:
         if not self.is_complete and table not in self._references:
             is_wanted = f'k."table" = {text_literal(table)} COLLATE NOCASE'
-            # Searching the text first saves most of the time. But there, a quote in a name may be doubled.
+            # Searching the SQL for the name first is much faster, but would miss a name whose quotes are doubled there.
             if set(table).isdisjoint("\"'`"):
                 is_wanted = f"instr(lower(s.sql), {text_literal(table)}) AND {is_wanted}"
             self._keep(ask(" UNION ALL ".join(self._references_queries(is_wanted))))

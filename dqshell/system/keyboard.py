@@ -10,7 +10,8 @@ pager or an editor gets its turn, all waiting input is collected in `Keyboard.wa
 was meant, or drops it as a whole.
 
 An answer can still be given in advance: a line such as "y" counts if it is the next line, or if it begins the next
-batch. A batch is input that arrived by itself, while whole statements were still waiting.
+batch. A batch is input that arrived later than what waits before it, and after the end of a statement. So if the
+SELECT above is already collected, and the user then types "y", that line begins a batch, and answers the question.
 """
 
 from __future__ import annotations
@@ -61,7 +62,7 @@ class Keyboard:
 
     @property
     def has_text(self) -> bool:
-        """Whether more than blanks was collected, and not only behind a Ctrl-C or Ctrl-D."""
+        """Whether `waiting` begins with text after any blanks, and not with a Ctrl-C or Ctrl-D."""
         return _TEXT.match(self.waiting) is not None
 
     @property
@@ -98,7 +99,12 @@ class Keyboard:
         self.add(arrived.replace(b"\0", CTRL_D) if was_editing else arrived)
 
     def add(self, data: bytes | bytearray) -> None:
-        """Append input to `waiting`. Behind a whole statement, it begins a new batch."""
+        """Append input to `waiting`. Behind a whole statement, it begins a new batch.
+
+        `_batches` counts from the end of `waiting`, so that `take` need not update it. Appending therefore increases
+        each distance. A batch whose distance is not less than the length of `waiting` has been reached, and is
+        forgotten.
+        """
         if data:
             self._batches = [distance + len(data) for distance in self._batches if distance < len(self.waiting)]
             if _is_between_statements(self.waiting):
@@ -131,7 +137,7 @@ class Keyboard:
         if answer is None:
             size, batches = len(self.waiting), self._batches
             self.collect(patiently=True)
-            self._batches = [distance + len(self.waiting) - size for distance in batches]  # this is no new batch
+            self._batches = [distance + len(self.waiting) - size for distance in batches]  # no new batch begins
             answer = self._take_first_answer(answers)
         return answer
 
@@ -229,7 +235,10 @@ class Keyboard:
             return b""
 
     def _check_length(self, data: bytes | bytearray) -> None:
-        """Set `has_cut_line` if the first line is too long. Later lines are not cut: the sender must wait instead."""
+        """Set `has_cut_line` if the first line is too long.
+
+        Only the first line can have been cut. While a whole line waits in the terminal, the sender must wait instead.
+        """
         if len(data.partition(b"\n")[0]) >= MAX_LINE_BYTES:
             self.has_cut_line = True
 

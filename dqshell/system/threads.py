@@ -35,7 +35,7 @@ def start_thread(
     try:
         Thread(target=function, args=arguments, daemon=daemon, name=name).start()
     except (RuntimeError, KeyError) as error:
-        # If a signal handler raises in there, threading's cleanup can fail, and hide that exception behind its own.
+        # If a signal handler raises during start(), threading's cleanup can fail. Raise the handler's exception then.
         if error.__context__ is not None and error.__context__ is not earlier:
             raise error.__context__ from None
         if isinstance(error, KeyError):
@@ -95,7 +95,7 @@ class Inbox:
             os.eventfd_write(bell.descriptor, 1)
 
     def ask(self, question: Callable[..., object], *arguments: object) -> None:
-        """Run the function in a thread of its own, and put its result, which is not None. Raises OperationalError."""
+        """Run the function in a new thread, and `put` its result, which must not be None. Raises OperationalError."""
         start_question(lambda: self.put(question(*arguments)), ())
 
     def take(self, seconds: float = 0.0) -> Any:

@@ -22,6 +22,10 @@ The check must not cost a voter. A leader that stays in service keeps the leader
 (see old_leader.py). Then the check neither passes nor fails.
 
 Not every plan needs the check: see `is_needed` and `write_suffices`.
+
+`findings.heard` has each node that has led, with the voters that named it as their leader. A voter is "better" if it
+suits more as the leader, by the user's preferences and its distance (see `leader_class`). `plan.states[n]` has the
+members as they are before step n.
 """
 
 from __future__ import annotations
@@ -50,8 +54,8 @@ class QuorumCheckStep(TransferStep):
     """Check that `needed` of the `candidates` can commit without `node`. They lead in turn, so `node` does not lead
     afterwards. Those beyond the needed ones stand in if one fails.
 
-    earlier    for nodes that have led in earlier checks, the voters that named them; they need not lead again. None if
-               this is no series of checks. In a series, the leadership does not return to a better voter after each
+    earlier    `findings.heard` of the earlier checks in a series, as in a rolling restart; None for a single check.
+               Those nodes need not lead again. A check in a series has no `return_to`
     return_to  the better voter that gets the leadership back in the end, if there is one
     findings   what the check has shown, once it has run
     failure    why it failed or was withheld, if so
@@ -147,7 +151,7 @@ def with_check(
         places.append(len(plan.steps))
     for at in places:
         steps_before = plan.steps[:at]
-        if at == vote_lost:  # the check moves the leadership itself, in time
+        if at == vote_lost:  # drop the plan's transfers, because the check moves the leadership itself
             steps_before = [step for step in steps_before if not isinstance(step, TransferStep)]
         members = Plan(plan.before, steps_before).after
         members_then = plan.states[min(at + 1, len(plan.steps))]
@@ -201,7 +205,11 @@ def _loses_vote(plan: Plan, node: Member) -> int:
 def _candidates(
     members: Members, node: Member, needed: int, earlier: Mapping[str, set[str]], order: Sequence[str]
 ) -> list[Member]:
-    """The voters that stay: those that need no transfer, then those that lead in turn, then those that may stand in."""
+    """The voters that can take part in a check without `node`, in the order in which the check uses them.
+
+    First come those that lead or have led, then those that must lead in turn to make up `needed`, and then those that
+    stand in if one fails.
+    """
 
     def stays(member: Member) -> bool:
         return member.id != node.id and not member.drained
@@ -218,6 +226,7 @@ def _candidates(
 
 
 def _better_than_last(group: Members, members: Members) -> Member | None:
+    """The best voter of the group, if it is better than the one that leads last; otherwise None."""
     best = min(group, key=lambda one: leader_class(one, members))
     if leader_class(best, members) < leader_class(group[-1], members):
         return best
@@ -246,6 +255,12 @@ def check_without(step: QuorumCheckStep, target: Target, listener: Listener, pol
 
 
 def _check_without(step: QuorumCheckStep, target: Target, listener: Listener, policy: Policy) -> str:
+    """Do the work of `check_without`.
+
+    `pass_around` moves the leadership until each voter that `wanted` returns has led or failed. Voters that may only be
+    `lagging` get time and another try. `end_on_best` finally leaves the leadership with the most suitable voter that
+    has led. No more transfers are made once the round `is_given_up`, as after one that left no leader.
+    """
     findings = step.findings
     is_in_series = step.earlier is not None
     rest = LONG_REST_SECONDS if is_in_series else SHORT_REST_SECONDS
@@ -253,7 +268,7 @@ def _check_without(step: QuorumCheckStep, target: Target, listener: Listener, po
     candidates = [one.address for one in step.candidates]
 
     def wanted() -> Sequence[str]:
-        # No other voter stands in for one that we have restarted, because the later checks need that one.
+        # If a voter that we have restarted lags, wait for it, and let no other stand in: later checks need it.
         return () if policy.restarted.keys() & leadership.lagging(candidates) else _best_group(step)
 
     leadership.pass_around(wanted)
@@ -263,7 +278,7 @@ def _check_without(step: QuorumCheckStep, target: Target, listener: Listener, po
     if _has_succeeded(step):
         leadership.end_on_best(_best_group(step), by_class=not is_in_series)
     leadership.note_dead_voters(candidates)
-    if _has_succeeded(step):  # still, after that move
+    if _has_succeeded(step):  # asked again, because `end_on_best` may have changed the findings
         _log.info("the quorum check without %s has passed", step.node.address)
         for address in findings.failed:
             listener.notice(f"{findings.failure(address)}. {findings.advice(address)}")

@@ -57,9 +57,9 @@ def carry_out(
     answer. The listener hears about each step. Returns False if a quorum check was withheld, or failed under `force`.
     `note` gets each step as it was really done, because another node than the planned one may take the leadership.
 
-    Raises Refused before the first step if the `approval` of the plan has lapsed, and PartlyDone before a later one;
-    OperationalError if the leader rejected a request; TimedOut; NoLeader; OutcomeUnknown if the result of a step cannot
-    be found out.
+    The `approval` "lapses" if the cluster is no longer as the plan assumes. That raises Refused before the first step,
+    and PartlyDone before a later one. Also raises OperationalError if the leader rejected a request, TimedOut,
+    NoLeader, and OutcomeUnknown if the result of a step cannot be found out.
 
     A quorum check is "withheld" if its transfers of the leadership might harm the leader, and so are not made.
     """
@@ -171,7 +171,11 @@ class _StepRunner:
         return f"{self._move_leadership(step)} leads"
 
     def _check_writes_without(self, node: Member) -> None:
-        """Try a test write in place of a withheld check, if the voter does not answer. Raises Refused if it fails."""
+        """Try a test write in place of a withheld quorum check. Raises Refused if the write fails.
+
+        This is done only if the plan takes the vote of a node that does not answer, and not under --force. It needs a
+        database that is known to exist. If no test write is possible, the plan goes on without one.
+        """
         if node.answers or self._force or not self._approval.plan.takes_vote_of(node):
             return
         if databases := databases_to_await(self._probe_again(), self._target.network, self._policy):
@@ -192,7 +196,11 @@ class _StepRunner:
             self._approval.end_transfers()
 
     def _move_leadership(self, step: TransferStep) -> str:
-        """Move the leadership, if the node still has it. Returns the address of the leader afterwards."""
+        """Move the leadership if the step's `source` still has it. Returns the address of the leader afterwards.
+
+        `begin_transfers` makes the approval ignore the changes of leader that this causes. A step that `is_optional` is
+        given up with a warning if the handover might harm the leader.
+        """
         view = self._probe_again()
         assert view.leader is not None
         if view.leader.id != step.source:
@@ -207,7 +215,7 @@ class _StepRunner:
             leader, _ = transfer.move(
                 planned, self._target, self._listener, anywhere=True, policy=self._policy, few_elections=True
             )
-        except TransferWithheld as error:  # the step is optional
+        except TransferWithheld as error:  # raised only for an optional step, because of `may_stay`
             self._listener.warning(f"the leadership was not moved, because {error.message}")
             return view.leader.address
         except LeaderElsewhere as error:
@@ -222,10 +230,11 @@ class _StepRunner:
         return leader
 
     def _check_that_it_is_heard(self, leader: str, before: View) -> None:
-        """Give the leadership back, and raise Refused, if the new leader has a majority only with the old one.
+        """Give the leadership back, and raise Refused, if the new leader needs the old leader's vote for a majority.
 
-        `deaf` are the voters that followed the old leader, but do not name the new one. The leadership is not given
-        back to one of the `policy.former_leaders`: those run dqlite 1.18.2, and must not lead again.
+        This applies only if the transfer has made some voters `deaf`: they followed the old leader, but do not name the
+        new one. The leadership is not given back to one of the `policy.former_leaders`: those run dqlite 1.18.2, and
+        must not lead again.
         """
         assert before.leader is not None
         old = before.leader.address

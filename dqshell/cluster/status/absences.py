@@ -8,9 +8,12 @@ The file also covers a node that answers, but lists itself as the only voter, as
 it has lost its data. `about_...` functions return a Finding (what was seen, and the next step) for health.py, and most
 `how_...` functions return only the text of a step. A View is the answers of all nodes at one moment.
 
-driver/routing/advice/absent.py sorts absent nodes into `unusable`, `rejecting`, `accepting` and `silent` ones. A list
-of members is `distinctive` unless it has only a first node, as that of any new cluster has. An application `manages`
-its members if it reverts a change of them by another program, or breaks.
+`view.absent` sorts absent nodes by cause. An `unusable` node answers, but cannot be asked anything; it is also
+`rejecting` if it refuses our certificate. A `silent` node does not answer in time; it is also `accepting` if it has
+accepted the connection.
+
+A list of members is `distinctive` unless it has only a first node, as that of any new cluster has. An application
+`manages` its members if a change of them by another program is reverted, or breaks the application.
 """
 
 from __future__ import annotations
@@ -49,7 +52,7 @@ def absence_of_several(nodes: Sequence[Node], view: View) -> str:
 
 
 def step_for_absences(nodes: Sequence[Node], view: View) -> str:
-    """The step of `about_absence` for several nodes that each have the same. The command is that for the first."""
+    """The step of `about_absence` for several nodes at once. The command for a removal names the first of them."""
     absent = view.absent(nodes)
     step = briefly_about(absent, view) or f"Run `{health_elsewhere()}` on their machines to see why."
     if absent.unusable or absent.accepting:
@@ -64,7 +67,10 @@ def if_gone_for_good(node: Node, view: View, called: str = "it") -> str:
 
 
 def about_lone_voter(node: Node, view: View) -> Finding:
-    """The finding for a node that `would_lead_alone`. Its log only seems to match, so it never catches up."""
+    """The finding for a node that lists itself as the only voter while another node leads.
+
+    Its log only seems to match that of the leader, so it never catches up.
+    """
     stop = "Stop it now"
     if not view.majority_answers:
         stop = (
@@ -96,7 +102,10 @@ def about_lone_first_node(view: View) -> Iterator[Finding]:
 
 
 def how_a_vote_returns(view: View) -> str:
-    """Advice for too few voters, if a non-voter is down or evacuated, and may have been demoted for that; or ""."""
+    """Advice for a cluster with too few voters: bring back a stand-by or spare that is down or evacuated.
+
+    Such a member may have lost its vote because it went away. Returns "" if there is none.
+    """
     application = view.application
     for node in view.nodes:
         is_away = node.is_evacuated or not (node.is_online or node.is_replaced or view.absent([node]).unusable)
@@ -156,9 +165,13 @@ def _how_to_remove(node: Node, view: View) -> str:
 
 
 def how_to_stop(view: View, problems: Sequence[Finding]) -> Iterator[Finding]:
-    """In an outage, yield the right command to stop a node, because the obvious one may hang, or stop workloads."""
+    """In an outage, yield the right command to stop a node, because the obvious one may hang, or stop workloads.
+
+    The command is given in two cases: other nodes reject this machine, or a recovery may be needed because a majority
+    is down. It depends on how the application is installed, which only its `home` on this machine tells.
+    """
     application = view.application
-    if view.leader_is_confirmed or application is None or not application.home:  # which tells how it is installed
+    if view.leader_is_confirmed or application is None or not application.home:
         return
     service = application.service(application.home)
     lacks_majority = view.authority is not None and not view.majority_answers and view.unreached_leader is None

@@ -9,6 +9,9 @@ difference as a Finding, with a next step where one is known:
     10.0.0.5:9001 thinks it is a member, but was removed: stop it, and move its data aside
 
 `health` reports these findings, and `nodes` prints them below its table.
+
+`node.members` is a node's own list. `node.role` comes from the authority's list, and is None for a node that is not in
+it. `node.listed_as` is the old address under which that list has a node that has moved.
 """
 
 from __future__ import annotations
@@ -141,11 +144,12 @@ def _add_command(node: Node, id: str, role: int | None, view: View) -> str:
 
 
 def _why_it_is_no_member(node: Node, authority: Node, view: View) -> Finding | None:
+    """The finding for a node that answers, but is not in the authority's list; None if there is nothing to report."""
     if node.role is not None:
         return None
     if not node.members:
         return about(node, "belongs to no cluster")
-    # Without a leader, it may be a removed node whose list is very old.
+    # A node with a foreign list (`is_stranger`) but no leader may just be a removed member whose list is very old.
     has_no_common_member = keys(node.members).isdisjoint(keys(authority.members))
     if has_no_common_member or (node.is_stranger and node.named_leader):
         others = ", ".join(member.address for member in node.members)
@@ -169,15 +173,16 @@ def _why_it_is_no_member(node: Node, authority: Node, view: View) -> Finding | N
 
 
 def possible_former_selves(node: Node, view: View) -> list[ServerInfo]:
-    """The entries of its own list that a node may be, if it was started with a new address.
+    """The members in a node's own list that may be the node itself, before it was started with a new address.
 
-    The member at its old address does not answer then, or was removed.
+    These are the members that do not answer, or that the cluster has removed.
     """
     answering = {other.id for other in view.nodes if other.role is not None and other.is_online}
     return [member for member in node.members if member.id not in answering]
 
 
 def _is_not_listed(node: Node, view: View) -> Finding | None:
+    """The finding for a node that has this cluster's data, but whose address is not even in its own list."""
     missing = possible_former_selves(node, view)
     if not missing:
         return None

@@ -69,7 +69,10 @@ def open_for_reading(connection: Connection, database: str) -> None:
 
 
 def read(connection: Connection, database: str, assumed: Application | None) -> Membership:
-    """Recognise the application of the open database. Takes one more round trip at most. Raises DatabaseError."""
+    """Recognise the application of the open database, and read its members. Raises DatabaseError.
+
+    `assumed` is the application that the settings name. It wins if the tables fit several equally well.
+    """
     tables = tables_of(connection.query(_known_tables_sql()).fetchall())
     application = applications.by_tables(tables, assumed)
     if application is None:
@@ -141,7 +144,7 @@ def _has_database(view: View, network: Network) -> bool:
     assert view.leader is not None
     assert network.application is not None
     if network.transport == network.application.transport:
-        return True  # the application's own server has let us in
+        return True  # we came through the application's own HTTPS server, so this is its cluster
     from ...driver.routing.databases import exists  # only the clusters of applications need it
 
     try:

@@ -15,7 +15,9 @@ Each problem or warning is a Finding: what was seen, and a step that would help.
 
 `view.authority` is the node whose list of members is used; None if no node has one. A "lone voter" (`would_lead_alone`)
 lists itself as the only voter while another node leads, as after it has lost its data. A Finding with an empty `text`
-only carries a step, and becomes a hint.
+only carries a step, and becomes a hint. Its `fact` says which kind of finding it is. `view.unreached_leader` is a
+leader that the voters name, but that does not answer us. `view.cut_off` are the voters that answer, but do not name
+the leader. A "mismatch" means that our certificate or transport does not fit the nodes.
 """
 
 from __future__ import annotations
@@ -104,6 +106,11 @@ class Health:
         self._choose_steps(found, view, leaderless)
 
     def _choose_steps(self, found: HealthFindings, view: View, leaderless: float) -> None:
+        """Keep only the steps that are to be taken next, and sort the findings into problems, warnings and hints.
+
+        `outage` describes a cluster without a confirmed leader. A "conflict" is a finding that the nodes belong to
+        several clusters. `choose` keeps the order of the findings, so the problems still come first in its result.
+        """
         outage = None if self.is_confirmed else view.outage(leaderless)
         if outage is not None and self.named_leader is None:
             found.problems = outage.conflicts() + found.problems
@@ -149,7 +156,8 @@ class Health:
 
         If an absent node was drained, the drain is reported in place of the absence.
         `on_terminal` changes only the layout: steps and their commands get lines of their own. `in_short`: nodes with
-        the same problem are named together, and certificates only by their names.
+        the same problem are named together, and certificates only by their names. Without `with_minor`, minor warnings
+        are left out.
         """
         drains = {warning.node: warning for warning in self._warnings if warning.fact is Fact.DRAINED}
         problems, warnings, hints = self._parts(in_short, drained=drains)
@@ -160,7 +168,7 @@ class Health:
                 if step := cause.step or problem.step:
                     yield "hint", step
             elif on_terminal and problem.fact is Fact.NO_LEADER and problem.step:
-                if with_minor or self.state != NO_QUORUM:  # otherwise the summary has said it
+                if with_minor or self.state != NO_QUORUM:  # the summary "no quorum" says it already
                     yield "problem", problem.text
                 hints.insert(0, problem.hint)  # this hint comes after the lines about the nodes that are down
             elif not on_terminal and problem.node in self._lone_voters:
@@ -174,14 +182,17 @@ class Health:
                 yield from _labelled("warning", warning, on_terminal)
 
     def _parts(self, in_short: bool, drained: Collection[str]) -> tuple[list[Finding], list[Finding], list[str]]:
-        """The problems, the warnings and the hints for `remarks`. A drained node keeps its own lines."""
+        """The problems, the warnings and the hints for `remarks`.
+
+        With `in_short`, equal findings about several nodes are merged, except for those about the `drained` nodes.
+        """
         if not in_short:
             return self._problems, self._warnings, [one.hint for one in self._hints]
         problems, hints = self._with_short_mismatch()
         return self._merged(problems, drained), self._merged(self._warnings, drained), hints
 
     def _with_short_mismatch(self) -> tuple[list[Finding], list[str]]:
-        """The problems and the hints. If our certificate or transport does not fit the nodes, one of each says so."""
+        """The problems and the hints. For a mismatch, one problem replaces the absences of all nodes concerned."""
         mismatch = self._mismatch
         if mismatch is None:
             return self._problems, [one.hint for one in self._hints]
@@ -276,7 +287,10 @@ def _named_by_a_majority(view: View) -> str | None:
 
 
 def _quorum_state(view: View, proof: QuorumCheckResult | None) -> QuorumState:
-    """The votes that help to commit. A voter that could not take the leadership does not, although it answers."""
+    """Count the votes that help to commit.
+
+    A voter that failed to take the leadership in the quorum check (`proof`) does not count, although it answers.
+    """
     if view.leader is None and (_cannot_ask_enough(view) or not _quorum_is_unknown(view)):
         return answering(view)  # these numbers tell how many must come back
     failed = proof.failed if proof else {}
@@ -284,7 +298,7 @@ def _quorum_state(view: View, proof: QuorumCheckResult | None) -> QuorumState:
 
 
 def answering(view: View) -> QuorumState:
-    """The votes for an election. Before it, no voter names a leader, so all count that answer."""
+    """The votes for an election. Every voter that answers counts, because none names a leader before the election."""
     return QuorumState(member.changed(online=member.answers) for member in view.members())
 
 
@@ -424,7 +438,10 @@ def _node_problem(node: Node, view: View, max_latency: float | None) -> Finding 
 
 
 def _before_a_restart(node: Node, view: View) -> Iterator[str]:
-    """What keeps the cluster working while this node is down."""
+    """The steps that keep the cluster working while this node is down.
+
+    A leader on dqlite 1.18.2 (KEEPS_TRANSACTIONS) may crash after a handover, so none is advised for it.
+    """
     quorum_state = answering(view)
     crashes_in_handover = node.is_leader and node.release is not None and node.release.may(KEEPS_TRANSACTIONS)
     if node.role == VOTER and quorum_state.voters == quorum_state.online == 2:
@@ -443,7 +460,7 @@ def _before_a_restart(node: Node, view: View) -> Iterator[str]:
 
 def _how_to_restart(node: Node, view: View) -> str:
     steps = []
-    may_be_damaged = node.restart_mark is not RestartMark.CUT_RESULT
+    may_be_damaged = node.restart_mark is not RestartMark.CUT_RESULT  # a query that was left open damages no data
     if node.is_leader and may_be_damaged:
         steps.append(
             "This node is the leader, so it may have damaged the data on the other nodes. Check that with `PRAGMA "
@@ -454,7 +471,7 @@ def _how_to_restart(node: Node, view: View) -> str:
         steps.append("Take only one node down at a time.")
     steps.append(how_to_mend(node.address) if may_be_damaged else f"Restart {node.address}")
     advice, application = " ".join(steps), view.application
-    if application is None or not application.home:  # which tells how it is installed
+    if application is None or not application.home:  # `home` tells how the application is installed
         return advice
     command = application.service(application.home).restart_advice(
         "The machine needs no reboot. To restart the node, run this on its machine"
@@ -475,7 +492,7 @@ def _warnings(view: View, listed: Mapping[int, str]) -> Iterator[Finding]:
     roles = {member.role for member in members}
     if VOTER in roles and len(roles) > 1 and STANDBY not in roles:
         yield Finding("there is no stand-by that could replace a voter immediately", is_minor=True)
-    cut_off = [about(node, node.said) for node in view.cut_off]  # these are problems
+    cut_off = [about(node, node.said) for node in view.cut_off]  # these are already reported as problems
     yield from (finding for finding in contradictions(view) if finding not in cut_off)
     if view.authority is not None:
         yield from map(Finding, outdated(view.authority.members, listed))

@@ -34,11 +34,15 @@ def wait_for_confirmed_leader(
 ) -> View:
     """The cluster, with a leader that a majority of the voters names. Waits for an election that may be in progress.
 
-    Raises NoLeader. If no majority answers, that happens immediately, unless `patient`, because it may come back.
-    Raises Refused if the addresses belong to several clusters.
+    Raises NoLeader. If no majority answers, it does so at once, unless it is `patient` and waits for the voters to come
+    back. Raises Refused if the addresses belong to several clusters. The `awaited` nodes get the whole --timeout to
+    answer.
+
+    `settled` probes again for a moment while a voter does not name the leader. `out_of_reach` returns an error if the
+    voters name a leader that does not answer us.
     """
     poller = ClusterPoller(target, listener, awaited, wait=target.wait)
-    # After our own transfer, the last voter needs a moment to hear of it, even if no election is awaited.
+    # A separate poller, so that even with --wait 0 the last voter gets a moment to hear of our own transfer.
     view = ClusterPoller(target, listener, awaited).settled(poller.probe())
     if _lacks_majority(view):
         # Now give slow nodes their full time.
@@ -85,9 +89,13 @@ def wait_until_followed(address: str, target: Target, listener: Listener, had_da
     """Wait until the node at `address` answers, follows the leader that a majority has, and lists the same members.
 
     Raises TimedOut, NoLeader, Refused (it is no longer a member; or it `had_data`, and has come back without).
+
+    A node that looks wiped is refused only after _REFILL_WAIT_SECONDS, because the leader may still send it the data. A
+    node that is down gets `target.wait` seconds. One that answers gets `target.patience`, which is long enough for a
+    healthy cluster even if --wait is short.
     """
     poller = ClusterPoller(target, listener, [address])
-    refill = Deadline(_REFILL_WAIT_SECONDS)  # from when it last did not look wiped
+    refill = Deadline(_REFILL_WAIT_SECONDS)  # begins anew at each probe in which the node does not look wiped
     while True:
         view = poller.probe_with_leader()
         node = next((found for found in view.nodes if found.address == address), None)

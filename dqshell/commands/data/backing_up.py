@@ -56,7 +56,10 @@ from .fetching import from_leader
 
 
 class _Copy(NamedTuple):
-    """A backup that was made, and what is to be said after its result."""
+    """A backup that was made, and what is to be said after its result.
+
+    `losses` describes what the backup lacks because its data directory is damaged.
+    """
 
     manifest: Manifest
     caveats: Sequence[str] = ()
@@ -78,7 +81,10 @@ class _Content:
         self._obstacle = find_obstacle(path)
 
     def warn_of_other_data(self, console: Console, database: str) -> None:
-        """The database of a Juju controller is only a small part of what it keeps."""
+        """Warn if the backup has only a small part of an application's data.
+
+        A Juju controller keeps the rest either outside dqlite, or in a separate database for each of its models.
+        """
         application = application_with_models(None, [database])
         if application is None:
             return
@@ -115,7 +121,7 @@ def make(
     """
     console = call.console
     content = _Content()
-    remove_abandoned_folders()  # this may be the only command that runs regularly
+    remove_abandoned_folders()  # those of killed runs; `backup` may be the only command that runs regularly
 
     def copy_to(path: str) -> _Copy:
         if directory is None:
@@ -162,7 +168,11 @@ def _new_path_in(folder: str, database: str) -> str:
 
 
 def _to_stdout(call: Call, copy_to: Callable[[str], _Copy], content: _Content) -> _Copy:
-    """Nothing is written before the copy is whole and checked. So a slow reader costs the node nothing."""
+    """Make the backup in a temporary file, and then write it to standard output.
+
+    Nothing is written before the copy is whole and checked, so a slow reader costs the node nothing. If `copy_to` fails
+    although the file exists, the copy has arrived, but is damaged.
+    """
     console = call.console
     if call.at_prompt or console.environment.stdout_is_terminal:
         where = "between the results of other commands" if call.at_prompt else "to a terminal"
@@ -189,7 +199,11 @@ def _to_stdout(call: Call, copy_to: Callable[[str], _Copy], content: _Content) -
 
 
 def _warn_of_staged_tables(console: Console, tables: list[str], name: str) -> None:
-    """Warn if the backup has the tables that a large restore fills under temporary names, beside the old content."""
+    """Warn if the backup was made during a large restore, and has the old content beside the half-loaded one.
+
+    The restore fills "staged" tables under temporary names. If it has dropped the old content first, the backup
+    `is_incomplete`, which is reported elsewhere.
+    """
     if staged_among(tables) and not is_incomplete(tables):
         console.warning(
             f"{name} was made during an unfinished restore. The backup is usable, but gives you the content from "
@@ -249,7 +263,10 @@ def _verdict_without_manifest(console: Console, path: str, plain: str, cause: Er
 def from_cluster(
     call: Call, database: str, path: str, node: str | None, examine: Examine = ignore, is_named: bool = True
 ) -> Manifest:
-    """Make a backup from a node of the running cluster; without `node`, from its leader."""
+    """Make a backup from a node of the running cluster; without `node`, from its leader.
+
+    `examine` is called with the path of the plain copy. `is_named` says that the database was an argument.
+    """
     console, target = call.console, call.target
     options = CopyOptions(console, call.readonly, call.known_databases(is_asked_for=is_named))
     copy = partial(

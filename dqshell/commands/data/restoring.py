@@ -50,13 +50,13 @@ from .backing_up import from_cluster
 
 
 def restore_file(call: Call, file: str, database: str, force: bool, dry_run: bool, save_first: bool) -> CommandResult:
-    console, _ = call.console, call.target  # a read-only cluster is refused before the file is read
+    console, _ = call.console, call.target  # `target` refuses a read-only cluster, before the file is read
     with _open(call, file, database) as source, _session(call, database) as session:
         _check_may_create(call, session)
         is_backup = _is_backup(source, file)
         members = MemberCheck(session, source, console.warning)
         if force:
-            members.reconcile()  # gives the file's copy the application's present members, or refuses
+            members.reconcile()  # makes `source` read as if it had the application's present members, or refuses
         _warn_of_kubernetes(console, session)
         plan = restore.plan(session, source, force, is_backup, console.progress)
         if save_first:
@@ -88,7 +88,7 @@ def restore_tables(
         _refuse_kine(source, tables)
         is_backup = _is_backup(source, file)
         plan = TableRestore(session, source, tables, force, is_backup, console.progress)
-        if is_new := session.is_new():  # otherwise, a mistyped name would look just like a dropped table
+        if is_new := session.is_new():  # without a warning, a mistyped database would look like a dropped table
             console.warning(
                 f"there is no database {database!r}, so the restore creates it. {call.which_databases(database)}"
             )
@@ -108,12 +108,14 @@ def restore_tables(
 def _is_backup(source: SqliteFile, file: str) -> bool:
     """Whether to treat the file as one of our backups: it has a manifest, comes through a pipe, or is compressed.
 
-    A pipe brings no manifest, and what `backup -` has written must come back as it was.
+    `is_piped` is true for a compressed file, too. A pipe brings no manifest, and what `backup -` has written must come
+    back as it was.
     """
     return source.is_piped or backup.has_manifest(file)
 
 
 def _announce(console: Console, plan: restore.Restore, replaced: str, dry_run: bool) -> None:
+    """Show the warnings and notices of the plan. `replaced` is what the messages call the old content."""
     will = "would" if dry_run else "will"
     for warning in plan.warnings(will):
         console.warning(warning)
@@ -153,7 +155,10 @@ def _report_changed_values(console: Console, plan: restore.Restore) -> ExitCode:
 
 
 def _check_may_create(call: Call, session: Session) -> None:
-    """Refuse before the plan is made, because even a dry run may open the database."""
+    """Raise Refused if the database is missing or was never written to, and the settings forbid creating one.
+
+    This comes before the plan is made, because even a dry run may open the database.
+    """
     if session.creation.is_forbidden and (session.is_missing() or session.is_new()):
         raise Refused(
             f"there is no database {session.database!r}, and none may be created ({call.chosen.origin('create')})",
@@ -204,6 +209,10 @@ def clean_up(call: Call, database: str, dry_run: bool) -> CommandResult:
 
 
 def _session(call: Call, database: str) -> Session:
+    """Open a session on the database.
+
+    With --servers, the configured name of the database may belong to another cluster, so it is not trusted to exist.
+    """
     return call.target.session(
         database,
         call.console,
@@ -274,6 +283,7 @@ def _warn_of_kubernetes(console: Console, session: Session) -> None:
 
 
 def _dry_run(console: Console, session: Session, plan: restore.Restore, file: str) -> CommandResult:
+    """Let the server try the plan, and return the result. `try_out` returns words for what it could not check."""
     result = _result(plan.summary("would"), plan, file, dry_run=True)
     if unchecked := plan.try_out():
         console.notice(f"the dry run did not check that the server accepts {unchecked}")
@@ -292,7 +302,7 @@ def _save_old_content(call: Call, database: str) -> str:
             directory = mkdtemp(prefix=strftime("before-restore-%Y%m%dT%H%M%SZ-", gmtime()), dir=state)
         path = os.path.join(directory, "old.db")
         manifest = from_cluster(call, database, path, None)
-        backup.verify(path, call.console.progress)  # a backup is kept even if this machine could not check it
+        backup.verify(path, call.console.progress)  # `from_cluster` also keeps a backup that it could not check
         check_restorable(path)
     except Interrupted:
         raise

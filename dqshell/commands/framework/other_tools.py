@@ -8,7 +8,8 @@ builds from the guesses that are made here:
     --host 10.0.0.1 --port 9001   -s 10.0.0.1:9001         (with_servers)
     -f migration.sql              --read migration.sql     (with_our_meanings)
 
-Nothing here is ever run. But the user may copy the line without reading it, so no guess is better than a harmful one.
+Nothing here is ever run. But the user may copy the line without reading it, so it is better to suggest nothing
+than something harmful.
 """
 
 from __future__ import annotations
@@ -80,7 +81,7 @@ def our_command(words: Sequence[str], databases: Callable[[], Sequence[str]] = l
     """The command and arguments that these words probably stand for; empty if there is no good guess.
 
     A guess that could create a database named like the first word is made only if that word is one of the known
-    `databases`. In `test restore x.db`, for example, "test" may be no database at all.
+    `databases`, of which there are none by default. In `test restore x.db`, "test" may be no database at all.
     """
     if ours := our_phrase(words):
         return ours

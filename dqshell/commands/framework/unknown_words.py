@@ -76,8 +76,8 @@ def _closest(word: str, known: Iterable[str], similarity: float = 0.75) -> str:
 def is_no_sql(argument: str) -> bool:
     """Whether this argument is a single word that cannot be a whole statement.
 
-    `is_to_be_run` tells whether a text begins like SQL or a dot-command. With the added " x", it accepts any verb of
-    SQL.
+    A dot-command or a verb of SQL, such as COMMIT, may be a whole statement. `is_to_be_run` recognizes these, and
+    " x" is appended so that it accepts every verb. SELECT, UPDATE and DELETE are exceptions: they cannot stand alone.
     """
     if argument.upper() in ("SELECT", "UPDATE", "DELETE"):  # forgotten quotes, or as in `member update`
         return True
@@ -105,7 +105,10 @@ def resembles_sql(word: str) -> bool:
 
 
 def mistaken_database(word: str, known: Sequence[str] = ()) -> ConfigurationError | None:
-    """The error that there is no such database, if its name probably means something else, or a `known` one."""
+    """The error for a word that names no database, and probably means something else; None if there is no guess.
+
+    The word may also be a misspelling of one of the `known` databases.
+    """
     if os.path.isfile(word):
         return ConfigurationError(
             f"{word!r} is a file, not a database of the cluster",

@@ -1,7 +1,7 @@
 """Share what all commands for Kubernetes need: options, the table, and the reading of RESOURCE and NAME.
 
 Kubernetes keeps its objects in the table `kine`. A `Kine` runs the queries on that table, and a `KineSource` adds where
-it comes from, and whether it is complete. `chosen_source` opens the one that the options select:
+it comes from, and whether it is complete. `chosen_source` opens the source that the options select:
 
     kube get pods                                     the running cluster
     kube get pods --directory backup.db               a backup, a node's data directory, or an archive
@@ -54,12 +54,12 @@ def resource_argument(required: bool) -> Callable[[Callable[..., object]], Calla
 def cluster_table(call: Call) -> Iterator[Kine]:
     """The table of the running cluster. Raises Error.
 
-    `is_asked_for` lets the session open a configured database without first checking that it exists. Only the usual
-    name is trusted like that.
+    `is_asked_for` lets the session open a configured database without first checking that it exists. This is allowed
+    only for the default name, DATABASE.
     """
     database = call.database or DATABASE
     with call.session(database, is_asked_for=database == DATABASE) as session:
-        session.exactly_once = False  # it would hold the write lock, and our writes check their keys themselves
+        session.exactly_once = False  # --exactly-once would hold the write lock; our writes check their own keys
         yield Kine(session)
 
 
@@ -106,7 +106,10 @@ def chosen_source(call: Call, past: HistoryLimits | None = None) -> Iterator[Kin
 
 
 def chosen_path(call: Call) -> str | None:
-    """--directory; for --at alone, the directory of the application that -C names. Raises Error."""
+    """The path to read, or None for the running cluster. Raises Error.
+
+    It is the value of --directory. If only --at is given, it is the data directory of the application that -C names.
+    """
     path: str | None = call.values["directory"]
     if path is not None or call.values["at"] is None:
         return path

@@ -102,8 +102,11 @@ def undelete(call: Call, *words: str) -> CommandResult:
 def _undeletion_from(call: Call, kine: Kine, path: str, words: Sequence[str]) -> Draft:
     """Plan to undelete from a path. An archive may hold weeks, so read its end first, and more only if needed.
 
-    `source.has_earlier` says that the path has history before the entries that were read. `complete_after` returns the
-    revision after which the source lacks no row, and `removals` has the rows that it knows only from the log.
+    If the object is missing or incomplete in the entries that were read, and the archive has earlier ones
+    (`has_earlier`), the next attempt reads four times as many. `is_last` tells `undeletion` that none will follow.
+
+    Kubernetes' compaction removes old rows from the table. `removals` has those that were recovered from the log, and
+    `complete_after` returns the revision after which no row is missing. For a running cluster, `kine.mark` does that.
     """
     entries = _RECENT_ARCHIVE_ENTRIES
     while True:

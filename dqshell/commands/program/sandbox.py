@@ -203,8 +203,8 @@ def start(call: Call, number: str, *, address: str | None, dir: str | None) -> C
 def _act_on_node(call: Call, name: str, number: str, directory: str | None, *more: str | None) -> CommandResult:
     """Call the sandbox's method `name` for a node.
 
-    `number` may also be the node's address. Under sudo, `start` and `wipe` are refused if the sandbox belongs to the
-    user who ran sudo.
+    `number` may also be the node's address. `more` has further arguments for the method. Under sudo, `start` and `wipe`
+    are refused if the sandbox is in a directory of the user who ran sudo, and its owner (`st_uid`) is not root.
     """
     if ":" in number and number in (addresses := _open_sandbox(call, directory).addresses):
         number = str(addresses.index(number) + 1)

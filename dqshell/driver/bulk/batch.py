@@ -33,11 +33,11 @@ from .pack import Pack
 Row = Sequence[Value]
 
 
-MAX_PARAMS = 255  # all servers count up to here correctly
+MAX_PARAMS = 255  # the oldest servers miscount the parameters of a statement that has more
 MAX_CAREFUL_BATCH_ROWS = 500  # limit of a batch with bad rows, which may be tried one by one while other writers wait
 
-# In a row, this stands for the default of its column. SQLite has no such keyword in VALUES, and a statement for each
-# set of columns could take a request for each row. So the statement looks for this blob, which no data can foresee.
+# In a row, this random blob stands for the default of its column, and a CASE in the INSERT replaces it. SQLite has no
+# DEFAULT in VALUES, and leaving out such columns could take a separate statement and request for each row.
 DEFAULT = os.urandom(16)
 
 # Errors that concern one row only.
@@ -83,15 +83,15 @@ class InsertStatement(BulkWork):
         self, around: tuple[str, str], width: int, meanwhile: Callable[[], bool] | None, defaults: Mapping[int, str]
     ) -> None:
         self._meanwhile = meanwhile
-        self._to_encode: deque[Pack] = deque()  # while the server works
-        self._to_send: deque[Pack] = deque()  # with the running statement; all have the same size
+        self._to_encode: deque[Pack] = deque()  # packs that can be encoded while we wait for an answer
+        self._to_send: deque[Pack] = deque()  # packs for the running statement, with equal numbers of rows
         self.width = width
         self.most = most_rows(width)
         # The numbers of rows that occur when a full statement is halved again and again. They are worth preparing.
         self._usual = {rows for half in range(8) for rows in (self.most >> half, -(-self.most >> half))}
         self._before, self._behind = around
         self._defaults = defaults
-        self.is_bad = False  # whether many of the last rows were bad, so that searching by halves takes longer
+        self.is_bad = False  # over a quarter of the last pack was bad, so the next one is tried row by row
         self.changed = 0  # rows changed by the last run
         self._statements: dict[int, Statement] = {}
 
@@ -122,12 +122,18 @@ class InsertStatement(BulkWork):
             session.run(self._statements[count], self)
 
     def send(self, connection: Connection, statement: Statement, reply_timeout: Callable[[], Patience]) -> None:
-        """Run the statement for each pack. After Busy, the next call goes on with the pack that was refused."""
+        """Run the statement for each pack.
+
+        If the database is locked (Busy), the session calls this again, and it goes on with the pack that was refused.
+        """
         while self._to_send:
             self._send_next(connection, statement.sql, self._to_send[0], reply_timeout)
 
     def _send_next(self, connection: Connection, sql: str, pack: Pack, reply_timeout: Callable[[], Patience]) -> None:
-        """Send the next rows, whose parameters `pack` has."""
+        """Send the first pack of `_to_send`, and remove it from there once it is inserted.
+
+        `exec_again` keeps the statement prepared for later packs, and `exec` does not.
+        """
         params = pack.encode()
         if len(params) > MAX_PARAMS and identify(connection).may(COUNTS_IN_A_BYTE):  # the server would miscount them
             answer = self._send_literals(connection, sql, pack, reply_timeout)
@@ -171,7 +177,7 @@ class Batch:
         self.sent = 0  # good rows
         self.inserted = 0  # those of them that are in the table afterwards
         self.bad: dict[tuple[int, int], Error] = {}  # why rows cannot be inserted, by pack and position
-        self.fell_short = False  # it has stopped, and good rows before the bad one are missing; see self_references.py
+        self.fell_short = False  # only self_references.py sets it: good rows before the bad one were not inserted
         self._is_saved = False  # whether there is a savepoint before the current rows
 
     def rejected(self) -> Iterator[RejectedRow]:

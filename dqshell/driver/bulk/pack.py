@@ -67,7 +67,7 @@ class Pack:
         return pack
 
     def with_lookalikes(self, places: Sequence[int]) -> Pack:
-        """A pack whose rows have the lookalikes of these columns as further values."""
+        """A wider pack, in which each row is followed by its lookalikes for these columns, or NULL if it has none."""
         if not places:
             return self
         columns = [self.values[place :: self.width] for place in range(self.width)]
@@ -118,7 +118,11 @@ class JoinedPack(Pack):
         return values
 
     def _encode(self) -> Encoded:
-        """Encode the fields without making a Python value of each, or else in the usual way; see Encoded.joined."""
+        """Encode the fields without making a Python value of each. If `Encoded.joined` cannot, use the usual way.
+
+        `codes` has the type of each value. The field of a REAL column is replaced with the placeholder HOLE, which
+        `Encoded.joined` fills with the next number of `reals`.
+        """
         data, codes = self.data, bytearray((TEXT,)) * (self.width * self.count)
         reals: Sequence[float] = ()
         if self.has_nulls or self.reals:
@@ -163,10 +167,11 @@ class OneRequest(BulkWork):
             raise
 
     def parts(self, statement: Statement) -> Sequence[tuple[str, int]]:
+        """The SQL of each statement, with how often it runs."""
         return [(text, 1) for text in self.texts]
 
     def continues(self, earlier: BulkWork) -> bool:
-        """Whether it only inserts plain values, and only into tables that the earlier request has filled."""
+        """Whether this request only goes on with the `earlier` one: it inserts plain values into the same tables."""
         tables = self._tables_filled()
         return isinstance(earlier, OneRequest) and None not in tables and tables <= earlier._tables_filled()
 

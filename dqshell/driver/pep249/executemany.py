@@ -43,7 +43,7 @@ from ..sessions.session import Session
 from ..sessions.transaction import Lock
 from .adapting import is_sequence, plain_types, sql_parameters, sql_values
 
-_SUBQUERY = frozenset(("SELECT", "IN"))  # a statement evaluates it only once, for all its rows
+_SUBQUERY = frozenset(("SELECT", "IN"))  # a joined INSERT would evaluate a subquery only once for all its rows
 
 _log = Logger(__name__)
 
@@ -56,8 +56,8 @@ class ManyRows:
     Inside a transaction, an error leaves some rows behind, which the caller rolls back. Outside, rows are applied in
     batches, or one by one if it is no INSERT; an error leaves those before it, and says so.
 
-    `receive` reads the rest of an open result. It is called before anything is sent, because the iterator of the rows
-    may have run a query on the same connection.
+    The iterator of the rows is the program's own code, and may run statements on the same connection. So `receive`,
+    which reads the rest of an open result, is called before anything is sent.
     """
 
     def __init__(self, session: Session, statement: Statement, receive: Callable[[], None]) -> None:
@@ -71,8 +71,8 @@ class ManyRows:
         self._bulk: Bulk | None = None
         self._width = 0  # values in a row
         self._most = 0  # rows in a statement
-        self._taken: list[Value] = []  # of rows that are in no pack yet
-        self._failure: BaseException | None = None  # of `flush`, which the iterator may have caught
+        self._taken: list[Value] = []  # the values of the rows that are not passed to `_bulk` yet
+        self._failure: BaseException | None = None  # from `_send`; raised again, as the iterator may have caught it
 
     @property
     def changed(self) -> int:
@@ -102,11 +102,16 @@ class ManyRows:
                 self._run(rows, is_part=False)
             except Exception:
                 if self._failure is None:
-                    self.flush()  # the rows before one that cannot be sent
+                    self.flush()  # apply the rows before the one that has failed
                 raise
             self.flush()
 
     def _run(self, rows: Iterable[Any], is_part: bool) -> None:
+        """Run the rows one by one, or pass them to a Bulk, which inserts many with one statement.
+
+        `insert` is the statement split around its row of parameters; None if it has no such row. The Bulk is
+        `careless`: it sets no savepoints inside a transaction, because the caller rolls that back after an error.
+        """
         left = iter(rows)
         is_list = isinstance(rows, (list, tuple))
         are_few = isinstance(rows, (list, tuple)) and len(rows) <= _MAX_UNJOINED_ROWS
@@ -134,7 +139,10 @@ class ManyRows:
             self._changed_singly += self._session.run(self.statement, values, is_repeated=True).rows_affected or 0
 
     def _check_transaction(self) -> None:
-        """The iterator may have caught the error of an OR ROLLBACK. The other rows must not be applied on their own."""
+        """Raise if the caller's transaction has ended, so that the remaining rows are not applied outside of it.
+
+        That happens if the iterator runs a statement that fails with OR ROLLBACK, and catches its error.
+        """
         if self._is_part and not self._session.transaction.in_progress:
             error = OperationalError("a statement has failed while executemany was running")
             raise error.amended(Effect.TRANSACTION_ROLLED_BACK)
@@ -156,7 +164,8 @@ class ManyRows:
         """Convert the rows of a whole statement at a time, which is faster.
 
         If that fails, `_take` converts the same rows one by one, so that those before the bad one are kept, and it
-        raises that row's error.
+        raises that row's error. If no row fails then, the first exception had another cause, such as a time limit of
+        the program. It is raised, and these rows are not sent.
         """
         while chunk := list(islice(rows, self._most)):
             self._send()
@@ -165,8 +174,8 @@ class ManyRows:
             except Error:
                 self._take(iter(chunk))  # up to the bad one
             except Exception:
-                self._take(iter(chunk))  # an adapter fails again, at its row
-                self._taken = []  # no row is bad, so it was something like the program's time limit
+                self._take(iter(chunk))  # if an adapter of the program has failed, it fails again here
+                self._taken = []
                 raise
 
     def _values(self, rows: list[Any]) -> list[Value]:
@@ -204,7 +213,7 @@ class ManyRows:
         try:
             self._receive()
             if self._taken:
-                pack = Pack(self._taken, self._width, origin=int)  # a row is known by its position
+                pack = Pack(self._taken, self._width, origin=int)  # int: a row's origin is its position
                 self._taken = []
                 with suppress(LocalProtocolError):  # reported when the row is inserted
                     pack.encode()  # that is needed anyway, and tells the size
@@ -235,7 +244,7 @@ def after_changes(error: BaseException, applied: str) -> BaseException:
 
 
 def _partly_applied(error: Error, applied: str) -> Error:
-    if isinstance(error, NotApplied):  # which programs answer by running everything again
+    if isinstance(error, NotApplied):  # a program would react to NotApplied by running all rows again
         error = error.converted(PartlyDone).amended(survives=False)
     if error.outcome is Outcome.UNKNOWN:  # its advice says how to find out
         return error.amended(partial=Partial(applied))

@@ -103,7 +103,10 @@ def check_default(sql: str) -> None:
 
 
 def _value_of(literal: str) -> Value:
-    """A value that is as safe as the default which begins with this token."""
+    """A value that stands for a default in `_is_safe`. `literal` is the first token of that default.
+
+    The token X begins a blob, as in X'00'.
+    """
     if literal == "X":
         return b""
     if literal[:1] in "'\"." or literal[:1].isdigit():

@@ -35,7 +35,7 @@ _log = Logger(__name__)
 
 ReportSearch = Callable[[float, Sequence[Verdict]], object]
 
-_HEAD_START_SECONDS = 0.005  # the first node often leads, and connecting to all of them doubles the cost
+_HEAD_START_SECONDS = 0.005  # for the node that is asked first: it often leads, and asking all costs twice as much
 _FIRST_PAUSE_SECONDS = 0.02
 _MAX_VOTER_PAUSE_SECONDS = 0.05  # failover should take hardly longer than the election
 _MAX_PAUSE_SECONDS = 1.0  # for the other nodes. If one of them comes to lead, the voters name it
@@ -114,7 +114,8 @@ class Search:
         asked and none was reachable, unless it is `patient`. Raises NoLeader, and Refused if only another cluster
         answers.
 
-        If `wait` is too short for an answer, each node is still heard once (see `patience`), within `at_most` seconds.
+        Until each node has answered or failed once, the limit is `for_first_answers` instead. That is long enough for
+        an answer even if `wait` is very short, but it is never more than `at_most` seconds.
         """
         begun = clock.monotonic() - spent
         for_first_answers = min(patience(wait, self._network.timeout), at_most)
@@ -183,7 +184,7 @@ class Search:
         named = verdict.leader.address if verdict.leader else ""
         strangers = self.census.strangers
         self.census.add(verdict.address, members, has_leader=bool(named))
-        self._ask_anew(strangers.keys() & self.census.own.keys())  # this list shows that they are members after all
+        self._ask_anew(strangers.keys() & self.census.own.keys())  # former strangers that proved to be members
         if verdict.answered and verdict.address in self.census.strangers:
             verdict.mark_as_stranger(members)
             named = ""
@@ -237,7 +238,8 @@ class Search:
     def _ask(self, address: str, connection: Connection | None) -> None:
         """Ask one node. Runs in its own thread, so a node that hangs delays nothing else.
 
-        `foresee` sends requests in advance, so that their answers cost one round trip together.
+        `foresee` sends requests in advance, each with its schema version, so that their answers cost one round trip
+        together. If the node does not lead, `skip_ahead` discards the answers to the caller's `questions`.
         """
         begun = clock.monotonic()
         server = None
@@ -267,13 +269,14 @@ class Search:
             self._close_unwanted()
 
     def _close_unwanted(self) -> None:
-        """Close the connections of answers that came too late. The last thread does this."""
+        """Close the connections of answers that came too late. Each thread that ends after the search calls this."""
         while (answer := self._answers.take()) is not None:
             _, connection, _ = answer
             if connection is not None:
                 connection.close()
 
     def _failure(self, headline: str, seconds: float = 0.0) -> NoLeader | Refused:
+        """The error that ends the search: Refused if only nodes of another cluster answer, and otherwise NoLeader."""
         census = self.census
         if census.in_other_clusters and census.members and not census.answering:
             return census.refusal(census.in_other_clusters[0])

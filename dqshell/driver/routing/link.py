@@ -55,7 +55,7 @@ if TYPE_CHECKING:
 
 _log = Logger(__name__)
 
-_MAX_NETWORK_DELAY_SECONDS = 0.5  # what takes longer is not caused by the distance
+_MAX_NETWORK_DELAY_SECONDS = 0.5  # the limit of `delay`; a longer wait is not caused by the distance
 _LEADER_CHECK_SECONDS = 1.0  # seconds to find out whom other nodes follow, before a statement or while it is running
 _KEEP_IN_CACHE = "PRAGMA cache_spill=OFF"
 # A busy session asks for the members again after the time of so many round trips, so that this costs it 2 % at most.
@@ -66,7 +66,7 @@ class Link:
     """A connection to the leader, on which `database` is open unless it is None.
 
         address     the address of the connected node, or None
-        cluster     the cluster that is meant, which follows its members
+        cluster     what identifies the cluster that the user means; it is updated when the members change
         members     those that the last leader of this link has listed
         strangers   servers that the user has named, that are no members, and that `check_strangers` has yet to ask
         lost        why the last connection ended
@@ -76,7 +76,7 @@ class Link:
         kind        the range of releases that the connected server may run
         voters      asks the voters to confirm that the node leads, against stale reads (see stale_reads.py)
         delay       seconds that opening the database took: a round trip to the server, or two
-        vote        such a question that was asked while the connection was made, if the first statement is a read
+        vote        the question that `voters` asked in advance while connecting, if the first statement is a read
 
     `servers` are addresses, or a cluster that is known already. `same_cluster_only`: raise an error, instead of a
     notice, if another cluster has taken the place of this one. A session gives three callbacks:
@@ -107,7 +107,7 @@ class Link:
         self.address: str | None = None
         self.settings: dict[tuple[str, str], Statement] = {}  # by schema and name
         self._has_several_servers = len(known.servers) > 1
-        self._witness: Witness | None = None  # the one that this link has made
+        self._witness: Witness | None = None  # see `_keep_witness`
         self._has_members_since = 0.0  # when they were listed, by the monotonic clock
         self._asked: set[str] = set()  # named servers that need no further check
         self._database = database
@@ -125,7 +125,7 @@ class Link:
         self._has_lock = has_lock
         self._is_told = False  # whether a message has said why the last connection ended
         self.found_no_leader = False  # whether the last search has failed
-        self._quiet = False
+        self._quiet = False  # whether we closed the last connection on purpose (see `drop`)
         self._latest_search: Search | None = None
 
     @property
@@ -152,7 +152,7 @@ class Link:
             return
         self.connection.close()
         self.before = self.connection.address
-        if quietly:  # other reasons may quote the server, so whoever noticed the loss has logged it
+        if quietly:  # the reason for a failure may quote the server, and is logged by the code that noticed it
             _log.debug("closed the connection to %s: %s", self.before, reason)
         self.connection = self.address = None
         self.lost = reason
@@ -217,7 +217,10 @@ class Link:
         return at - self._has_members_since >= max(_MEMBERS_EVERY_ROUND_TRIPS * self.delay, _MIN_MEMBERS_SECONDS)
 
     def follow_members(self, connection: Connection) -> None:
-        """Ask the connected node for the members. It is one of ours, whatever it lists. Raises DatabaseError."""
+        """Ask the connected node for the members, and adopt its list. Raises DatabaseError.
+
+        The list is trusted however much it has changed, because that node is known to belong to our cluster.
+        """
         members = connection.cluster()
         self._has_members_since = clock.monotonic()
         if members and members != self.members:
@@ -278,8 +281,9 @@ class Link:
     def _find(self, begun: float, is_for_reading: bool) -> Connection:
         """Connect to the leader and prepare the connection for statements, within `wait` seconds from `begun` on.
 
-        If a leader fails meanwhile, the search begins again, unless our request may have crashed it. The requests here
-        are routine, so one such death is taken for a coincidence.
+        If a leader fails while the connection is prepared, the search begins again. But the error is raised if our
+        request may have crashed that leader, so that we do not crash the next one. Routine requests, which are not
+        known to crash any node, get one more try: the first death during them is taken for a coincidence.
         """
         has_lost_leader = False
         while True:
@@ -315,7 +319,11 @@ class Link:
             clock.sleep(0.02)
 
     def _identify(self, connection: Connection, members: list[ServerInfo], is_for_reading: bool) -> None:
-        """Find out what kind of server leads. Meanwhile, the voters are asked to confirm it for the first read."""
+        """Find out what kind of server leads. Meanwhile, the voters are asked to confirm it for the first read.
+
+        On some releases, the connection also gets a `Cleanup`, which reads abandoned results to their end. `is_deposed`
+        lets it ask whether another node leads, and `goes_on` says that a deposed node keeps its open transactions.
+        """
         assert connection.server is not None
         self.voters = Voters(connection.server, members, self.network)
         self.vote = self.voters.ask(search=self._latest_search) if is_for_reading else None
@@ -326,9 +334,11 @@ class Link:
             connection.cleanup = Cleanup(self.limits, self.listener, is_deposed, self._has_lock, goes_on, members)
 
     def _check_successor(self, leader: str, members: list[ServerInfo]) -> None:
-        """Raise Refused for a lone first node without our tables. It starts a new cluster if it has lost its data.
+        """Check the leader of a cluster that has taken the place of ours. Raises Refused.
 
-        A list of members is `distinctive` unless it has only a first node, whose id is the same in every cluster.
+        It is refused if it is a first node that is the only member, and is not known to have tables in our database.
+        Such a node may have lost its data, and founded a new cluster. A list of members is `distinctive` unless it has
+        only a first node.
         """
         known = self.cluster.members
         if not known or distinctive(keys(members)):
@@ -370,18 +380,23 @@ class Link:
         cluster.follow(members, search.census.in_other_clusters)
         self.members, self._has_members_since = members, clock.monotonic()
         if same_cluster(cluster.listed_members, members):
-            # A cluster.yaml that fits means its members, and no others at their addresses.
+            # The user's cluster.yaml describes this cluster, so its addresses need no check by `check_strangers`.
             self._asked.update(cluster.listed.values())
         known = {address, *(member.address for member in members)} | self._asked
         self.strangers = []
-        if self._has_several_servers:  # a single one has led to this cluster, whatever its address is
+        if self._has_several_servers:  # if only one server was named, it is the one that led us to this cluster
             self.strangers = [server for server in cluster.servers if server not in known]
         remember(self.network, cluster.servers, address, members, search.census)
         self._keep_witness(address)
         self.listener.joined(members)
 
     def _search(self, spent: float) -> Connection:
-        """Find the leader and connect to it. `spent` is how many seconds of `limits.wait` are used up already."""
+        """Find the leader and connect to it. `spent` is how many seconds of `limits.wait` are used up already.
+
+        `search_with_others` also tries the members that earlier runs of dqshell have remembered. If it returns None,
+        the ordinary search follows. That one is `patient`, and waits even while no node answers, if we were connected
+        before.
+        """
         begun = clock.monotonic() - spent
         searches: list[Search] = []
 
@@ -449,7 +464,7 @@ def _ending_with(leader: str, addresses: Sequence[str]) -> list[str]:
 
 
 def _open(connection: Connection, database: str, questions: Sequence[str]) -> None:
-    """Open the database, and send the questions along.
+    """Open the database, and send the `questions` along: queries whose answers the session will read next.
 
     Also disable cache spilling, which loses data in a new database: servers cannot read back what the first transaction
     spilled from its 2 MB of cache. Seen on 1.11: error 522, "disk I/O error", at the CREATE INDEX after the 30,000

@@ -35,7 +35,7 @@ LARGE_LOAD_BYTES = 16 << 20
 """The bytes from which a load is large. Pages may stay half empty, so this much can already crash a node."""
 
 CHANGED_PAGE_BYTES = 2048
-"""The bytes that a changed page counts for, by the same measure."""
+"""The bytes that one changed page adds to the size of a load."""
 
 # Bytes a second that do not count; a pipe that is open for days must not become a large load.
 _TRICKLE_BYTES_PER_SECOND = 50_000
@@ -54,12 +54,12 @@ class Load:
         self.is_running = False
         self._link = link
         self._expected = 0  # bytes of the whole load, if they are known
-        self._written = 0.0  # bytes so far, without the trickle up to `_counted_at`
+        self._written = 0.0  # bytes so far, less _TRICKLE_BYTES_PER_SECOND for the time up to `_counted_at`
         self._counted_at = 0.0
         self._bytes_sent = 0  # by the present connection, at its last statement that was counted
         self._has_warned = False
         self._failed = ""  # a leader that has failed during the load, until the cluster has recovered
-        self._deadline: Deadline | None = None  # for that
+        self._deadline: Deadline | None = None  # for the recovery of the cluster
         self._has_named_cause = False
 
     @contextmanager
@@ -116,8 +116,8 @@ class Load:
     def lost(self, error: DatabaseError, was_idle: bool) -> None:
         """The connection has failed. Record its node as failed, unless the cause is harmless.
 
-        A node that has answered with an error, as in a transfer, is alive. One that has closed an idle connection was
-        shut down on purpose if another node leads already, as after a drain.
+        Two causes are harmless. A node that has answered with an error, as during a handover, is alive. And if the
+        connection `was_idle` and another node leads already, the node was shut down on purpose, as after a drain.
         """
         link = self._link
         has_answered = error.code is not None or isinstance(error, NotLeader)
@@ -163,9 +163,10 @@ class Load:
         self._failed = ""
 
     def _missing_voters(self) -> list[str]:
-        """The voters that do not follow the leader; none if the cluster could lose another one all the same.
+        """The voters for which the load must wait: those that do not follow the leader.
 
-        So one or two voters, which never tolerate a failure, only have to be there again.
+        The list is empty as soon as the following voters would keep a majority after one more failure. It is also empty
+        if all voters follow, so a cluster of one or two voters, which never tolerates a failure, does not wait forever.
         """
         named: dict[str, str] = {}
         leader, voters = None, voters_in(self._link.members)

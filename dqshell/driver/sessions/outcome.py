@@ -43,7 +43,7 @@ from .transaction import RUN_AGAIN, Transaction
 _log = Logger(__name__)
 
 _FIRST_PAUSE_SECONDS, _MAX_PAUSE_SECONDS = 0.005, 0.1  # seconds between two attempts
-_LOCKED_PAUSE_SECONDS = 0.01  # among eager writers, the lock is free only for moments
+_LOCKED_PAUSE_SECONDS = 0.01  # short, because among busy writers the lock is free only for moments
 
 # From 1.18.3 on, a node answers this if it loses the leadership between two statements of one request, such as a BEGIN
 # and our check behind it (leader.c, RAFT_CANCELED). A node that runs out of memory or disk may say the same.
@@ -55,6 +55,9 @@ def judge(error: DatabaseError, statement: Statement, transaction: Transaction, 
 
     `transaction`: its state when the statement was sent. `commits`: whether the statement would have made changes
     permanent.
+
+    An error `survives` if the connection can still be used. `converted` gives an error another class, and `amended`
+    adds facts to it. RowsYielded means that the server found rows in a statement that it ran without expecting any.
     """
     if isinstance(error, RowsYielded) and statement.reads:
         why = "this server can explain only statements that read" if statement.verb == "EXPLAIN" else ""
@@ -91,7 +94,10 @@ def _read_without_answer(error: OutcomeUnknown) -> DatabaseError:
 
 
 def danger_of_retry(error: DatabaseError, statement: Statement, transaction: Transaction, commits: bool) -> str:
-    """Why the statement must not be run on the next leader; "" if it may."""
+    """Why the statement must not be run on the next leader; "" if it may.
+
+    A statement that only controls the transaction, such as BEGIN, has a `control`, and is not suspected of a crash.
+    """
     if commits and isinstance(error, (OutcomeUnknown, TimedOut)):
         return "it may have been applied"
     if not _may_be_failover(error, statement):
@@ -123,19 +129,23 @@ class Retries:
     def __init__(self, limits: Limits, begun: float) -> None:
         self._limits = limits
         self._begun = begun
-        self._locked_since: float | None = None  # on the present leader
+        self._locked_since: float | None = None  # since when all attempts have failed with Busy
         self._pause = _FIRST_PAUSE_SECONDS
         self._has_met_silence = False
 
     def count(self, error: DatabaseError, sent: float) -> None:
-        """The attempt that began at the time `sent` has failed. A server may itself wait before it answers Busy."""
+        """Note that the attempt which began at the time `sent` has failed.
+
+        The wait for the lock counts from `sent`, because a server may itself wait before it answers Busy. When that
+        wait ends, `_begun` moves forward by its length, so that it does not shorten the wait for a leader.
+        """
         if self._locked_since is None:
             if isinstance(error, Busy):
                 self._locked_since = sent
         elif not isinstance(error, Busy):
             self._begun += sent - self._locked_since
             self._locked_since = None
-        if isinstance(error, Busy):  # an attempt that is costly is repeated less often
+        if isinstance(error, Busy):  # keep the pause short, unless the attempt itself took long
             self._pause = min(self._pause, max(_LOCKED_PAUSE_SECONDS, clock.monotonic() - sent))
 
     def allow(self, error: DatabaseError, statement: Statement, transaction: Transaction, commits: bool) -> bool:
@@ -161,7 +171,7 @@ class Retries:
             if self._has_met_silence:
                 return "a second leader fell silent, so the statement is the likely cause, and would block them all"
             self._has_met_silence = True
-            return ""  # silence takes long to notice, and there may have been a leader all the time
+            return ""  # no time limit here: noticing the silence may have used it up, though a leader existed
         if clock.monotonic() - self._begun >= self._limits.patience:
             return "the time to wait for a leader is over"
         return ""

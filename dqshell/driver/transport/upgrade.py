@@ -67,7 +67,11 @@ class Upgrade:
         self._checks_host = checks_host
 
     def dial(self, address: str, deadline: float) -> Stream:
-        """Return a stream that speaks dqlite, before `deadline`. Raises NodeUnreachable, ConfigurationError."""
+        """Return a stream that speaks dqlite, before `deadline`. Raises NodeUnreachable, ConfigurationError.
+
+        Until the upgrade has succeeded, the stream carries hints for the user in case the peer closes it or stays
+        silent (`if_ended`, `if_silent`). They guess at a wrong port or certificate, so they are cleared afterwards.
+        """
         paths = list(self._paths)
         while True:
             path = paths.pop(0)
@@ -91,7 +95,11 @@ class Upgrade:
                 raise _refusal(status, reason, body, address, checked_host) from _kind_of_answer(status, body)
 
     def _host(self, address: str, stream: Stream) -> str:
-        """The Host header. A server that checks it knows no names, so it gets the address that a name has led to."""
+        """The value of the Host header.
+
+        A server that checks this header accepts no host names. So if `address` is a name, such a server gets the IP
+        address to which the name has led.
+        """
         if address in self._hosts or not self._checks_host or _IP_ADDRESS.fullmatch(address):
             return self._hosts.get(address, address)
         if stream.is_relayed:  # the peer is only the end of a tunnel
@@ -126,6 +134,7 @@ def _refusal(status: int, reason: str, body: str, address: str, checked_host: st
 
 
 def _kind_of_answer(status: int, body: str) -> Answered:
+    """Classify a refusal. The result becomes the cause of the error, and shows callers that the server is running."""
     if _is_web_page(body):
         return OtherProgram()
     if status == 403 and _WRONG_HOST not in body:

@@ -44,7 +44,7 @@ class StoredTable(NamedTuple):
 
     @property
     def rowid(self) -> str:
-        """A name for its rowid; "" if there is none."""
+        """A name for its rowid that no column has; "" if there is none, or the table is WITHOUT ROWID."""
         return next((name for name in ROWID_NAMES if not self.order and name not in self.columns), "")
 
     def has(self, column: str) -> bool:

@@ -7,8 +7,9 @@ own. The label leads from a line of the plan back to the table and its SELECT. T
     the query   SELECT b.year FROM books b WHERE b.author = 7 LIMIT 5
     its copy    SELECT dqshell_0.year FROM books AS dqshell_0 WHERE dqshell_0.author = 7 LIMIT 5
 
-Here, `sources["dqshell_0"]` has the table `books` and the test `author = 7`, and its `select` has the limit 5. A test
-is a cheap condition that needs only one table. nests.py combines these facts with the plan, to estimate the work.
+A "source" is one item of a FROM clause. Here, `sources["dqshell_0"]` has the table `books` and the test `author = 7`,
+and its `select` has the limit 5. A "test" is a cheap condition that needs only one table. nests.py combines these facts
+with the plan, to estimate the work.
 
 The query is read as a tree (sqltext/tree.py), and changed in place into its copy. A node whose text is GROUP stands for
 a pair of parentheses, with the nodes between them `inside`; it has nothing to do with the keyword "GROUP". A common
@@ -118,7 +119,10 @@ class QueryOutline:
         return readers[-1] if select.label and readers else None
 
     def _query(self, group: TreeNode, scope: _Scope, label: str = "") -> list[Select]:
-        """Read the query in these parentheses, and replace it with its copy."""
+        """Read the query in these parentheses, and replace it with its copy. Returns its SELECTs.
+
+        `label` is the name under which a FROM clause reads this query; "" if none does.
+        """
         scope = scope.inner()
         nodes = group.inside
         begin = next((place for place, node in enumerate(nodes) if node.word in ("SELECT", "VALUES")), 0)
@@ -143,6 +147,7 @@ class QueryOutline:
         return selects
 
     def _common_tables(self, clause: list[TreeNode], scope: _Scope) -> None:
+        """Read a WITH clause, and replace the name of each common table with a label."""
         definitions = items(clause[2:] if word_at(clause, 1) == "RECURSIVE" else clause[1:])
         for name, *_ in definitions:
             scope.common_tables[name.name] = label = next(self._labels)
@@ -155,6 +160,10 @@ class QueryOutline:
                 self._results[label] = renamed(self._results[label], names)
 
     def _select(self, clauses: dict[str, list[TreeNode]], scope: _Scope, label: str) -> Select:
+        """Read one SELECT from its clauses, and change them into their copies.
+
+        A condition becomes a test of a source if all its columns are in the stored table of that source.
+        """
         select = Select(label, limit=_limit(clauses.get("LIMIT", [])))
         filters: list[list[TreeNode]] = []
         if "FROM" in clauses:
@@ -214,7 +223,11 @@ class QueryOutline:
         nodes[:] = [*head, TreeNode(f"AS {source.label} "), *rest]
 
     def _trace(self, source: QuerySource) -> None:
-        """Give a source its columns, and tell the stored tables that it reads under which names it passes on theirs."""
+        """Find the columns of a source.
+
+        If the source is a subquery or a view, its columns may come from stored tables under other names. These names
+        are recorded in the `outer_names` of the sources that read those tables.
+        """
         if source.table:
             source.columns = [TracedColumn(name, (ColumnName(source.label, name),)) for name in source.table.columns]
         elif source.query:
@@ -226,7 +239,10 @@ class QueryOutline:
                     outer_names[ColumnName("", column.name)] = origin.name
 
     def _resolve(self, source: QuerySource, head: list[TreeNode], scope: _Scope) -> list[TreeNode]:
-        """Find out what a source is. Returns the nodes that replace it in the copy."""
+        """Find out whether a source is a common table, a stored table, a view or a subquery.
+
+        `head` has the nodes of its name, or its parentheses. Returns the nodes that replace `head` in the copy.
+        """
         schema = head[0].name if len(head) > 1 else ""
         if not schema and source.name in scope.common_tables:
             source.query = scope.common_tables[source.name]
@@ -257,7 +273,7 @@ class QueryOutline:
                 is_window = after == "OVER" or (after == "FILTER" and word_at(nodes, place + 3) == "OVER")
                 aggregates = _is_aggregate(before.lower(), node) and not is_window
                 if before == "COUNT" and word_at(node.inside, 0) in ("", "*"):
-                    node.inside = [TreeNode("1")]  # the plan of a plain count(*) has no alias
+                    node.inside = [TreeNode("1")]  # for count(*), the plan would not show the label
                 select.needs_all_rows |= is_window
                 select.aggregates |= aggregates
                 self._expressions(node.inside, select, scope, is_result and not aggregates)
@@ -275,6 +291,7 @@ def _joined(parts: Sequence[tuple[str, list[TreeNode]]]) -> list[TreeNode]:
 
 
 def _as_subquery(view: str) -> TreeNode:
+    """Turn the CREATE statement of a view into a subquery with the same columns."""
     nodes = read_tree(view)
     begin = [node.word for node in nodes].index("AS")
     columns, body = nodes[begin - 1].inside, nodes[begin + 1 :]
@@ -290,7 +307,7 @@ def _is_aggregate(function: str, arguments: TreeNode) -> bool:
 
 
 def _replace_min_or_max(clauses: dict[str, list[TreeNode]]) -> None:
-    """Turn a lone min(x) or max(x) into ORDER BY x LIMIT 1. Only then does the plan tell whether an index has it."""
+    """Turn a lone min(x) or max(x) into ORDER BY x LIMIT 1. Only then does the plan show whether x has an index."""
     result = clauses.get("SELECT", [])
     if word_at(result, 0) not in ("MIN", "MAX") or word_at(result, 1) != GROUP:
         return
@@ -302,11 +319,13 @@ def _replace_min_or_max(clauses: dict[str, list[TreeNode]]) -> None:
 
 
 def _limit(clause: list[TreeNode]) -> float:
+    """The LIMIT plus the OFFSET; infinite if there is no limit, or if either is not a plain number."""
     numbers = [written(part).strip() for _, part in split(clause, (",", "OFFSET"))]
     return sum(float(number) if number.isdecimal() else inf for number in numbers)
 
 
 def _groups(clauses: dict[str, list[TreeNode]]) -> list[ColumnName | None]:
+    """The columns of GROUP BY, or else those of SELECT DISTINCT. None stands for an expression."""
     result = clauses.get("SELECT", [])
     is_distinct = word_at(result, 0) == "DISTINCT"
     columns = [dict(split(item, ["AS"])) for item in items(result[1:] if is_distinct else result)]

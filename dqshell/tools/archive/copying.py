@@ -1,6 +1,6 @@
 """Copy a node's new entries and snapshots from its files to an archive. The node may run, and gets no request.
 
-This is one run of `dqshell archive`. The danger is to append entries that do not continue the archived ones. So the
+This is one pass of `dqshell archive`. The danger is to append entries that do not continue the archived ones. So the
 archive ends with a *mark* (`TimeMark`): its last entry, with the term and a checksum. If that is entry 500:
 
     the node has                                   what happens
@@ -10,8 +10,8 @@ archive ends with a *mark* (`TimeMark`): its last entry, with the term and a che
     another entry 500, of a later term             the archive's entry is replaced, if it may have been uncommitted
     other entries in place of committed ones       an error: this is another cluster, or a restored one
 
-store.py writes the files. `store.files.runs()` are the archive's sequences of segments without a gap, and
-`store.files.bases(run)` are the snapshots from which a run can be rebuilt. "Ours" means the archive's, and "theirs" the
+store.py writes the files. In `store.files.runs()`, a "run" is a sequence of the archive's segments without a gap, and
+`store.files.bases(run)` are the snapshots from which it can be rebuilt. "Ours" means the archive's, and "theirs" the
 node's. "Format 1" is the older format of the archive's files (see recovery/packed_file.py)."""
 
 from __future__ import annotations
@@ -97,9 +97,12 @@ def copy_new(
 class _Copier:
     """One attempt to copy what is new. Raises _Diverged.
 
-    Nothing may be added to the archive until it is known that the node's log continues it. For that, the archive's last
-    `mark` has a term and a checksum of its last entries, from `mark.since` on. The node's log is read from there:
-    `term` and `sum` become the same values for the node, and `is_checked` says that they were compared.
+    Nothing may be added to the archive until it is known that the node's log continues it. For that, `mark` has the
+    term of the archive's last entry, and a checksum of its entries from `mark.since` on. While the node's log is read,
+    `term` and `sum` are computed for the same entries of the node. `is_checked` says that this check is done.
+
+    `chain` has the node's segments, and `chain.covered` is the index of its newest snapshot. `is_compared` says that
+    the caller has already compared both logs entry by entry, so a checksum that differs is ignored.
     """
 
     def __init__(
@@ -114,7 +117,7 @@ class _Copier:
     ) -> None:
         self.oldest = oldest
         self.progress = progress
-        self.is_compared = is_compared  # entry by entry, which is better than by the sum in a mark
+        self.is_compared = is_compared
         self.shown = shown
         self.files = files
         self.store = store
@@ -146,7 +149,7 @@ class _Copier:
         if self.mark and last < self.mark.entry:
             self.check_behind(last)
         elif self.store.last is None or last > self.store.last.entry:
-            if not self.damage:  # there is only a snapshot
+            if not self.damage:  # the node has no new entries in segments, only a newer snapshot
                 self.begin(self.chain.covered + 1)
                 self.write_snapshot(self.snapshots[-1])
         elif not self.is_checked:  # nothing was new
@@ -209,7 +212,7 @@ class _Copier:
     def write_entries(self, name: str, new: list[Entry], time: float) -> None:
         """Copy entries of one of the node's segments, up to the first that cannot be parsed. Raises Error."""
         with self.files.source(name) as source:
-            with suppress(Damaged):  # that is rare, so the entry is looked for only afterwards
+            with suppress(Damaged):  # damage is rare, so the bad entry is searched only after a failure
                 self.store.write_entries(source, new, time, self.first_mark(new, time), self.log_progress)
                 _log.debug("copied entries %d to %d", new[0].index, new[-1].index)
                 return
@@ -229,7 +232,8 @@ class _Copier:
     def first_mark(self, new: list[Entry], time: float) -> list[TimeMark]:
         """Return a mark with the time of entry 1, if that is among these entries.
 
-        A segment has only the time of its last entry, but other files are from the node's start.
+        The time of a segment's file is that of its last entry. So entry 1 is dated by the files that the node wrote at
+        its first start.
         """
         if new[0].index > 1 or len(new) == 1:
             return []
@@ -240,7 +244,7 @@ class _Copier:
         """Copy the entries that the archive lacks before its last one, as far as the node has them."""
         runs = self.store.files.runs()
         gaps = [(earlier[-1].last + 1, later[0].first - 1) for earlier, later in pairwise(runs)]
-        # Before the archive's beginning, take only what --keep would not remove again, unless it lacks a snapshot.
+        # Before the archive's first run, take only what --keep would keep; but take all if that run has no snapshot.
         young = [segment.first for segment in self.chain.used if self.is_young(segment.file)]
         begin = self.chain.first
         if self.store.files.bases(runs[0]):
@@ -275,7 +279,11 @@ class _Copier:
             self.copied.notes.append(f"copied what the archive lacked: {entries(min(missing), max(missing))}")
 
     def begin(self, index: int) -> None:
-        """Prepare the archive for this entry, which is the next one that the node has."""
+        """Prepare the archive for the first entry that is copied, which has this index.
+
+        Check that the node's log continues the archive, report a gap if entries are missing in between, and store the
+        node's latest term.
+        """
         if self.mark is None or index == self.mark.entry + 1:
             self.check()
         else:
@@ -317,7 +325,10 @@ class _Copier:
         )
 
     def check_cluster(self) -> None:
-        """Check that a node belongs to the same cluster, if no entry tells."""
+        """Raise Error if the node seems to belong to another cluster. This is for when no entries can be compared.
+
+        The signs are a term that is older than the archive's, or a list of members that has none of the archive's.
+        """
         assert self.mark
         ours, theirs = _members_of(self.store.files), _members_of(self.files)
         is_older = (self.reader.term or self.snapshots[-1].term) < self.mark.term
@@ -330,15 +341,17 @@ class _Copier:
             raise _other_cluster(self.shown, self.store)
 
     def copy_snapshot(self) -> None:
-        """Copy a snapshot if the entries need one, or if the segments after the last one in the archive are larger.
+        """Copy one of the node's snapshots if the archive's last run needs one, or has grown enough.
 
-        So reading any moment takes little time, and snapshots take at most half of the space.
+        The run needs one if it does not begin with entry 1. It has grown enough if its segments after the last archived
+        snapshot are as large as the node's newest snapshot. So reading any moment takes little time, and snapshots take
+        at most half of the space.
         """
         run = self.store.files.runs()[-1]
         usable = [snapshot for snapshot in self.snapshots if run[0].first - 1 <= snapshot.index <= run[-1].last]
         archived = [snapshot.index for snapshot in self.store.files.snapshots() if snapshot.index >= run[0].first - 1]
         needs_base = run[0].first > 1  # without a snapshot, only a log from entry 1 on can be rebuilt
-        # If the node has an older snapshot than the archive, that makes earlier moments possible.
+        # A snapshot that is older than all archived ones lets the user restore earlier moments.
         is_lost = needs_base and usable and archived and usable[0].index < min(archived)
         if is_lost and self.is_young(usable[0].file):
             self.write_snapshot(usable[0])
@@ -387,9 +400,9 @@ def _remove_uncommitted(shown: str, files: Folder, store: ArchiveStore, copied: 
         if read_directory(files).recovered_at > agreed:  # unlike an election, a recovery can drop committed entries
             committed = max([committed, *(event.index for event in log.events if event.frames)])
     run = store.files.runs()[-1]
-    if last < run[0].first - 1:  # it follows a gap, and cannot be read as a log until it has a snapshot
+    if last < run[0].first - 1:  # the last run follows a gap, and `open_log` cannot read it without a snapshot
         last, committed = run[-1].last, run[0].first - 1
-    if agreed == last:  # only the mark was wrong, which has no checksum in format 1
+    if agreed == last:  # the logs agree, and only the mark was wrong; in format 1, it has no checksum
         return True
     their_term, our_term = _term_after(theirs, agreed), _term_after(ours, agreed)
     # Within one cluster, only a leader of a later term replaces entries, and never committed ones.

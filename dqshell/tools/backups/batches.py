@@ -38,10 +38,11 @@ _INTERRUPT_CLEANUP_SECONDS = 2.0  # seconds for the cleanup; the user does not w
 class BatchedRestore:
     """One restore in batches.
 
-    replaces  the tables and views that the plan has found
-    force     whether to drop others, too, which programs create meanwhile
+    loading   runs the statements that copy the file's objects and rows
+    replaces  the tables and views that the database had when the restore was planned
+    force     whether the swap also drops those that programs create meanwhile; without it, they stop the restore
     empties   whether to drop the old content first
-    saved     the path of a backup of it; or ""
+    saved     the path of a backup of the old content; or ""
     """
 
     def __init__(self, loading: BackupLoader, replaces: Sequence[str], force: bool, empties: bool, saved: str) -> None:
@@ -62,8 +63,9 @@ class BatchedRestore:
     def run(self, old_size: int, made_tokens: bool) -> None:
         """Load the staged tables, and swap them. Raises Error, whose outcome is that of the swap.
 
-        `old_size` and `made_tokens` are noted in the database for a later cleanup (see Staging.mark). `commit` with
-        `again` repeats a transaction once if it was certainly lost.
+        `old_size` is the size of the old content, and `made_tokens` says that the table of commit tokens was created
+        for this restore. Both are stored in the database, so that a later run can clean up if this one stops.
+        `commit` with `again` repeats a transaction once if it was certainly lost.
         """
         try:
             self._session.commit(partial(self._begin, old_size, made_tokens), again=True)
@@ -95,14 +97,14 @@ class BatchedRestore:
         self._session.drop(self._session.objects())
         run(f"CREATE TABLE {UNFINISHED} (file TEXT, saved TEXT)")
         run(f"INSERT INTO {UNFINISHED} VALUES (?, ?)", [self._source.origin, self._saved])
-        # A trigger that the server rejects must show while the old content can still be kept.
+        # Try all definitions now. If the server rejects one, this transaction fails, and the old content stays.
         run("SAVEPOINT trial")
         self._loading.make_all(self._source.definitions + self._source.triggers)
         run("ROLLBACK TO trial")
 
     def _load(self) -> None:
         _log.info("committed the empty tables, whose names begin with %s", self._staging.prefix)
-        # Small tables share transactions. After each that creates an index, all connections read the schema again.
+        # Small tables share transactions, because each commit of an index makes all connections reread the schema.
         shared = SharedBatch(self._session)
         sizes = {}
         for table in self._source.stored_tables:
@@ -121,7 +123,8 @@ class BatchedRestore:
     def _stopped_by(self, cause: Error | Cancelled) -> Error:
         """Drop the staged tables if possible, and return the error for a restore that has not swapped them.
 
-        It takes only the reason from its cause, whose class and effects concern just one of many statements.
+        The error is a new one, because the class and the outcome of `cause` describe just one of many statements.
+        `stays` tells the caller that the restore has left a lasting change: the database was emptied.
         """
         if isinstance(cause, Cancelled):
             cause = Interrupted("interrupted")
@@ -169,7 +172,10 @@ class BatchedRestore:
 
 
 def _outcome(error: Error | Cancelled) -> Outcome:
-    """An interrupt has a `doubt` if it came while an error of unknown outcome was being handled."""
+    """Whether the transaction that this error has stopped was applied.
+
+    An interrupt has a `doubt` if it came while an error of unknown outcome was being handled.
+    """
     if isinstance(error, Cancelled):
         return Outcome.UNKNOWN if error.doubt else Outcome.NOT_APPLIED
     return error.outcome

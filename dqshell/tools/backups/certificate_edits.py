@@ -3,7 +3,8 @@
 The members of LXD and Incus let each other in only if their database has the other's certificate. If node2 got a new
 one after the backup, a restore would lock it out. So members.py edits a temporary copy of the backup first: it deletes
 the old entry of node2 from the table of trusted certificates, and inserts the present one. A Roster is what one
-database says about the members; `saved` is that of the backup, and `live` that of the cluster.
+database says about the members; `saved` is that of the backup, and `live` that of the cluster. Its `certificates` are
+the members' entries in that table, by fingerprint. The entries of clients are not among them.
 
 A `Pair` is one member, as the backup lists it and as the cluster does. A `TrustTable` describes the table of trusted
 certificates. If it has a `link`, the certificates themselves are in another table, and a third one connects the two.
@@ -44,13 +45,17 @@ class CertificateEdits:
         self._trust = trust
         self._source = source
         self._saved = saved
-        self._ids: dict[str, Iterator[int]] = {}  # the free ones, by table
+        self._ids: dict[str, Iterator[int]] = {}  # the unused ids, by table
 
     def replace(self, live: Roster, pairs: Sequence[Pair]) -> Iterator[Edit]:
-        """Add the certificates that the backup lacks, in place of the former ones of the same members."""
+        """Add the certificates that the backup lacks, in place of the former ones of the same members.
+
+        The fingerprint of each added certificate is first deleted from the table, too. The backup may have it without
+        its certificate, or as that of a client which has become a member since.
+        """
         trust, saved = self._trust, self._saved
         added = missing_certificates(saved, live)
-        for key in [*self._outdated(live, pairs, added.values()), *added]:  # a new member may have been a client before
+        for key in [*self._outdated(live, pairs, added.values()), *added]:
             yield from self._remove(key)
         renamed = {
             key: entry.name
@@ -65,14 +70,21 @@ class CertificateEdits:
             yield from self._add(entry)
 
     def _outdated(self, live: Roster, pairs: Sequence[Pair], added: Collection[TrustEntry]) -> list[Value]:
-        """The fingerprints that the members had at the time of the backup, and have no longer."""
+        """The fingerprints of the backup's entries that the `added` certificates replace.
+
+        The candidates are the `former` entries, which the backup has and the cluster lacks. The cluster may have lost
+        one by accident, so a candidate is deleted only if its name shows that it is replaced. That name is either the
+        name of an added entry, or the name that the member of such an entry had in the backup.
+
+        But an entry keeps the name with which its member joined, so it may match neither name of a renamed member.
+        Therefore, if there are enough added entries for all members in `pairs`, every candidate is deleted, except
+        those of members that have left the cluster.
+        """
         saved = self._saved
         former = {key: entry.name for key, entry in saved.certificates.items() if key not in live.certificates}
         names = {entry.name for entry in added}
         names |= {old.name for old, new in pairs if new.name in names}
         if len(added) >= len(pairs):
-            # All members have new certificates. A renamed member's old one cannot be found by name, so all old ones go,
-            # except for members that have left. Otherwise one that the cluster lacks stays: that may be an accident.
             left = {member.name for member in saved.members} - {old.name for old, _ in pairs}
             names |= set(former.values()) - left
         return [key for key, name in former.items() if name in names]

@@ -33,7 +33,10 @@ _SIGNATURES = (MAGIC, b"\x1f\x8b\x08", b"BZh91AY&SY", b"\xfd7zXZ\0", compression
 
 
 def compress(backup: AtomicFile, progress: ReportProgress) -> None:
-    """Replace the content of a whole backup, if its name asks for that. Raises Error."""
+    """If the name of a finished backup asks for compression, compress it in place. Raises Error.
+
+    `backup.partial` is the temporary file that has the content until the backup gets its final name.
+    """
     if compression.ending_of(backup.path) not in compression.ENDINGS:
         return
     with explained("write", backup.path), TemporaryFile(dir=os.path.dirname(backup.path) or ".") as packed:
@@ -125,7 +128,10 @@ def _head_of(path: str, size: int = len(MAGIC)) -> bytes:
 
 
 def _content_of(path: str, name: str) -> Generator[bytes]:
-    """Yield the first bytes, and then the rest in pieces. At the end, the checksum is compared. Raises Error."""
+    """Unpack a compressed file: yield as many bytes as MAGIC has, and then the rest in pieces. Raises Error.
+
+    The library compares the file's checksum only at the end.
+    """
     try:
         with open(path, "rb") as file, compression.unpacking(file) as content:
             yield content.read(len(MAGIC))

@@ -53,9 +53,9 @@ class Roster:
 
     tables: Tables
     members: list[ListedMember]
-    schema: int = 0  # its version; 0 if unknown
-    trust: TrustTable | None = None
-    certificates: dict[Value, TrustEntry] = field(default_factory=dict)  # by fingerprint
+    schema: int = 0  # the version of the application's schema; 0 if unknown
+    trust: TrustTable | None = None  # the layout of its table of trusted certificates, if we know it
+    certificates: dict[Value, TrustEntry] = field(default_factory=dict)  # of members only, by fingerprint
     strays: Sequence[StrayCertificates] = ()  # what looks like the members' certificates in other places
 
     @property
@@ -90,7 +90,11 @@ def have_same_address(one: ListedMember, other: ListedMember) -> bool:
 
 
 def read_roster(query: Query, application: Application) -> Roster | None:
-    """None if the list of members is missing, or not as we know it. Raises what `query` raises."""
+    """Read the members and their certificates. Raises what `query` raises.
+
+    Returns None if the list of members is missing, or not as we know it. Certificates are read only if the application
+    has `identities`, which say in which tables they are.
+    """
     migrations = application.identities.migrations if application.identities else ""
     tables = tables_of(query(tables_sql([*application.member_tables, migrations]), []))
     sql = application.members_sql(tables)
@@ -114,10 +118,15 @@ def read_roster(query: Query, application: Application) -> Roster | None:
 
 
 def _read_trusted(query: Query, tables: Tables, trust: TrustTable) -> dict[Value, TrustEntry]:
+    """Read the members' entries in the table of trusted certificates, by fingerprint. Clients are left out."""
+
     def rows(table: str, first: str, rest: str) -> list[tuple[Value, Row]]:
-        """The value of the expression `first`, with each row of the table, whose alias is `r`."""
+        """Read rows of `table` under the alias `r`, each paired with the value of the expression `first`.
+
+        `rest` is the SQL after the table: its joins and its WHERE clause.
+        """
         columns = [column for column in tables[table] if column != "id"]
-        selected = ", ".join(f"+r.{quoted(column)}" for column in columns)  # servers convert by a declared type
+        selected = ", ".join(f"+r.{quoted(column)}" for column in columns)  # + stops conversions by declared type
         found = query(f"SELECT +{first}, {selected} FROM {table} AS r {rest} ORDER BY r.id", [])
         return [(value, dict(zip(columns, values, strict=True))) for value, *values in found]
 
@@ -138,10 +147,11 @@ def _read_trusted(query: Query, tables: Tables, trust: TrustTable) -> dict[Value
 
 
 def pair_up(saved: Roster, live: Roster, application: Application) -> list[Pair]:
-    """The members that are in both. What belonged to the first of a pair will belong to the second.
+    """The members that are in both rosters. A restore gives the rows of each saved member to its live partner.
 
-    A member's `row` is its id in the application's table. `unclustered` is the address that the application gives to a
-    server outside any cluster; such a member of the backup matches any address.
+    A member's `row` is its id in the application's table. It `is_pending` if it has not finished joining. `unclustered`
+    is the address that the application gives to a server outside any cluster; such a member of the backup matches any
+    address.
     """
     is_same_cluster = not saved.certificates.keys().isdisjoint(live.certificates)
     unclustered = application.identities.unclustered if application.identities else None

@@ -35,7 +35,7 @@ _INNER = (INNER_INDEX, INNER_TABLE)
 LEAVES = (LEAF_INDEX, LEAF_TABLE)
 _TYPES = (INNER_INDEX, INNER_TABLE, LEAF_INDEX, LEAF_TABLE)
 _DATABASE_HEADER_BYTES = 100  # bytes at the start of page 1
-_MAX_SINGLY_FOUND_CELLS = 16  # to find more changed ones on a page one by one saves no time
+_MAX_SINGLY_FOUND_CELLS = 16  # with this many overwritten cells, it is as fast to decode the whole page
 _MAX_CHAIN_PAGES = 1 << 21  # a damaged chain may have no end
 
 
@@ -57,7 +57,10 @@ def is_inner(page: bytes, number: int) -> bool:
 
 
 def children(page: bytes, number: int, offsets: Iterable[int] | None = None) -> list[int]:
-    """The pages below this one; with `offsets`, only those of these cells, and the last one. Raises ValueError."""
+    """The numbers of the pages below this one. Raises ValueError.
+
+    With `offsets`, it returns only the children of the cells at these offsets, and the last child, which has no cell.
+    """
     header = _DATABASE_HEADER_BYTES if number == 1 else 0
     if page[header] not in _INNER:
         return []
@@ -114,7 +117,7 @@ def cells(page: bytes, number: int, offsets: Iterable[int] | None = None) -> lis
                 end += 1
         overflow = 0
         if length > max_local:
-            # So much stays here that the last overflow page is full, unless that is more than `max_local`.
+            # The local part is sized so that the last overflow page is full. If it is too long, the minimum stays.
             length = min_local + (length - min_local) % (size - 4)
             if length > max_local:
                 length = min_local
@@ -133,8 +136,9 @@ def differing_offsets(old: bytes | None, new: bytes, number: int) -> OffsetPair 
     A page may hold hundreds of cells, of which a transaction changes one. The others usually keep their place and their
     bytes, and to see that takes much less time than to decode them. Returns None if all cells must be decoded.
 
-    `gone` and `come` are the offsets between the common head and tail of the two lists. A cell that keeps its offset
-    may still have been overwritten. Those are added before (`first`) and after (`last`).
+    Each page has a list of the offsets of its cells. The old and the new list begin with `head` equal offsets, and end
+    with `tail` equal ones. Between these, the old list has the offsets `gone`, and the new list has `come`. A cell in
+    the head or the tail may have been overwritten in its place. Such cells are added to both results.
     """
     if old is None or number == 1 or len(old) != len(new) or old[0] != new[0] or old[0] not in _TYPES:
         return None
@@ -190,7 +194,7 @@ def _offsets(page: bytes, header: int) -> tuple[int, ...]:
 
 
 def _offset_list(page: bytes) -> bytes:
-    """The same offsets as they are stored, on any page but the first."""
+    """The offsets of the cells, still encoded in two bytes each. This does not work for page 1."""
     begin = 12 if page[0] in _INNER else 8
     count = page[3] << 8 | page[4]
     return bytes(unpack_from(f"{2 * count}s", page, begin)[0])

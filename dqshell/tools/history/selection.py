@@ -94,7 +94,10 @@ class Selection:
             count *= _WIDENING_FACTOR
 
     def reaches_back(self, log: Log, transactions: int) -> bool:
-        """Whether entries before the log's first one may be selected, too, given that so many `transactions` were."""
+        """Whether the selection may include entries from before the log's first one.
+
+        `transactions` is the number of transactions that were selected in the log.
+        """
         if log.first == 1 or (self.last is not None and transactions >= self.last):
             return False
         if self.since is None or self.since.isdecimal():
@@ -116,14 +119,15 @@ class Selection:
     ) -> tuple[Iterator[HistoryEntry], HiddenEntries] | None:
         """Do what `_steps` does, for the last `wanted` transactions that have something to show.
 
-        Entries can only be read forwards. So we begin `wanted` transactions before the end, and if the filters leave
-        too few of these, again much earlier.
+        Entries can only be read forwards. So we begin `wanted` transactions before the end. If the filters leave too
+        few of these, we begin again much earlier. The steps are normally collected before they are returned, to count
+        them. That is not needed if each of the last transactions is sure to be shown (`shows_all`).
 
         If only a part of an archive is open, and that has too few transactions, the result is None. Then `open` tries
         again with a larger part.
         """
         is_partly_open = self.since is None and isinstance(log.files, PackedFolder) and log.files.has_before(log.first)
-        if is_partly_open:  # the part before the snapshot is known only together with the earlier entries
+        if is_partly_open:  # skip the entries whose old values are in the part that was not opened
             first = max(first, log.certain_from)
         transactions = self._transactions(log, first, last)
         if is_partly_open and len(transactions) < wanted:
@@ -136,7 +140,7 @@ class Selection:
             hidden = HiddenEntries()
             steps = self._steps_between(log, begin, last, hidden)
             if shows_all and count == wanted:
-                # Then the output can begin at once, unless the first step shows that entries may be left out.
+                # The output can begin at once, unless the first step shows heartbeats or commit tokens.
                 begun = list(islice(steps, 1))
                 steps = chain(begun, steps)
                 if begun and not hidden.noise and not self._may_hide(begun[0]):
@@ -228,7 +232,12 @@ class Selection:
         return changes
 
     def _search(self, changes: Sequence[Change], index: int, hidden: HiddenEntries) -> list[Change]:
-        """Return the changes that match the search. Notes their entry if rows that the log lacks may match."""
+        """Return the changes that match the search.
+
+        A change is `vague` if the log does not tell which rows it concerns. It cannot be matched, so its entry is noted
+        in `hidden.unknown`, unless the row that --key asks for was found in the same entry. A change that is UNREADABLE
+        always matches.
+        """
         vague = [change for change in changes if change.change == UNKNOWN and change.key is None]  # of unknown rows
         if not self._seeks_rows:  # for a whole table, "rows may have been deleted" is a result
             vague = [change for change in vague if not change.table]
@@ -287,7 +296,7 @@ def _from_last_transactions(steps: Iterable[HistoryEntry], wanted: int) -> deque
 
 def _may_show_nothing(log: Log, has_earlier: bool) -> set[int]:
     """The transactions that may have no change to show. `has_earlier`: there are others to show in their place."""
-    # The one after a large commit writes only the first page. A change of the schema may concern only our own tables.
+    # After a large commit, a transaction writes only page 1. A schema change may concern only dqshell's own tables.
     entries = {event.index for event in log.events if _writes_only_first_page(event.frames)}
     return entries | schema_changes(log.events) if has_earlier else entries
 
@@ -426,7 +435,9 @@ def _written_by(log: Log, time: float) -> int:
 def warning_if_later(log: Log, database: str, index: int, time: float, certain: int = 0) -> str:
     """A warning if the database at this entry may have changes from after the time; otherwise "".
 
-    `certain` is an entry that the caller knows to be earlier. A time in some row proves nothing: it may be an old one.
+    `certain` is an entry that the caller knows to be from before the time; the times of the files may show a later one.
+    There is no warning if the database was not written between that entry and `index`. Otherwise, the advice names that
+    entry, if the log can show the database there. Times inside rows are no proof, because they may be old.
     """
     certain = max(certain, _written_by(log, time))
     writes = [event.index for event in log.events if event.frames and event.frames.database == database]

@@ -39,7 +39,7 @@ _ASCII = bytes(range(128))
 
 # The types in a record's header. From 12 on, even ones are blobs and odd ones are texts.
 _NULL, _INTEGER_32, _REAL, _ZERO, _ONE, _EMPTY_BLOB = 0, 4, 7, 8, 9, 12
-_BYTES_BY_TYPE = 0, 1, 2, 3, 4, 6, 8, 8, 0, 0, 0, 0  # in bytes, of the types before these
+_BYTES_BY_TYPE = 0, 1, 2, 3, 4, 6, 8, 8, 0, 0, 0, 0  # the size of a value of each type below 12
 _TIME_SIZES = range(16, 161)  # in bytes; a time has 16 to 40 characters
 
 
@@ -58,7 +58,7 @@ class _Layout(NamedTuple):
     columns: int
     size: int  # of the whole record, in bytes
     numbers: list[_Field]
-    times: list[_Field]  # the numbers and texts that are large enough to be one
+    times: list[_Field]  # the numbers and texts whose size allows them to be a time
 
 
 class _MustDecode(Exception):
@@ -76,13 +76,15 @@ class Sieve:
         self._text = text.casefold()
         self._bytes = self._text.encode("utf-8", "ignore")
         self._is_numeric = bool(_IN_A_NUMBER.fullmatch(self._text))
-        self._is_stored = not _NOT_STORED.search(self._text)
+        self._is_stored = not _NOT_STORED.search(self._text)  # a record would have the text as these very bytes
 
     def sift(self, rows: RowChanges, touched: TouchedRows, after: Read) -> list[Change] | None:
         """Return the TIMES in the rows of a transaction, or None if these rows must be decoded.
 
-        The bytes are enough only if the transaction has left the schema alone (`old` is `new`), the earlier content of
-        each page is known, and so is its table. `after` reads a page as it is after the transaction.
+        The bytes are enough only if the transaction has left the schema alone (`touched.old is touched.new`), and if we
+        know the table and the earlier content of each page. `touched.before` and `touched.after` have a Side for each
+        table: its encoded rows before or after the transaction. `after` reads a page as the transaction has left it,
+        and `rows.pages.read` as it was before.
         """
         is_plain = touched.old is touched.new and not touched.unknown and not touched.has_unknown_table
         if not (is_plain and self._is_stored and rows.is_utf_8):
@@ -98,7 +100,7 @@ class Sieve:
                 if table.is_rowid or not table.keys:  # the rowid is the row's key, also if there is no primary key
                     changes += [Change(name, TIMES, None, old.get(key), new[key]) for key in sorted(new) if new[key]]
                 elif any(time_of(value) for times in new.values() for value in times.values()):
-                    return None  # only the decoded keys tell the order of the rows, and which old one is which new one
+                    return None  # to order these rows, and to pair old with new ones, their keys must be decoded
         except (_MustDecode, UnreadableRows, IndexError):
             return None
         return changes if count <= self._most_rows else None

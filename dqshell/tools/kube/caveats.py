@@ -49,13 +49,17 @@ _WARNINGS = (_BALANCED, _HAS_OLD_ADDRESS, _NO_VOLUME, _UNFINISHED, _FINISHED)
 
 
 def keeps_address(service: Object) -> bool:
-    """Whether something relies on the address of a Service: it is in each kubelet's settings, or was chosen by hand."""
+    """Whether a Service keeps its cluster address in the export, because something relies on that address.
+
+    That holds for the cluster's DNS, whose address is in each kubelet's settings, and for an address that was chosen by
+    hand.
+    """
     metadata = dig(service, "metadata", of=dict)
     if metadata.get("namespace") == "kube-system" and (
         any(port.get("port") == 53 for port in records(service, "spec", "ports")) or metadata.get("name") == "kube-dns"
     ):
         return True
-    # An address that the API server has allocated is managed by nobody, and is in no applied manifest.
+    # Only an address that was chosen by hand appears in managedFields, or in the manifest that was applied last.
     specs = [dig(entry, "fieldsV1", "f:spec", of=dict) for entry in records(metadata, "managedFields")]
     if any("f:clusterIP" in spec or "f:clusterIPs" in spec for spec in specs):
         return True
@@ -119,7 +123,7 @@ class Caveats:
             self._concerned[_HAS_OLD_ADDRESS].append(f"{key} ({', '.join(sorted(old))})")
 
     def messages(self) -> Iterator[tuple[bool, str]]:
-        """Yield each caveat with its objects, after whether it is a warning."""
+        """Yield a pair for each caveat: whether it is a warning, and its message with the objects that it concerns."""
         missing = [str(claim) for claim, volume in self._claims.items() if volume and volume not in self._volumes]
         for caveat, names in {**self._concerned, _NO_VOLUME: missing}.items():
             if not names:

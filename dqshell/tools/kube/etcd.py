@@ -44,7 +44,7 @@ from .values import MAX_VALUE_BYTES, dig, too_large
 # In one transaction; by default, etcd takes 128 operations and 1.5 MiB.
 _MAX_BATCH_KEYS, _MAX_BATCH_BYTES = 100, 700_000
 _TIMEOUT_SECONDS = 30.0
-_HEALTH = "/registry/health"  # k8s-dqlite's own
+_HEALTH = "/registry/health"  # a key that k8s-dqlite writes for itself, and that is not copied
 _START_OVER = "Give etcd a new, empty data directory, and run the export again."
 _OVERHEAD_BYTES = 100  # bytes of a request beside its key and value, at most
 _TOO_LARGE = ("request is too large", "message larger than max")  # as etcd says it, and as gRPC does
@@ -187,7 +187,10 @@ class Etcd:
         return copied
 
     def _check_sizes(self, heads: Sequence[NewestRow]) -> None:
-        """Raise Error if a value is too large to be copied."""
+        """Raise Error if a value is too large for dqshell to read (MAX_VALUE_BYTES), or for etcd to accept.
+
+        etcd is asked only about values that exceed a whole batch, the largest first, until it accepts one.
+        """
         large = sorted((head for head in heads if head.size > _MAX_BATCH_BYTES), key=_request_size, reverse=True)
         if large and large[0].size > MAX_VALUE_BYTES:
             raise Error(
@@ -196,14 +199,19 @@ class Etcd:
             )
         if refused := list(takewhile(self._is_too_large, large)):
             names = listed([f"{head.name} ({readable_size(head.size)})" for head in refused], 10)
-            limit = ceil((_request_size(refused[0]) + _OVERHEAD_BYTES) / 2**20) * 2**20  # with room for the test below
+            limit = (
+                ceil((_request_size(refused[0]) + _OVERHEAD_BYTES) / 2**20) * 2**20
+            )  # whole MiB, with room for the probe
             raise Error(
                 f"nothing was copied, because etcd at {self.url} takes no value as large as that of {names}",
                 advice=f"Start each member of etcd with --max-request-bytes={limit}, and run this again.",
             )
 
     def _is_too_large(self, head: NewestRow) -> bool:
-        """etcd does not tell its limit. So send it a transaction of this size, whose condition is never true."""
+        """Whether etcd refuses a request of the size that this key needs.
+
+        etcd does not tell its limit. So this sends a probe: a transaction of that size whose condition is never true.
+        """
         never = {"key": _base64(b"/"), "target": "VERSION", "result": "LESS", "version": 0}
         put = {"key": _base64(b"/"), "value": _base64(bytes(_request_size(head)))}
         try:
@@ -259,6 +267,6 @@ def _unfinished(error: Cancelled | Error, copied: EtcdCopy) -> Error:
     else:
         stopped = PartlyDone(error.message)
     advice = _START_OVER
-    if isinstance(error, (_TooLarge, _Full)):  # otherwise it would fail in the same way again
+    if isinstance(error, (_TooLarge, _Full)):  # without a higher limit, the next export would fail, too
         advice = f"{error.advice} {advice}"
     return stopped.amended(detail="etcd is incomplete", partial=partial, advice=advice)

@@ -87,7 +87,7 @@ class Usage:
     busiest: list[NewestRow] = field(default_factory=list)  # the keys with the most rows
     largest: list[NewestRow] = field(default_factory=list)  # the keys with the most bytes
     activity: Activity = field(default_factory=Activity)
-    keys: CurrentKeys = field(default_factory=CurrentKeys)  # for `read_contents`
+    keys: CurrentKeys = field(default_factory=CurrentKeys)  # the keys that are not deleted
 
 
 def page_bytes(kine: Kine) -> tuple[int, int]:
@@ -143,7 +143,10 @@ def _count_keys(usage: Usage, heads: list[NewestRow]) -> None:
 
 
 def _folder(head: NewestRow) -> tuple[str, bool]:
-    """What keys of one resource and namespace have in common. One that ends with a slash names no object."""
+    """What keys of one resource and namespace have in common.
+
+    A key that ends with a slash names no object, so the second value keeps it in a group of its own.
+    """
     folder, _, name = head.name.rpartition("/")
     return folder, not name
 
@@ -159,10 +162,12 @@ def newest(kine: Kine, after: int) -> Iterator[tuple[int, int]]:
 
 
 def _rate_by_leases(kine: Kine, revision: int, is_running: bool) -> float | None:
-    """Revisions are numbered without gaps, so two renewals tell the rate between them, even after a compaction.
+    """The writes per second before this revision; None if the leases do not tell.
 
-    The renewals are up to _RATE_SPAN_REVISIONS apart. The search for the first one begins no earlier than the mark of
-    the compaction, unless that leaves fewer than 100 revisions.
+    A renewal is a write to a Lease, which records its time. Revisions are numbered without gaps, so two renewals tell
+    the rate between them, even after a compaction. They are up to _RATE_SPAN_REVISIONS apart. The search for the first
+    one begins no earlier than `kine.mark()`, up to which compaction has removed rows, unless that leaves fewer than 100
+    revisions.
     """
     last = nearest_renewal(kine, revision, -1)
     if last is None or (is_running and abs(time() - last.time) > _MAX_RENEWAL_AGE_SECONDS):

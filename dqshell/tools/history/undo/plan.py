@@ -34,7 +34,7 @@ from .timestamps import Timestamps
 
 # FTS and R*Tree keep their data in ordinary "shadow" tables, whose names are that of the virtual table and a suffix.
 _SHADOW_SUFFIXES = "config content data docsize idx node parent rowid segdir segments stat".split()
-_COMPARED_SUFFIXES = "content", "docsize"  # the others differ even if the same is indexed
+_COMPARED_SUFFIXES = "content", "docsize"  # the other shadow tables may differ even for the same indexed rows
 
 
 @dataclass
@@ -43,7 +43,7 @@ class TablePlan:
 
     table: CurrentTable
     rows: list[UndoneRow]  # in the order of their statements
-    aside: list[UndoneRow] = field(default_factory=list)  # those whose unique values another row needs first
+    aside: list[UndoneRow] = field(default_factory=list)  # rows whose unique values must first be freed for other rows
     is_log: bool = False  # whether triggers of other tables write to it, and all these rows are new
 
 
@@ -55,7 +55,7 @@ class UndoPlan:
     log_end: int  # the last entry that is known
     definitions: list[SchemaObject]  # the tables and triggers at the end of the log
     timestamps: Mapping[str, Timestamps]  # for any table
-    is_signed: bool = False  # whether later undos may rely on this one (see signature.py)
+    is_signed: bool = False  # whether future undos can recognize this one as an undo (see signature.py)
     conflicts: list[tuple[str, str]] = field(default_factory=list)  # what cannot be undone, and why
     first: list[str] = field(default_factory=list)  # statements that change the schema before the rows
     last: list[str] = field(default_factory=list)  # and after them
@@ -102,7 +102,7 @@ def make_plan(
         plan.conflicts.append((name, "the undo would fire a trigger that changes this virtual table"))
     watched = [current.table(name) for name in sorted(reached) if not _virtual_owner(name, current)]
     plan.watched = [table for table in watched if table]
-    # Where rows come back, one that a trigger adds may double one of them.
+    # Triggers may not add rows to a table that gets old rows back, because an added row might duplicate one of them.
     restored = {name for name in tables if any(row.before for row in rows[name])}
     plan.growing = {other for name in tables for other in by_triggers[name] - {name}} - restored
     plan.is_signed = all(_may_sign(table, row, later, partial) for table in tables.values() for row in rows[table.name])
@@ -112,10 +112,13 @@ def make_plan(
 def _with_current_timestamps(row: UndoneRow, later: LaterEntries, is_only_time: bool) -> UndoneRow:
     """Return the row with its latest timestamps in `after`, if later entries have changed nothing else in it.
 
-    So a newer updated_at alone does not prevent the undo. `is_only_time`: the undone transactions have changed nothing
-    but timestamps.
+    So a newer updated_at alone does not prevent the undo. The timestamps that a later entry has set are listed in
+    `kept`, and are not set back. But if the undone transactions have changed nothing but timestamps (`is_only_time`),
+    that would leave nothing to undo, so the row is then returned as it is.
+
+    `row.changes` and `table.newest` have pairs of an entry and its change. `is_same` ignores the moving timestamps.
     """
-    moving, last = later.timestamps[row.table].moving, row.changes[-1][0]  # `last` is an entry that is undone
+    moving, last = later.timestamps[row.table].moving, row.changes[-1][0]  # `last`: its last undone entry
     if not (moving and row.after):
         return row
     table = later.table(row.table)
@@ -124,7 +127,7 @@ def _with_current_timestamps(row: UndoneRow, later: LaterEntries, is_only_time: 
         return row
     after = {name: newest.after.get(name, value) for name, value in row.after.items()}
     is_set_since = bool(table.of(row, last, later.last + 1))  # a later entry that is no undo has changed the row
-    if is_set_since and is_only_time:  # to keep the later time would undo nothing
+    if is_set_since and is_only_time:
         return row
     kept = tuple(name for name in moving if is_set_since and after.get(name) != row.after.get(name))
     return replace(row, after=after, kept=kept)
@@ -160,13 +163,16 @@ def _plan_logs(
         if current.forbids_deleting(name):
             plan.kept_logs.append(name)
             del tables[name]
-        else:  # old rows of a log are removed all the time
+        else:  # programs often prune their logs, so a row that is already gone is no conflict
             rows[name] = [row for row in rows[name] if not identity.is_gone(row)]
     return logs
 
 
 def _check_unchanged(plan: UndoPlan, current: CurrentDatabase, identity: RowIdentity) -> None:
-    """Find the keys that only seem to be as before the transactions, because another row had them in between."""
+    """Add a conflict for each row that looks as it did before the transactions, but may be another row.
+
+    `row_break` finds a reason for that doubt, such as an entry that gave the same key to a new row.
+    """
     for row in plan.undone.unchanged:
         table = current.table(row.table)
         if table and (found := identity.row_break(table, row, row.entry, row.changes[-1][0])):
@@ -191,6 +197,8 @@ def _plan_schema(plan: UndoPlan, current: CurrentDatabase, rows: dict[str, list[
     """Plan to drop what is new, and to create what was dropped.
 
     Removes from `rows` the tables that the undo drops, and those that later entries have altered or created again.
+
+    Each of the `definitions` is a changed row of sqlite_master, whose `key` is the name of the object.
     """
     definitions = plan.undone.definitions
     new_names = {definition.key for definition in definitions if definition.before is None}
@@ -231,7 +239,7 @@ def _why_irreversible(definition: UndoneRow, current: CurrentDatabase, partial: 
 
 
 def _why_outdated(definition: UndoneRow, current: CurrentDatabase, new_names: Container[object]) -> str:
-    """How later transactions have changed this part of the schema; "" if it is as ours left it."""
+    """How later transactions have changed this part of the schema; "" if it is as the undone ones left it."""
     kind, name, after = _kind(definition), str(definition.key), definition.after
     if not after:
         if current.definition(kind, name) is None:

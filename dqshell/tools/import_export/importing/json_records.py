@@ -130,7 +130,7 @@ class JsonValues(Records):
             self._next_character()
 
     def at_hand(self) -> int:
-        """Whether the next value seems to be in memory."""
+        """1 if the next value seems to be in memory, and otherwise 0. Other readers return a number of lines."""
         return self._buffer.find("}", self._offset) >= 0
 
     def _next_character(self) -> str:
@@ -196,7 +196,12 @@ class JsonValues(Records):
 
 
 def _path_to_records(value: Any, columns: set[str], listener: Listener, wanted: str) -> tuple[str, ...]:
-    """The keys that lead to the records in a single object; none if it is itself a record. Raises InterfaceError."""
+    """The keys that lead to the records in a single object; none if it is itself a record. Raises InterfaceError.
+
+    The candidates are its arrays of objects, at any depth. `wanted` is the one that the user has chosen with --sheet.
+    `columns` is empty if the table does not exist yet. An empty array may just be a value of a row. So in an object
+    with several keys, it is no candidate, unless it is the only array and the table exists.
+    """
     candidates = {".".join(path): path for path in _arrays(value, ())}
     if wanted:
         if wanted not in candidates:
@@ -207,7 +212,7 @@ def _path_to_records(value: Any, columns: set[str], listener: Listener, wanted: 
         candidates = {wanted: candidates[wanted]}
     elif columns and columns >= set(map(fold, value)):  # each key names a column, so the object is a row
         return ()
-    elif (not columns or len(candidates) > 1) and len(value) > 1:  # an empty array may belong to a row
+    elif (not columns or len(candidates) > 1) and len(value) > 1:  # drop the empty arrays
         candidates = {name: path for name, path in candidates.items() if reduce(getitem, path, value)}
     if len(candidates) > 1:
         raise InterfaceError(

@@ -87,6 +87,11 @@ class Import:
         return ExitCode.FAILED if self._rejected else ExitCode.OK
 
     def _run(self, source: ImportSource) -> None:
+        """Open the file, match its fields to the columns, and load it.
+
+        To choose the columns, `_choice` may have to read some records. It returns them as `already_read`, so that they
+        are imported, too. `columns` is None if the file has no records.
+        """
         plan = self._plan
         known = None  # the columns of the table, if it exists
         if not self._session.is_missing():  # the database exists
@@ -108,8 +113,15 @@ class Import:
         self._load(source, records, columns, already_read)
 
     def _load(self, source: ImportSource, records: Records, columns: Columns, already_read: list[Record]) -> None:
+        """Set up how records become rows, and load them.
+
+        All fields of a format such as csv are texts, and a column without a type stores them as they are.
+        `number_places` are the positions of such columns in which the table already has numbers. With --on-conflict,
+        `lookalikes` gives a field a second value that it may stand for, such as the number 1 for the text '1'.
+        `optional` are the positions at which a missing JSON key does not simply become NULL.
+        """
         plan = self._plan
-        number_places = []  # the columns without a type that hold numbers
+        number_places = []
         if plan.form.has_only_texts and not self._choice.has_created_table:
             number_places = self._table.untyped_with_numbers(columns)
         merge = None  # how --on-conflict treats a row that exists
@@ -191,7 +203,7 @@ class Import:
             speed += f" ({(bulk.applied + bulk.not_new) / seconds:,.0f} a second)"
         summary = f"{counted(self._loader.imported, 'row')} imported into {self._table.shown} {speed}"
         if self._conflicts:
-            # To tell these two apart would make the leader do about 15 % more work.
+            # To tell updated rows from unchanged ones would make the leader do about 15 % more work.
             fate = "updated or unchanged" if self._loader.updates else "already there"
             summary += f": {bulk.applied:,} new, {bulk.not_new:,} {fate}"
             if self._conflicts.has_ignoring_trigger and bulk.not_new:
@@ -212,7 +224,7 @@ class Import:
         if rows is None or self._loader.bulk is None or not self._loader.imported:
             return
         blobs, numbers = rows.hex_texts, rows.number_texts
-        if self._conflicts:  # it has noted which of such fields were really stored
+        if self._conflicts:  # with --on-conflict, not every field is stored, so ask which ones were
             blobs, numbers = map(self._conflicts.stored_instead_of, (BLOB, NUMBER))
         if blobs:
             warning = (
@@ -260,7 +272,7 @@ class Import:
             emptied = f"empty fields became NULL in the numeric {named_columns(rows.emptied)}"
             if self._choice.has_created_table and self._plan.types == DETECTED:
                 caveat(f"{emptied}; if they are texts, drop the table and import again with `--types text`")
-            elif self._plan.form.format == "tsv":  # it has another notation for NULL
+            elif self._plan.form.format == "tsv":  # tsv has its own notation for NULL, so this may be unexpected
                 caveat(emptied)
 
     # An import that ends early.
@@ -331,7 +343,7 @@ def _turning_into_numbers(table: str, column: str) -> str:
 
 def _error_about_file(error: Error, bulk: Bulk) -> Error:
     """Turn the error of one statement into an error about the file, with the line of the record that caused it."""
-    if type(error) is Interrupted:  # the number of rows will say what it meant for the batch
+    if type(error) is Interrupted:  # drop what it says about the batch; the caller adds the count of rows
         error = Interrupted("interrupted")
     if isinstance(error, LocalProtocolError):  # the problem is in the file, not in the command
         error = error.converted(DataError)

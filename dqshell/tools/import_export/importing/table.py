@@ -40,7 +40,7 @@ from ..column_kinds import STRICT_ANY, converts_nothing
 from .records import Records
 
 MAX_COLUMNS = 2000  # of a table in SQLite
-_MAX_LEADING_ZEROS = 10  # that are tried before the number of a repeated name
+_MAX_LEADING_ZEROS = 10  # in the number that is appended to a repeated name of a column
 _COLUMNS_PER_LINE = 4  # columns of a CREATE TABLE
 _RECORDS_AT_ONCE = 1000
 _MAX_NAMED_COLUMNS = 5
@@ -89,7 +89,7 @@ class TargetTable:
         # `ordinary_columns` sets these three.
         self.is_view = False
         self.required: frozenset[str] = frozenset()  # the names of the columns that cannot be NULL
-        self.defaults: dict[str, str] = {}  # see Table.defaults
+        self.defaults: dict[str, str] = {}  # the SQL of the columns' defaults, by name
         self.session = session
 
     def columns(self) -> list[str] | None:
@@ -124,7 +124,10 @@ class TargetTable:
         return entry is not None and any(word.upper() == "STRICT" for word in entry.definition.options)
 
     def untyped_with_numbers(self, columns: Sequence[tuple[str, str]]) -> list[int]:
-        """The places of those columns that keep a text as it is, but have a number in one of the first rows."""
+        """The positions of the `columns` that store a text as it is, but have a number in one of the first rows.
+
+        The query returns one text with a digit for each such column, as in "010", where 1 means that it has a number.
+        """
         untyped = {place: quoted(name) for place, (name, kind) in enumerate(columns) if converts_nothing(kind)}
         entry = SchemaReader(partial(ask, self.session)).find(self.name, "table") if untyped else None
         if entry is None or not entry.is_stored_table:
@@ -160,7 +163,7 @@ def column_names(fields: Iterable[str | None]) -> tuple[list[str], list[tuple[st
     repeated = {name for name, count in Counter(folded).items() if count > 1}
     digits = len(str(len(raw)))
     for zeros in range(_MAX_LEADING_ZEROS + 1):
-        # Only this test pads all numbers to one length. The names themselves get just the zeros.
+        # This search for a number of zeros pads all numbers to one length. The final names below are not padded.
         tried = {
             f"{name}_{'0' * zeros}{place:0{digits}}" if name in repeated else name
             for place, name in enumerate(folded, 1)
@@ -186,7 +189,7 @@ def create_table(table: str, names: Sequence[str], types: Sequence[str] = ()) ->
     return f"CREATE TABLE {table}(\n{body})"
 
 
-# The notations that the numbers in a column may have, and the type with which SQLite writes them back unchanged.
+# Each notation of a number is named by an example. _TYPES has the type that keeps a set of them unchanged.
 _INTEGER, _WHOLE, _FRACTION, _EMPTY, _NONE = "1", "1.0", "1.5", "", "none"  # _NONE: only TEXT would keep the value
 _TYPES = {
     frozenset((_INTEGER,)): "INTEGER",
@@ -237,8 +240,8 @@ def column_types(
 
     With `has_gaps`, an empty text among numbers is a missing number, unless the file has another way to write NULL.
 
-    The file is read to its end, unless all columns are TEXT already, and no obstacle is a quantity: a later code in
-    that column would still replace it.
+    Reading stops early once all columns are TEXT. But it goes on while an obstacle is a quantity, because a later code
+    in that column would replace that obstacle (see `_note_codes`).
     """
     count = 0
     columns: list[dict[str, str]] = [{} for _ in range(width)]  # the notations in each, with an example

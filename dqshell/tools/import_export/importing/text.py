@@ -191,7 +191,7 @@ class _Converted:
                 text = self._decode(data, not data)
             except UnicodeError as error:
                 line, byte = self._line, ""
-                if isinstance(error, UnicodeDecodeError):  # its data include the rest of the previous piece
+                if isinstance(error, UnicodeDecodeError):  # `error.object` may begin in the previous piece
                     line += error.object.count(b"\n", 0, error.start)
                     byte = f" (byte 0x{error.object[error.start]:02x})"
                 raise InterfaceError(
@@ -199,12 +199,12 @@ class _Converted:
                     advice="Name its encoding with --encoding.",
                 ) from None
             self._line += text.count("\n")
-            if text or not data:  # otherwise only a part of a character
+            if text or not data:  # data without text is only a part of a character, so read on
                 return text.encode("utf-8", "surrogatepass")
 
 
 def _detect_encoding(head: bytes, name: str, listener: Listener) -> str:
-    """The encoding of a file that begins like this. Raises InterfaceError if there are several."""
+    """The encoding of a file that begins like this. Raises InterfaceError if several encodings are possible."""
     if encoding := wide_encoding(head):
         return encoding
     try:
