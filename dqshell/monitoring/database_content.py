@@ -70,8 +70,8 @@ def _read(
     assert view.leader is not None
     is_of_application = database in applications.DATABASES
     # -s may name another cluster than the one for which the database was configured.
-    is_meant = context.chosen.origin("servers") != "--servers"
-    is_needed = bool(scope.database or scope.write_to) or is_of_application or is_meant
+    is_configured_cluster = context.chosen.origin("servers") != "--servers"
+    is_needed = bool(scope.database or scope.write_to) or is_of_application or is_configured_cluster
     try:
         if reason := why_not_open(database, context, view, bool(scope.database), is_needed):
             if scope.database and not is_of_application:

@@ -352,8 +352,8 @@ class _Copier:
         archived = [snapshot.index for snapshot in self.store.files.snapshots() if snapshot.index >= run[0].first - 1]
         needs_base = run[0].first > 1  # without a snapshot, only a log from entry 1 on can be rebuilt
         # A snapshot that is older than all archived ones lets the user restore earlier moments.
-        is_lost = needs_base and usable and archived and usable[0].index < min(archived)
-        if is_lost and self.is_young(usable[0].file):
+        has_older_snapshot = needs_base and usable and archived and usable[0].index < min(archived)
+        if has_older_snapshot and self.is_young(usable[0].file):
             self.write_snapshot(usable[0])
         if not usable or usable[-1].index <= max(archived, default=0):
             return

@@ -155,9 +155,9 @@ def differing_offsets(old: bytes | None, new: bytes, number: int) -> OffsetPair 
     places = sorted(map(staying.index, islice(_overwritten(old, new, staying), _MAX_SINGLY_FOUND_CELLS)))
     if len(places) == _MAX_SINGLY_FOUND_CELLS:
         return None
-    first = [staying[place] for place in places if place < head]
-    last = [staying[place] for place in places if place >= head]
-    return [*first, *gone, *last], [*first, *come, *last]
+    overwritten_in_head = [staying[place] for place in places if place < head]
+    overwritten_in_tail = [staying[place] for place in places if place >= head]
+    return [*overwritten_in_head, *gone, *overwritten_in_tail], [*overwritten_in_head, *come, *overwritten_in_tail]
 
 
 def _equal_offsets(one: bytes, other: bytes) -> int:
