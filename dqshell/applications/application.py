@@ -10,7 +10,7 @@ The methods here give the defaults, which suit an unknown application (PLAIN). A
 alike, such as LXD and Incus, is a subclass, and each application is an instance. In the comments and docstrings of the
 class, "it" is the application. A lost member is one whose machine is gone for good.
 
-`variables` are the environment variables. A patch is a change of its data that an application applies only once.
+`variables` are the environment variables. A patch is a change that an application applies to its data only once.
 """
 
 from __future__ import annotations

@@ -216,7 +216,7 @@ def _best_of(files: Folder, group: Sequence[ClosedSegment], covered: int, *, goe
 
     best = max(paths, key=rank)
     chosen = [path.segment.part(path.own_first, path.last) for path in best.steps()][::-1]
-    # Add the rest, though damage or a gap precedes it. log.py must stop there, and not go on with open segments.
+    # What follows is damaged, or after a gap. Include it, so that log.py notices that before it reads open segments.
     chosen[-1] = best.segment.part(best.own_first, best.segment.last)
     for path in paths:
         if path.segment.last > chosen[-1].last and best.agrees_with(path):

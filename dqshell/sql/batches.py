@@ -76,8 +76,8 @@ class CombinedStatements(SplitStatement):
     texts  the SQL that is sent, with the same effect. INSERTs into one table become one with many rows where that means
            the same, which takes half the time
     kinds  the keys of its kinds; the time that this batch takes adjusts the size of their next batches
-    done   how many statements the caller must pass over: all after a success, and 0 if they must be run again one by
-           one. It stays 1 if `Combiner.run` raises an error, which counts as that of the first statement
+    done   how many statements are finished: all after a success, and 0 if they must be run again one by one. It stays
+           1 if `Combiner.run` raises an error
     """
 
     def __init__(self, statements: Sequence[SplitStatement], texts: Sequence[str], kinds: set[str]) -> None:

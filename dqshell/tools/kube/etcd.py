@@ -199,9 +199,7 @@ class Etcd:
             )
         if refused := list(takewhile(self._is_too_large, large)):
             names = listed([f"{head.name} ({readable_size(head.size)})" for head in refused], 10)
-            limit = (
-                ceil((_request_size(refused[0]) + _OVERHEAD_BYTES) / 2**20) * 2**20
-            )  # whole MiB, with room for the probe
+            limit = ceil((_request_size(refused[0]) + _OVERHEAD_BYTES) / 2**20) * 2**20  # with room for the probe
             raise Error(
                 f"nothing was copied, because etcd at {self.url} takes no value as large as that of {names}",
                 advice=f"Start each member of etcd with --max-request-bytes={limit}, and run this again.",
