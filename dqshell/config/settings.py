@@ -62,11 +62,12 @@ class ChosenSettings:
     ) -> None:
         """Add the settings of another source, which earlier ones override. `origin` describes where a key is set.
 
-        A DSN, which is a URL with servers and settings, counts as everything that it sets. All settings about trust
-        come from the first source that has any. `is_lasting`: the source is a file or a profile (see `is_configured`).
-        Relative paths in `servers` start at the directory `base`.
+        If `servers` is a DSN, which is a URL with servers and settings, each setting in it counts as given by this
+        source, unless `values` has the same key. The settings in _TRUST are never mixed: all come from the first source
+        that has any of them. `is_lasting`: the source is a file or a profile (see `is_configured`). Relative paths in
+        `servers` start at the directory `base`.
         """
-        set_by = {key: key for key in values}  # for each setting, the key whose origin it has
+        set_by = {key: key for key in values}  # the key that sets each setting: its own, or "servers" in a DSN
         text = values.get("servers")
         if isinstance(text, str) and text.startswith(servers.SCHEME):
             in_dsn = from_directory(base, servers.read_dsn(text, origin("servers")))
@@ -139,6 +140,7 @@ def locate_system(variables: Mapping[str, str]) -> str | None:
 
 
 def _system_path(variables: Mapping[str, str]) -> str:
+    """The path of the machine's file. DQSHELL_ROOT moves it below another root, such as a mounted disk."""
     return variables.get("DQSHELL_ROOT", "").rstrip("/") + SYSTEM_FILE
 
 
@@ -181,7 +183,11 @@ _pipes: dict[str, ConfigFile] = {}  # by path; a pipe can be read only once
 
 
 def load(variables: Mapping[str, str]) -> Configuration | None:
-    """The configuration files, if there are any. Raises ConfigurationError for a fault of the user's file."""
+    """The configuration files, if there are any. Raises ConfigurationError for a fault of the user's file.
+
+    A fault of the machine's file is not raised, but kept as `unreadable`. If DQSHELL_CONFIG is set, the machine's file
+    does not apply. It is then read as `replaced`, only to tell the user if its `read_only` is lost.
+    """
     own_path, system_path = _own_path(variables), locate_system(variables)
     if own_path is None and system_path is None:
         return None
@@ -214,7 +220,7 @@ def _read_own(path: str) -> ConfigFile:
 
 
 def named(options: Mapping[str, object], variables: Mapping[str, str]) -> str | None:
-    """The name of the chosen cluster, if it was chosen by name. Only then is the file needed."""
+    """The name of the cluster, from -C or DQSHELL_CLUSTER; None if there is none, or if -s overrides the variable."""
     if (by_option := options.get("cluster")) is not None:
         return str(by_option)
     if options.get("servers") is not None:
@@ -234,7 +240,7 @@ def cluster(
     """
     given = _from_options(options)
     exported = _from_variables(variables)
-    if options.get("cluster") is not None:  # the other variables are about another cluster
+    if options.get("cluster") is not None:  # with -C, all variables but DQSHELL_READONLY belong to another cluster
         exported = {key: value for key, value in exported.items() if key == "read_only"}
     chosen = ChosenSettings(CLUSTER, named(options, variables))
     chosen.typed = dict(given)
@@ -291,7 +297,8 @@ def _add_named(
     """Add the settings with this name in the files, and those of the application with this name.
 
     `unreadable` is the error if the machine's file cannot be read. It is raised only if neither a profile nor the
-    user's own settings say where the cluster is.
+    user's own settings say where the cluster is. `is_own` means that the user's file has the cluster's servers, and so
+    replaces the machine's section. `lifted_read_only` returns a notice if that replacement loses a `read_only`.
     """
     clusters: list[str] = []
     files: list[ConfigFile] = []
@@ -318,7 +325,11 @@ def _add_named(
 
 
 def _of_profile(profile: Profile, variables: Mapping[str, str], has_servers: bool) -> dict[str, Setting]:
-    """The settings of an application. If the user has given servers, its cluster need not be on this machine."""
+    """The settings of an application, from its files on this machine.
+
+    If the user has given servers, the files need not be here. Then only the settings that need no files (`static`)
+    apply.
+    """
     from .profiles import AccessDenied, NotInstalled
 
     try:
@@ -365,13 +376,14 @@ def _file_before_sudo(cluster: str, variables: Mapping[str, str]) -> str | None:
 def drop_foreign_commands(file: ConfigFile, variables: Mapping[str, str]) -> list[str]:
     """Drop the settings and queries that can run any program, if another user can change the file.
 
-    Returns a notice if there were any.
+    The user's own file is always trusted. A file below DQSHELL_ROOT never is, because it belongs to a container or
+    another disk. Returns a notice if anything was dropped.
     """
     from ..system.ownership import why_others_can_change
 
     if file.path == locate(variables):
         return []
-    reason = "the file belongs to another system"  # but that of a container or a disk below DQSHELL_ROOT
+    reason = "the file belongs to another system"
     remedy = f"name the file in {CONFIG}"
     if file.path == SYSTEM_FILE:
         reason = why_others_can_change(file.path)
@@ -446,6 +458,6 @@ class Preferences(ChosenSettings):
     def set(self, name: str, text: str) -> None:
         """Change a setting until the program ends. Raises InterfaceError."""
         try:
-            self._values[name] = SHELL[name].kind.parse(text), str  # `str()` gives it an empty origin
+            self._values[name] = SHELL[name].kind.parse(text), str  # the origin is a function, and `str()` returns ""
         except ValueError as error:
             raise InterfaceError(f"{name}: expected {error}, not {text!r}") from None

@@ -7,12 +7,14 @@ them.
     entry 200    term 7            the last entry of the old log
     entry 201    term 1,000,007    the new members, with this node as the only voter
 
-dqlite's own recovery (raft_recover) gives this entry the term 1. A survivor whose log ends in a higher term then wins
-the election, and removes the entry. Our entry gets a higher term than all entries and votes in the directory, so it
-stays. Every member that is a voter by its own log votes for this node, and then receives the missing entries.
+dqlite's own recovery (raft_recover) gives this entry the term 1. Another surviving node, whose log ends in a higher
+term, then wins the election, and removes the entry. Our entry gets a higher term than all entries and votes in the
+directory, so it stays. Every member that is a voter by its own log votes for this node, and then receives the missing
+entries.
 
-The term must also be far above any that the other members have reached without this node. Raft takes entries with the
-same term and index for equal, so their leader would append its entries to ours, and mix the pages of two databases.
+The term must also be far above any that the other members have reached without this node. Raft assumes that two entries
+with the same term and index are equal. If the terms met, the leader of those members would append its entries to ours,
+and so mix the pages of two databases. TERM_STEP is the distance that we keep.
 """
 
 from __future__ import annotations
@@ -57,11 +59,11 @@ class RecoveredLog:
 
 
 def recover_log(directory: DataDirectory, members: Sequence[StoredMember], command: bytes = b"") -> RecoveredLog:
-    """Add an entry that makes `members` the cluster, and then the `command`, if there is one (see segments.py). Open
-    segments are closed, as a node does when it starts.
+    """Plan the old log with one more entry, which makes `members` the cluster.
 
-    A damaged log ends before the damage, and needs an undamaged snapshot, or none. Raises ValueError if one entry
-    cannot contain all members, and OSError.
+    `command` is the data of a further entry that changes a database (see segments.py), or empty. Open segments are
+    closed, as a node does when it starts. A damaged log is cut off before the damage. If the log needs a snapshot, that
+    must be sound. Raises ValueError if one entry cannot contain all members, and OSError.
     """
     entry = encode_configuration(RaftConfiguration(tuple(members)))
     if len(entry) > MAX_ENTRY_BYTES:
@@ -84,7 +86,11 @@ def recover_log(directory: DataDirectory, members: Sequence[StoredMember], comma
 
 
 def _closed_log(directory: DataDirectory) -> tuple[list[KeptFile], dict[str, bytes]]:
-    """The sound entries up to the last one, without a gap: segments to keep, and new ones made of parts of others."""
+    """The longest run of sound entries that ends with the last readable one, as closed segments.
+
+    Returns the files that can be copied, and the content of the files that must be written anew because only a part of
+    a segment is used. `segment.end` is the offset at which a segment's entries end in its file.
+    """
     damaged = {finding.file for finding in directory.damage}
     kept: list[KeptFile] = []
     written: dict[str, bytes] = {}
@@ -111,7 +117,10 @@ def _closed_log(directory: DataDirectory) -> tuple[list[KeptFile], dict[str, byt
 
 
 def _sound_entries(files: Folder, segment: Segment, last: int) -> list[tuple[int, int, bytes]]:
-    """The term, type and data of a segment's entries up to `last`, after the last damaged one."""
+    """The term, type and data of a segment's entries, from after its last damaged entry up to the entry `last`.
+
+    The first `segment.skipped` items of the file belong to an earlier segment. The item of a damaged entry is None.
+    """
     items = read_contents(files, segment.file).items[segment.skipped :][: last - segment.first + 1]
     entries = [item.entry for item in takewhile(bool, reversed(items)) if item][::-1]
     with files.source(segment.file) as source:
@@ -119,8 +128,10 @@ def _sound_entries(files: Folder, segment: Segment, last: int) -> list[tuple[int
 
 
 def find_flaw(log: RecoveredLog, new: DataDirectory) -> str:
-    """Compare the `new` directory, read again, with the plan and with all old files. Returns the first difference, or
-    "". Raises OSError."""
+    """Verify the `new` directory, which was read again after it was written. Raises OSError.
+
+    It is compared with the plan, and with all old files. Returns the first difference, or "".
+    """
     old = log.old
     for finding in new.damage:
         if "/" not in finding.file:  # subfolders are kept as they are, so their damage is no flaw of the copy
@@ -140,6 +151,9 @@ def _unannounced_loss(old: DataDirectory, new: DataDirectory, covered: int) -> s
     Each old file is read by itself, so this check does not depend on how the segments of the log were chosen. The user
     was told of `old.left_out`, the transactions in files that are no part of the log, and of `old.lost`, those from the
     first damaged entry on. `covered` is the last entry in the new directory's snapshot.
+
+    `old_entries` has those entries of the old log that the new directory keeps. `comparison.left_out` returns the
+    transactions of a file that are not among them, or None.
     """
     old_entries = {index: entry for index, entry in new.entries.items() if index <= old.last.index}
     old_entries |= {index: entry for index, entry in old.entries.items() if index <= covered}  # in the snapshot

@@ -24,7 +24,7 @@ from .segments import CONFIGURATION, FIRST_BATCH_OFFSET
 
 BOOTSTRAP_ID = 0x2DC171858C3155BE
 FIRST_IDS = 1, BOOTSTRAP_ID
-"""The first node of every cluster has one of these. Without metadata, it takes itself for new."""
+"""The first node of every cluster has one of these. Without metadata, such a node founds a new cluster."""
 
 _OPEN = ClosedSegment(1 << 64, 1 << 64, "")  # stands for an open segment in a list of closed ones
 
@@ -43,7 +43,7 @@ class PredictedStart:
 
 
 class _Fails(Exception):
-    """The node gives up because of a file. If it calls that `corrupt`, it tries once more."""
+    """The node fails to load its log because of a file. If it regards the file as `corrupt`, it tries once more."""
 
     def __init__(self, file: str, *, corrupt: bool) -> None:
         self.file = file
@@ -83,7 +83,11 @@ def predict_start(
 
 
 def _first_wrong(loaded: Mapping[int, Fingerprint], snapshot: int, directory: DataDirectory) -> int:
-    """The first index at which the node has loaded another entry than the directory's log has, or 0."""
+    """The first index at which the node has loaded another entry than the directory's log has, or 0.
+
+    `snapshot` is the index of the snapshot that the node loads. A fingerprint identifies the content of an entry.
+    Entries that a snapshot covers and the directory's log lacks cannot be compared, and count as right.
+    """
     known = directory.snapshot.index if directory.snapshot else 0  # up to there, the log need not have the entries
     for index, fingerprint in loaded.items():
         is_only_in_snapshot = index <= known and index not in directory.entries
@@ -96,14 +100,18 @@ def _first_wrong(loaded: Mapping[int, Fingerprint], snapshot: int, directory: Da
 
 @dataclass
 class _Node:
-    """A node that loads its segments. It renames files, so `closed` and `opened` change."""
+    """A node that loads its segments. `closed` and `opened` list the closed and the open ones that it sees.
+
+    The node renames files, so both lists change. It closes each open segment that it has loaded, and it puts a corrupt
+    segment aside under a name that it ignores from then on.
+    """
 
     directory: DataDirectory
     snapshot: int  # the index of the snapshot that it has loaded, or 0
     closed: list[ClosedSegment]
     opened: list[str]
     extended: Collection[str]  # the open segments that get zeros at their end
-    renamed: dict[str, list[ReadEntry]] = field(default_factory=dict)  # the open segments that it has closed
+    renamed: dict[str, list[ReadEntry]] = field(default_factory=dict)  # by new name: the segments that it has closed
 
     def load(self) -> dict[int, Fingerprint]:
         """Load the segments once. Returns the entries by their index. Raises _Fails."""
@@ -154,7 +162,11 @@ class _Node:
         return contents.sound
 
     def load_open(self, file: str, first: int) -> list[ReadEntry]:
-        """Load the entries of an open segment, the first of which gets this index, and close it. Raises _Fails."""
+        """Load the entries of an open segment, the first of which gets this index, and close it. Raises _Fails.
+
+        `contents.is_blank` means that the file has only zeros. `contents.sound` has the entries before the first
+        damage.
+        """
         contents = read_contents(self.directory.files, file)
         is_unused = contents.is_blank and contents.size >= FIRST_BATCH_OFFSET
         if _is_short(contents) and not is_unused and file not in self.extended:
@@ -178,7 +190,7 @@ def _is_short(contents: SegmentContents) -> bool:
 
 
 def sort_as_a_node(closed: Collection[ClosedSegment], opened: int) -> list[ClosedSegment]:
-    """Sort closed segments as a node does, together with so many open ones.
+    """Sort closed segments as a node does. `opened` is the number of open segments, which it sorts with them.
 
     A node sorts A before B only if B begins after the end of A. If segments overlap, their order then depends on the
     algorithm, and even on the number of open ones. So this imitates the merge sort of glibc.

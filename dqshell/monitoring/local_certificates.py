@@ -1,11 +1,11 @@
 """Check the certificates in the application's files on this machine.
 
 A member has the certificate that the whole cluster shares, and with some applications, such as LXD, also one of its
-own. With an expired one, its daemon does not start, or is refused by the others. So is a member whose own certificate
-was replaced, because the application's list of members still has the old fingerprint.
+own. If either has expired, the member's daemon does not start, or the other members refuse it. They also refuse a
+member whose own certificate was replaced, because the application's list of members still has the old fingerprint.
 
-Only the member's own machine can tell, because all nodes show the cluster's certificate to their clients. So `health`
-checks these files wherever it runs with an application's settings.
+Only the member's own machine can see these faults, because all nodes show the cluster's certificate to their clients.
+So `health` checks these files wherever it runs with an application's settings.
 """
 
 from __future__ import annotations
@@ -33,15 +33,16 @@ def add_certificate_faults(
 ) -> None:
     """Check the certificates that the application's profile has found here, but none that the user has named.
 
-    `members` is what was read from the application's tables. Its `days` say, by name, when the members' own
-    certificates expire.
+    A profile reads settings from the application's files. `members` is what was read from the application's tables.
+    `members.days` has the days until each member's own certificate expires, by name, if the tables have that
+    certificate.
     """
     application = view.application
     if application is None or not application.home:
         return
     chosen = context.chosen
-    # With a pin, that is the certificate which all nodes show, and `cert` is this member's own. Without one, all
-    # share `cert`.
+    # If the setting `pin` exists, it names the cluster's shared certificate, and `cert` names this member's own.
+    # Without `pin`, `cert` is the shared certificate, and the member has none of its own.
     shared_key, own_key = ("cert", "") if chosen["pin"] is None else ("pin", "cert")
     paths = {key: chosen.text(key) for key in ("cert", "pin") if chosen.origin(key) == f"profile {application.name}"}
     try:
@@ -54,7 +55,10 @@ def add_certificate_faults(
 
 
 def _check_shared(findings: HealthFindings, view: View, path: str, address: str) -> None:
-    """Read the file, unless the nodes have shown the certificate to be valid. Raises ConfigurationError."""
+    """Report if the shared certificate's file has expired, or soon will. Raises ConfigurationError.
+
+    The file is not read if nodes have shown their certificates, and none of those has expired.
+    """
     days_left = [node.certificate_days for node in view.nodes if node.certificate_days is not None]
     if not days_left or min(days_left) < 0:
         findings.note_expiry(f"the certificate {path}", certificate.read(path)[0].days_left, HOW_TO_RENEW, address)
@@ -67,7 +71,7 @@ def _check_own(
     own = certificate.read(path)[0]
     address = application.address_here()
     name = members.names.get(address, "")
-    if name not in members.days:  # otherwise, the table has told when it expires
+    if name not in members.days:  # if the tables have the certificate, its expiry was checked there
         health = health_elsewhere(application.name)
         cure = (
             f"The other members refuse this member. Run `{health}` on one of them to see how to renew the certificate."
@@ -82,7 +86,7 @@ def _check_own(
         return
     if not trusted:
         findings.unchecked.append(f"{what}: no list of certificates was found")
-    elif own.sha256 not in trusted:  # any name will do, because a renamed member's certificate keeps the old one
+    elif own.sha256 not in trusted:  # under any name, because a renamed member's certificate keeps its old name
         fault = f"{path} is not a certificate that {application.title} lists for its members in {place}"
         fault += f". Its fingerprint is {own.sha256[:_FINGERPRINT_DIGITS]}"
         if expected := [fingerprint for fingerprint, owner in trusted.items() if owner == name]:
@@ -91,9 +95,10 @@ def _check_own(
 
 
 def _trusted(application: Application, members: MemberFindings, name: str) -> tuple[str, dict[str, str]]:
-    """Where the members' certificates are listed, and their names by fingerprint. Raises OSError.
+    """Where the trusted certificates are listed, and the name of each one's member, by fingerprint. Raises OSError.
 
-    The cluster's tables are newer than this machine's copy. But a member that is refused cannot read them.
+    The cluster's tables are preferred, because they are more recent than the list in this machine's files. But a member
+    that is refused cannot read them, and then that list is used.
     """
     if name in members.days:
         return "its database", _by_fingerprint([one for one in members.members if one.name in members.days])

@@ -48,12 +48,17 @@ def add_local_faults(findings: HealthFindings, context: CommandContext, view: Vi
         raise
     except Error as error:
         text = f"the node of this machine: {error.message}"
-        if text not in findings.unchecked:  # the search for the causes of an outage may have failed alike
+        if text not in findings.unchecked:  # the search for the causes of an outage may have added the same text
             findings.unchecked.append(text)
 
 
 def own_node(view: View, servers: str, directory: str | None) -> Node | None:
-    """The member that `directory` or the folder of the cluster.yaml names, or else the only one on this machine."""
+    """This machine's node, or None if that is unclear.
+
+    It is the member that owns `directory`, or else the folder of the cluster.yaml in `servers`. If that tells nothing,
+    or the folder is only a copy of a node that runs elsewhere, it is the member that `view.on_this_machine` finds, if
+    that finds exactly one.
+    """
     path = directory or folder_of_servers(servers)
     address = ""
     with suppress(OSError):
@@ -64,11 +69,12 @@ def own_node(view: View, servers: str, directory: str | None) -> Node | None:
 
 
 def _named_directories(view: View, directory: str | None) -> list[str]:
+    """The data directories at or below the user's `directory`; without one, the application's directory."""
     if directory is None:
         return [path for path in [directory_of_application(view)] if os.path.isdir(path)]
-    if names_its_node(directory):  # a node that has not joined may have no other files
+    if names_its_node(directory):  # it has an info.yaml or the like, which is all that a node may have before it joins
         return [directory]
-    if os.path.isfile(directory):  # an archive
+    if os.path.isfile(directory):  # a tar file, which no running node uses
         return []
     from ..tools.recovery.data_places import find_data  # slow to import
 
@@ -87,8 +93,10 @@ def _restart_command(view: View, directory: str) -> str:
 def _check(findings: HealthFindings, view: View, directory: str, scope: CheckScope, is_named: bool) -> None:
     """Add the findings about one data directory.
 
-    `is_named`: the user or the application has named it. One that was only guessed counts only if it belongs to a node
-    of this cluster, and no tunnels are used.
+    `is_named` means that the user or the application has named the directory. A directory that was only guessed is
+    checked only if its `owner`, the node that its files name, is in this cluster, and no tunnels (`via.routes`) are
+    used. `is_inspected` means that local_causes.py reads the whole directory, and reports more. The findings that it
+    would repeat are then left out here.
     """
     owner = owner_at(directory)
     node = next((one for one in view.nodes if owner.address in (one.address, one.listed_as)), None)
@@ -97,7 +105,6 @@ def _check(findings: HealthFindings, view: View, directory: str, scope: CheckSco
     if node is not None and view.runs_elsewhere(node, directory):
         _add_clone(findings, view, node, directory)
         return
-    # In an outage, local_causes.py reads the whole directory of a node that does not answer, and says more.
     is_offline = is_named and _is_offline(node, view)
     is_inspected = is_offline and scope.reads_stopped_node
     if owner.address and (node is None or node.role is None):  # it is not in the list of members
@@ -114,7 +121,7 @@ def _check(findings: HealthFindings, view: View, directory: str, scope: CheckSco
 
 
 def _is_offline(node: Node | None, view: View) -> bool:
-    """Whether this machine's node does not answer. If it was not asked, it may be any that does not."""
+    """Whether this machine's node does not answer. If it is not known which node that is, any offline node counts."""
     return not all(one.is_online for one in ([node] if node else view.nodes))
 
 
@@ -134,7 +141,7 @@ def _add_faults(
     if not is_inspected:
         findings.warnings += [Finding(f"{subject} {fault}", cure) for fault, cure in emptied_files(directory)]
     findings.warnings += [Finding(f"{subject} {fault}", cure) for fault, cure in dropped_files(directory)]
-    # Such a node answers that it is a voter, so the advice for an outage would keep it without a second thought.
+    # A spare or a removed node may still answer that it is a voter, and the advice would then be to recover from it.
     if node and view.leader is None and (why := why_left_behind_at(directory, node.members)):
         step = "Before you recover from it, look for much newer data: on another node, in a backup, or in an archive."
         findings.warnings.append(
@@ -155,7 +162,11 @@ def _add_clone(findings: HealthFindings, view: View, node: Node, directory: str)
 
 
 def _join_faults(view: View, node: Node, owner: Owner, directory: str) -> Iterator[tuple[str, str]]:
-    """While the file `join` exists, go-dqlite asks the leader to add the node, which fails if its address is listed."""
+    """Yield a fault and its cure if the node is stuck in joining the cluster.
+
+    While the file `join` exists, go-dqlite asks the leader to add the node. That fails if the address is already
+    listed. `owner.id` is the id in the directory, and `node.id` the one that the cluster lists for the address.
+    """
     path = os.path.join(directory, "join")
     try:
         age = time() - os.path.getmtime(path)
@@ -175,6 +186,7 @@ def _join_faults(view: View, node: Node, owner: Owner, directory: str) -> Iterat
 
 
 def _how_to_make_way(view: View, node: Node) -> str:
+    """Advice on removing the old member that has the address which the new node needs."""
     application, name = view.application, view.names().get(node.address, "")
     if application is not None and (remove := application.remove_command(name, node.address, is_lost=True)):
         step = (

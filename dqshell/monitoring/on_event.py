@@ -4,7 +4,7 @@ This is `nodes --watch --exec COMMAND`. An event is a change between two probes 
 cluster/status/events.py). The command gets it in variables, such as EVENT=node_lost and EVENT_NODE=10.0.0.3:9001.
 
 What was seen last is kept in a file, so that a watch that is started again neither repeats an event nor misses one that
-happened in the meantime. It is written before the command starts.
+happened in the meantime. The file is written before the command starts.
 """
 
 from __future__ import annotations
@@ -27,13 +27,13 @@ _MAX_RUNNING_COMMANDS = 20  # commands that run at the same time; the others wai
 
 
 class OnEvent:
-    """Runs `command` with a shell. A context manager, which leaves running commands alone.
+    """Runs `command` with a shell. It is a context manager, whose end neither stops nor awaits the commands.
 
     cluster  the name or the servers of the cluster, as the user gave them
     notice   informs the user about a command that fails
     output   a file descriptor for the output of the commands; None discards it
 
-    Raises Refused if another process does the same.
+    Raises Refused if another dqshell already runs this command for this cluster.
     """
 
     def __init__(self, command: str, cluster: str, notice: Callable[[str], None], output: int | None) -> None:
@@ -43,7 +43,7 @@ class OnEvent:
         self._watch = ClusterWatch()
         self._waiting: list[dict[str, str]] = []  # the variables of events whose command has not started
         self._running: list[tuple[subprocess.Popen[bytes], str]] = []  # each with the text of its event
-        self._descriptor = -1  # of the state file, unless it cannot be opened
+        self._descriptor = -1  # of the state file; it stays -1 if that cannot be opened
         # Each pair of cluster and command has its own file, so that two watches do not take events from each other.
         name = sha256(f"{cluster}\n{command}".encode("utf-8", "surrogateescape")).hexdigest()[:16]
         self._open(os.path.join(directories.state(), "events", name))
@@ -52,15 +52,16 @@ class OnEvent:
         return self
 
     def __exit__(self, *_: object) -> None:
-        # These events are recorded as seen, so no later watch would run their commands.
+        # Start all waiting commands now. Their events are recorded as seen, so no later watch would run them.
         self._start(most=len(self._waiting) + len(self._running))
         if self._descriptor >= 0:
             os.close(self._descriptor)
 
     def see(self, view: View, now: float) -> None:
-        """Start the command for each event since the last view. Never waits for one.
+        """Start the command for each event since the last view. Never waits for a command to end.
 
-        In the first view ever, only nodes that do not answer are events.
+        Without an earlier view, the watch knows no `roles` yet, and reports every node as new. Of those events, only
+        the nodes that do not answer (LOST) get a command.
         """
         is_first = not self._watch.roles
         events = [event for event in self._watch.see(view, now) if not is_first or event.kind == LOST]
@@ -93,7 +94,10 @@ class OnEvent:
                 self._running.append((process, variables["EVENT_TEXT"]))
 
     def _open(self, path: str) -> None:
-        """Continue where the last watch has ended."""
+        """Open and lock the state file, and continue where the last watch has ended.
+
+        Under sudo, the user who has called it may have a newer copy of the file. That copy is then read instead.
+        """
         earlier = directories.newest(path)  # before we create the file
         try:
             os.makedirs(os.path.dirname(path), 0o700, exist_ok=True)

@@ -63,9 +63,9 @@ def explain(
 ) -> list[str]:
     """The lines of a message: what happened and what became of the statement; which statement; what to do next.
 
-    With the `width` of a screen, a syntax error also gets its line and a caret. If it `wraps`, the lines about each
-    node are fitted to that width here, because the console wraps no indented line. `in_short` leaves out what only
-    -v and the log show.
+    With the `width` of a screen, a syntax error also gets its line and a caret. `wraps` means that the console wraps
+    long lines. It leaves indented lines alone, so the lines about the nodes are fitted to `width` here. `in_short`
+    leaves out what only -v and the log show.
     """
     lines = [_headline(error, place)]
     for line in _about_the_nodes(error, in_short, wraps):
@@ -87,7 +87,11 @@ def explain(
 
 
 def _about_the_nodes(error: Error, in_short: bool, for_screen: bool) -> list[str]:
-    """What the nodes have answered. In short, those with the same answer share a line, and voters come first."""
+    """What each node has answered, if the error is that no leader was found.
+
+    With `in_short`, nodes with the same answer share a line, and voters come first. The nodes of the error's "mismatch"
+    (see errors/short_form.py) are left out, because the headline already tells what is wrong with them.
+    """
     if not isinstance(error, NoLeader):
         return []
     if not (in_short and answers_of(error)):
@@ -126,7 +130,7 @@ def _headline(error: Error, place: InputPlace | None) -> str:
         return f"{line}; outcome UNKNOWN"
     if not _is_query(error.statement):
         return f"{line}; {error.outcome.value}"
-    # A query applies nothing, so its reader cares only about the result. An error in the SQL speaks for itself.
+    # A query applies nothing, so its reader cares only about the result. Nobody expects one from faulty SQL.
     is_cut_off = not error.survives or isinstance(error, TimedOut)
     if is_cut_off and Effect.INCOMPLETE_RESULT not in error.effects:
         return f"{line}; no result was received"
@@ -146,13 +150,17 @@ def _is_query(sql: str) -> bool:
 
     try:
         statement = Statement(sql)
-    except ProgrammingError:  # there are several
+    except ProgrammingError:  # the text has several statements
         return False
     return statement.reads and statement.yields_rows
 
 
 def _needs_statement(error: Error, place: InputPlace | None) -> bool:
-    """Whether to show the SQL. Somebody who has just typed it does not need that, unless it must be run again."""
+    """Whether to show the SQL.
+
+    It is shown if it comes from a script, or is one of several statements. Somebody who has just typed it sees it again
+    only if the connection was lost, and the statement alone may have to be repeated.
+    """
     if isinstance(error, Unavailable):
         return False
     if place is not None and (place.file is not None or place.is_one_of_many):

@@ -25,12 +25,13 @@ from .values import MIN_ROUNDED_INTEGER, escaped
 class List(Renderer):
     """list, ascii: nothing is quoted.
 
-    Programs guess the format of a `lossless` file by its first row, or by all rows if there is only one column. So
-    these must not contain a separator of another format, or what begins JSON.
+    Programs guess the format of a `lossless` file by its first row, or by all rows if there is only one column. So in
+    those rows, the subclasses quote or escape a separator of another format, and other characters that would mislead.
+    `_is_first` and `_has_one_column` tell them when.
     """
 
     is_reusable = True
-    _format = "list"  # its name in the compiled module; "" if that cannot write it
+    _format = "list"  # the format's name in the C module; "" if that module cannot write it
 
     def __init__(self, settings: Settings, write: Write) -> None:
         super().__init__(settings, write)
@@ -60,8 +61,14 @@ class List(Renderer):
     def form(self) -> Form | None:
         """The format for the C module, or None if that cannot write it.
 
-        Its parts are: the format's name, the text before each value and after the last one, the text between rows, that
-        for NULL, the separator that makes csv quote a text, and the function for blobs.
+        Its parts are, in this order:
+
+        - the format's name
+        - `ends`: the text before each value of a row, and then the text after the last value
+        - the text between two rows, which is empty, because `ends` has the row separator
+        - the text for NULL
+        - `quoted`: the code of the separator for which csv must quote a text, or 0
+        - a function that writes a blob; None for a `lossless` file
         """
         settings = self._settings
         has_options = settings.blobs or settings.big_integers_as_text or settings.formulas_as_text
@@ -85,6 +92,7 @@ class List(Renderer):
         return self._row_separator.join(rows) + self._row_separator
 
     def _integers(self, column: Sequence[int]) -> Sequence[str]:
+        """With `big_integers_as_text`, an apostrophe keeps a spreadsheet from rounding a long number."""
         if self._settings.big_integers_as_text:
             return [str(value) if abs(value) < MIN_ROUNDED_INTEGER else f"'{value}" for value in column]
         return list(map(repr, column))
@@ -189,14 +197,14 @@ class Tsv(List):
     and a blob is \\x and its hex digits. PostgreSQL's COPY uses the same text format."""
 
     _format = "tsv"
-    _nul = ""
+    _nul = ""  # a text is not cut at a NUL
     _null = "\\N"
     _has_blob_literals = False
 
     def __init__(self, settings: Settings, write: Write) -> None:
         super().__init__(settings, write)
         self._separator, self._row_separator = "\t", "\n"
-        self._has_escaped_separator = False  # an escaped separator of another format shows readers that this is tsv
+        self._has_escaped_separator = False  # whether one of , ; | was written escaped, which shows that it is tsv
 
     @property
     def _is_ambiguous(self) -> bool:

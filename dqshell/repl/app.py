@@ -55,8 +55,8 @@ _COMMIT, _ROLL_BACK, _STAY = ("c", "commit"), ("r", "rollback", "roll back"), ("
 
 _EXIT_POLL_SECONDS = 0.2  # seconds between two checks of a query that delays the end
 _STATE_WAIT_SECONDS = 0.2  # seconds that the first prompt waits for the cluster, to show its state
-_NAMES_WAIT_SECONDS = 1.0  # the same if it names the databases of the cluster
-# Seconds more if a startup command needs the leader; a silent node delays a probe by one or two.
+_NAMES_WAIT_SECONDS = 1.0  # the wait if no database was chosen, so that the greeting lists the known ones
+# The further wait if a startup command needs the leader. A silent node delays a probe by one or two seconds.
 _LEADER_WAIT_SECONDS = 3.0
 
 
@@ -71,7 +71,7 @@ class Prompt:
         self._interpreter = background.interpreter
         self._console = console = background.console
         self._runner = Runner(background)
-        self._unfinished = ""  # the statement in which a command was typed
+        self._unfinished = ""  # a half-typed statement that a command has interrupted; it is offered again
         self._has_cancelled_exit = False  # whether the last input was an attempt to leave, ended by Ctrl-C
         self._has_script_failed = False  # whether a script that was fed to the prompt has stopped before its end
         self._is_private = False  # whether the current input stays out of the history, as after a leading space
@@ -97,7 +97,10 @@ class Prompt:
             self._background.stop()
 
     def _stop_work(self) -> bool:
-        """Interrupt the input that is being run, and end the prompt afterwards. Returns False if there is none."""
+        """Interrupt the input that is being run, and end the prompt afterwards. Returns False if none is being run.
+
+        `note` records an interrupt, as Ctrl-C does.
+        """
         self._console.environment.is_ending = True
         self._console.works_on = False
         if self._runner.is_working:
@@ -136,14 +139,17 @@ class Prompt:
         session, console = self._interpreter.session, self._console
         self._background.wait(_STATE_WAIT_SECONDS if session.database else _NAMES_WAIT_SECONDS)
         state = WITHOUT_CLUSTER
-        if isinstance(self._interpreter.commands["nodes"], ClusterCommand):  # files have a command that refuses
+        if isinstance(self._interpreter.commands["nodes"], ClusterCommand):  # False for a database from files
             state = state_of_cluster(console.cluster, console.view, session.addresses)
         console.greet(f"{state}\n{HOW_TO_GO_ON}")
         if not session.database:
             self._explain_missing_database()
 
     def _can_run(self, text: str) -> bool:
-        """Whether a startup command can run without a long wait for a leader. In an outage, the prompt is needed."""
+        """Whether a startup command can run without a long wait for a leader.
+
+        In an outage, the user needs the prompt at once. A command `is_offline` if it needs no connection.
+        """
         if self._runner.is_offline(items_of(text)):
             return True
         if self._console.view is None:
@@ -169,7 +175,11 @@ class Prompt:
         self._console.notice(f"{message}. {which_databases(names, most=None)}")
 
     def _may_leave(self) -> bool:
-        """Deal with an open transaction, and with a query that still runs. Returns False if the user stays."""
+        """Deal with an open transaction, and with a query that still runs. Returns False if the user stays.
+
+        If the user stays, all that belonged to the attempt to leave is reset, and `must_stop` drops the input that
+        waits.
+        """
         if self._end_transaction() and self._wait_for_query():
             return True
         self._interpreter.chosen_exit_code = None  # the exit code given to .exit
@@ -178,11 +188,10 @@ class Prompt:
         return False
 
     def _wait_for_query(self) -> bool:
-        """Before leaving, wait for an abandoned query that still runs on a node, if a command could end it without
-        harm.
+        """Before leaving, wait for an interrupted query that still runs on a node. Returns False if the user stays.
 
-        The user may press Ctrl-C to return to the prompt, and type that command. This then returns False. If the next
-        input is another attempt to leave, it does not wait again.
+        This waits only if there is a command that would end the query without harm. The user may press Ctrl-C to return
+        to the prompt, and type that command. If the next input is another attempt to leave, this does not wait again.
         """
         console = self._console
         way_out = harmless_end()  # the command that ends the abandoned queries without a restart, or ""
@@ -239,7 +248,7 @@ class Prompt:
         except KeyboardInterrupt as interrupt:  # the user discards the line, or stops a paste between two statements
             self._runner.must_stop = isinstance(interrupt, Cancelled)
             return True
-        if not (was_waiting or leaves(text)):  # the end of a script may come late, as script(1) sends it
+        if not (was_waiting or leaves(text)):  # so a person types; only a script's end may come late (script(1))
             self._console.input_is_script = False
         self._is_private = text.startswith(" ")
         if self._console.environment.keyboard.has_cut_line:
@@ -271,8 +280,11 @@ class Prompt:
         self._interpreter.recent.add_unsent("")  # \g must run neither what is left of it, nor the statement before
 
     def _stop_paste(self) -> None:
-        """Drop the input that waits after a failure, a "no" or Ctrl-C. Say how much that is, and let the editor keep
-        it.
+        """Drop the input that waits after a failure, a "no" or Ctrl-C, and say how many statements were not run.
+
+        `items` are those that the interpreter has read but not run, and `rest` is what still waits in the terminal.
+        `rest.leaves` means that it has a `.quit` or Ctrl-D, which suggests a script. The editor keeps the dropped text,
+        and `way_back` tells the user how to get it back.
         """
         keyboard = self._console.environment.keyboard
         self._runner.must_stop = keyboard.has_cut_line = False
@@ -295,7 +307,7 @@ class Prompt:
         self._console.caveat(message)
 
     def _add_edited_to_history(self, text: str) -> None:
-        """Add what `.edit` is about to run, unless it was made from a statement that the user has kept out."""
+        """Add what `.edit` is about to run to the history, unless it was made from a private statement."""
         if last_statement(self._interpreter) == self._private_sql:
             self._is_private = True
         if not self._is_private:

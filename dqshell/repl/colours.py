@@ -17,13 +17,13 @@ from .context import scanner
 DEFAULT = "default"
 
 # None of a terminal's sixteen colours is readable in every scheme: "bright black" is the background of Solarized Dark.
-# So text has the terminal's own colour, or a background of ours, or one of these. They are among the 256 fixed colours,
-# and of the middle brightness that stands out from dark and light backgrounds alike.
+# So text has the terminal's own colour, or a background that we set, or one of the colours below. These are among the
+# 256 fixed colours, and their medium brightness stands out from dark and light backgrounds alike.
 _GREY, _RED, _ORANGE, _GREEN = "#808080", "#d75f5f", "#d75f00", "#5f875f"
 _TEAL, _BLUE, _PURPLE = "#0087af", "#0087d7", "#af5fd7"
 _PANEL = "noreverse bg:#444444 #ffffff"
 _CHOSEN = "noreverse bg:#005faf #ffffff"
-_OF_CLUSTERS = {
+_OF_CLUSTERS = {  # by the setting `prompt_color`, with which a user tells clusters apart
     "red": "bg:#af0000 #ffffff",
     "green": "bg:#005f00 #ffffff",
     "yellow": "bg:#ffd700 #000000",
@@ -33,11 +33,11 @@ _OF_CLUSTERS = {
 }
 _PARTS_OF_PROMPT = ("prompt.text", "prompt.database", "prompt.node", "prompt.mark")
 
-_AROUND = {
+_AROUND = {  # the styles that stay the same in every theme
     "prompt.database": "bold",
     "prompt.node": _TEAL,
     "prompt.mark": f"{_RED} bold",
-    "auto-suggestion": f"{_GREY} italic",  # in Solarized, what was typed is grey, too
+    "auto-suggestion": f"{_GREY} italic",  # italic, because in Solarized the typed text is grey, too
     "bottom-toolbar": _PANEL,
     "bottom-toolbar.leader": "bold",
     "bottom-toolbar.bad": _OF_CLUSTERS["red"],
@@ -48,12 +48,12 @@ _AROUND = {
     "scrollbar.background": "bg:#444444",
     "scrollbar.button": "bg:#a8a8a8",
     "command": f"{_PURPLE} bold",
-    # For these, prompt_toolkit has chosen among the sixteen.
+    # prompt_toolkit's own styles for these use the sixteen colours of the terminal.
     "search": _OF_CLUSTERS["yellow"],
     "control-character": _BLUE,
     "nbsp": _ORANGE,
 }
-# The input has the names of Pygments, so that its styles fit.
+# The default theme for SQL. It uses the class names of Pygments, so that any style of Pygments can replace it.
 _INPUT = {
     "pygments.keyword": _BLUE,
     "pygments.name.builtin": _RED,
@@ -99,7 +99,8 @@ _BIDI_CONTROLS = re.compile("[\u202a-\u202e\u2066-\u2069]")  # prompt_toolkit ha
 class InputLexer(Lexer):
     """Highlights the lines that are shown, with Pygments.
 
-    The tokens that completion uses say which quote or comment is open at the beginning of a line.
+    Pygments gets one line at a time. The `scanner`, which has the tokens of the whole input, tells whether a line is a
+    dot-command, and which quote or comment is open at its beginning.
     """
 
     def lex_document(self, document: Document) -> Callable[[int], StyleAndTextTuples]:
@@ -140,5 +141,5 @@ def _highlight_line(opening: str, line: str) -> StyleAndTextTuples:
 
 
 def _visible(text: str) -> str:
-    """Show characters that change the order of others as a sign, because pasted text may hide something."""
+    """Replace the characters that reverse the direction of text, with which pasted SQL could hide what it does."""
     return _BIDI_CONTROLS.sub("�", text)

@@ -40,23 +40,24 @@ if TYPE_CHECKING:
 # Modes for people. Output in other modes is often copied, or read by programs.
 _MODES_FOR_PEOPLE = frozenset(("auto", "table", "box", "column", "line", "vertical"))
 
-# Blanks beyond ASCII, which are letters to SQLite.
+# Blanks and invisible characters beyond ASCII. SQLite takes them for letters of a name.
 _INVISIBLE = re.compile("[\\xa0\\u2000-\\u200f\\u2028\\u2029\\u202f\\u2060\\u3000]")
 
 
 class PromptConsole(Console):
     """The console of the prompt.
 
-    While the user types, only the editor may write to the terminal. So the background leaves here what it has to show,
-    and calls `refresh`:
+    While the user types, only the editor may write to the terminal. So the background threads store what they have to
+    show in these attributes, and call `refresh`:
 
     view     the cluster as it was seen last; None until then, and after a statement has found that it has changed
     waits    what the background waits for, or ""
     news     messages to show above the input line
     changed  a descriptor that `refresh` makes readable, as in eventfd(2)
 
-    `input_is_script` is a guess, for input as from `ssh -tt`: all of it so far was sent before the prompt
-    asked for it, or its `.quit` waits behind statements that were dropped.
+    `input_is_script` is a guess that no person types, but a script is fed to the terminal, as by `ssh -tt`. app.py sets
+    it if all input so far has arrived before the prompt asked for it, or if input that was dropped after an error has a
+    `.quit`.
     """
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
@@ -69,7 +70,7 @@ class PromptConsole(Console):
         self.on_edited: Callable[[str], None] | None = None
         self._pager: Pager | None = None  # for the current result
         self._shows_table = False  # whether that result is a table
-        self._elsewhere = ""  # what a statement did, if its result is not on the screen
+        self._elsewhere = ""  # a notice on what a statement did, if its result went to a file
         self._warnings: list[str] = []  # those that wait for the end of the current result
         self._session: Session | None = None
 
@@ -107,7 +108,7 @@ class PromptConsole(Console):
             super().write(text)
 
     def _pager_command(self) -> str:
-        """The pager to use; "" for none."""
+        """The pager to use; "" for none. The setting `pager` is a command, or on or off."""
         chosen = self.preferences["pager"]
         if chosen is None:
             return "" if self.environment.is_dumb else Pager.USUAL
@@ -142,7 +143,7 @@ class PromptConsole(Console):
         return NO
 
     def ask(self, question: str, answers: Collection[str]) -> str | None:
-        """Ask a question, but do not wait if a script with an open transaction has already been sent to its end.
+        """Ask a question, but do not wait for an answer if a script has a transaction open, and its end has arrived.
 
         No more input would come, and the transaction would stay open. So only an answer that is waiting counts.
         """
@@ -158,13 +159,17 @@ class PromptConsole(Console):
         return super().ask(question, answers)
 
     def error(self, error: Error, place: InputPlace | None = None) -> None:
-        """Report an error. If a result is in the pager, mark it there as incomplete, too."""
+        """Report an error. If a result is in the pager, mark it there as incomplete, too.
+
+        After an error, app.py drops the rest of a paste. `keyboard.collect` fixes what belongs to that paste, by
+        reading all input that has arrived so far.
+        """
         if self._pager is not None and self._pager.is_open:
             with suppress(SeenEnough):
                 self._pager.write("(incomplete: leave the pager to see why)\n")
         elif not (isinstance(error, (Interrupted, Abandoned)) or _in_background()):
-            # What was sent before this message belongs to the paste that it stops. What comes later is a reply to it,
-            # and so is all that follows a Ctrl-C, at which the terminal has dropped the earlier input.
+            # Input from before this message belongs to the paste. Later input is the user's reply to the message. After
+            # Ctrl-C there is nothing to collect, because the terminal has dropped the earlier input.
             self.environment.keyboard.collect(patiently=True)
         if isinstance(error, ProgrammingError) and not error.advice and _INVISIBLE.search(error.reason):
             error = error.amended(advice=INVISIBLE)
@@ -175,7 +180,7 @@ class PromptConsole(Console):
     def warning(self, message: str) -> None:
         if self._pager is None or _in_background():
             super().warning(message)
-        else:  # now it would end the pager, before an error can mark the result as incomplete
+        else:  # postpone it: showing it would end the pager before an error can mark the result as incomplete
             self._warnings.append(message)
 
     def say(self, text: str, end: str = "\n") -> None:
@@ -253,11 +258,15 @@ class PromptConsole(Console):
 
 
 def _for_this_release(error: Interrupted, session: Session) -> Error:
-    """Replace the general words about a statement that goes on by what this server does."""
-    if set(error.details) - {GOES_ON, ANSWERS_NOTHING}:  # it has more to say than that
+    """Reword the error for an interrupted statement that may still run, with what this release of dqlite does.
+
+    GOES_ON and ANSWERS_NOTHING are the general details that the new advice replaces. With RUNS_ALONE, a node answers
+    nothing else during a statement. With WAITS_FOR_STATEMENTS, it stops answering if it loses the leadership meanwhile.
+    """
+    if set(error.details) - {GOES_ON, ANSWERS_NOTHING}:  # keep an error that has other details, too
         return error
     advice = error.advice
-    if not is_discarding():  # or the background says it
+    if not is_discarding():  # while a result is being discarded, the background gives this advice
         state = ", and may answer nothing meanwhile" if session.kind.may(RUNS_ALONE) else ""
         if session.kind.may(WAITS_FOR_STATEMENTS):
             advice = f"{KEEP_THE_LEADER}. {advice}"
@@ -290,7 +299,7 @@ def footer(done: RecentStatement, in_transaction: bool, latency: float | None, w
         time = f"{milliseconds:.1f} ms"
         if latency is not None and _MIN_SHOWN_LATENCY_MS <= latency <= milliseconds:
             time += f", {latency:.1f} ms of it network"
-    if done.went_on:  # the time is only that until the first rows
+    if done.went_on:  # the rest of the result took much longer, and `seconds` covers only the first rows
         time = f"the first after {time}"
     where = f", {done.node}" if done.node else ""  # no node is needed to end a lost transaction
     effect, facts = _effect_in_words(done, in_transaction), f"({time}{where})"
@@ -299,7 +308,7 @@ def footer(done: RecentStatement, in_transaction: bool, latency: float | None, w
 
 
 def _further_rows(done: RecentStatement) -> str:
-    """The words that follow the count, if a DELETE has changed more rows than that; otherwise ""."""
+    """The words after the count, if triggers or foreign keys have made a DELETE change further rows; otherwise ""."""
     statement = done.statement
     if not isinstance(statement, MeasuredDelete) or not statement.further_rows:
         return ""

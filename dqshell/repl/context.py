@@ -23,7 +23,7 @@ from ..sqltext.quoting import unquoted
 from ..sqltext.tokens import spans
 
 ColumnsOf = Callable[[str], list[str]]
-Level: TypeAlias = "list[InputToken | Level]"  # the tokens of a query; a list is what stands in parentheses
+Level: TypeAlias = "list[InputToken | Level]"  # the tokens of a query; each pair of parentheses becomes a nested list
 
 _BEFORE_RELATION = frozenset("FROM JOIN INTO UPDATE TABLE VIEW REFERENCES".split())
 _ENDS_FROM = frozenset(
@@ -68,7 +68,7 @@ class Scanner:
     def tokens(self, text: str) -> list[InputToken]:
         old_text, tokens = self._last
 
-        def may_differ(token: InputToken) -> bool:  # it depends on the text up to the character behind it
+        def may_differ(token: InputToken) -> bool:  # a token depends on all text up to the character after it
             return token.end >= len(old_text) or not text.startswith(old_text[: token.end + 1])
 
         tokens = tokens[: bisect_left(tokens, True, key=may_differ)]
@@ -114,7 +114,11 @@ class FromItem:
 
 
 class CursorContext:
-    """What surrounds the cursor in a text: the word that is being typed, and the statement that it belongs to."""
+    """What surrounds the cursor in a text: the word that is being typed, and the statement that it belongs to.
+
+    If `quiet` is set, the attributes `qualifier` and `before` are missing, and the methods must not be called. Their
+    argument `columns_of` returns the columns of a stored table or view, by its name.
+    """
 
     def __init__(self, text: str, cursor: int) -> None:
         self.quiet = False  # nothing can be completed, because the cursor is in a string, a comment or a number
@@ -195,7 +199,7 @@ class _Queries:
             self._find_common_tables(whole)
 
     def _find_common_tables(self, level: Level) -> None:
-        """Find all `name(columns) AS (query)`."""
+        """Note the columns of each common table expression: `name [(columns)] AS [NOT] [MATERIALIZED] (query)`."""
         for index, item in enumerate(level):
             if not isinstance(item, list):
                 continue
@@ -289,7 +293,7 @@ class _FromClause:
         elif self.expects_item and token.is_name:
             self.add(FromItem(token.name, token.name, self._columns_of(token.name)))
         elif self._current is not None and upper != "AS":
-            if upper == ".":  # it was the name of a schema
+            if upper == ".":  # the last name was that of a schema, and the table follows
                 self.items.pop()
                 self.expects_item = True
             elif token.is_name and upper not in _JOINS:
@@ -298,11 +302,12 @@ class _FromClause:
 
 
 def _upper(item: InputToken | Level) -> str:
+    """A token in capitals, or "(" for a part in parentheses."""
     return "(" if isinstance(item, list) else item.upper
 
 
 def expects_relation(before: Sequence[str]) -> bool:
-    """Whether the name of a table or view comes next."""
+    """Whether the name of a table or view comes next, after the words `before`, which are in capitals."""
     if not before:
         return False
     if before[-2:] in (["DO", "UPDATE"], ["FOR", "UPDATE"]):

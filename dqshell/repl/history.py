@@ -20,18 +20,18 @@ from ..output.report import without_keys
 from ..system import directories, small_files
 from ..system.locale_text import from_locale
 
-_MAX_ENTRY_CHARACTERS = 1 << 16  # characters of an entry in the file, because every key searches all entries
-# Bytes that are read, from the end: some 10,000 entries. A search takes 5 µs for each, and a key starts several.
+_MAX_ENTRY_CHARACTERS = 1 << 16  # a longer entry is not stored, because every keystroke searches all entries
+# Only the end of the file is read: some 10,000 entries. A search takes 5 µs per entry, and a keystroke starts several.
 _TAIL_BYTES = 1 << 20
 
 
 class InputHistory(History):
     """A history that leaves out lines with a leading space, which often contain secrets.
 
-    Very long entries, and those with a private key, are kept only in memory, as is everything if `path` is "", or while
-    `kept` returns False. `notice` is called if the file cannot be written. It has the format of prompt_toolkit's
-    FileHistory: a line with the time, then those of the entry after a `+`. Several prompts may add to it at the same
-    time.
+    Very long entries, and those with a private key, are kept only in memory. So are all entries if `path` is "", or
+    while the callback `kept` returns False. `notice` is called if the file cannot be written. The file has the format
+    of prompt_toolkit's FileHistory: a line with the time, and then each line of the entry behind a `+`. Several prompts
+    may add to the file at the same time.
     """
 
     def __init__(self, path: str, notice: Callable[[str], None], kept: Callable[[], bool]) -> None:
@@ -45,6 +45,7 @@ class InputHistory(History):
         self._reading.start()
 
     def _read(self) -> None:
+        """Read the entries. Under sudo, `directories.copies` also names the file of the user who has called it."""
         data = b"".join(map(_tail_of, directories.copies(self.path)))
         blocks = re.findall(r"(?m)(?:^\+[^\n]*\n?)+", data.decode("utf-8", "replace"))
         self._entries = [entry[1:].removesuffix("\n").replace("\n+", "\n") for entry in blocks]
@@ -59,7 +60,7 @@ class InputHistory(History):
             self.remember(string)
 
     def remember(self, entry: str, in_file: bool = True) -> None:
-        """Add an entry, however it begins."""
+        """Add an entry, even if it begins with a space. Without `in_file`, it is kept only in memory."""
         self._reading.join()
         self._text += f"\n{entry}"
         super().append_string(entry)
@@ -67,10 +68,10 @@ class InputHistory(History):
             self.store(entry)
 
     def store_string(self, string: str) -> None:
-        """prompt_toolkit calls this for every entry, but `remember` decides."""
+        """Do nothing. prompt_toolkit calls this for every entry, but `remember` decides which go into the file."""
 
     def store(self, entry: str) -> bool:
-        """Add an entry to the file, if it may be there. Returns whether it is."""
+        """Add an entry to the file, unless it is too long or has a private key. Returns whether it was written."""
         if len(entry) > _MAX_ENTRY_CHARACTERS or without_keys(entry) != entry:
             return False
         lines = "".join(f"+{line}\n" for line in from_locale(entry).split("\n"))
@@ -78,7 +79,7 @@ class InputHistory(History):
         return bool(self.path) and self._kept()
 
     def add(self, text: str) -> None:
-        """Add this to the file, which may have been deleted."""
+        """Append the text to the file, and create that if it is missing. After a failure, the file is given up."""
         if not (self.path and self._kept()):
             return
         try:
@@ -98,7 +99,11 @@ class InputHistory(History):
         return line[len(beginning) :]
 
     def speed_up(self, buffer: Buffer) -> None:
-        """Let Ctrl-R look into single entries only if any of them has the text. It searches several times per key."""
+        """Make Ctrl-R quick for a text that no entry has.
+
+        prompt_toolkit goes through the entries one by one, several times per keystroke. That is now skipped if one
+        search of all entries together does not find the text.
+        """
         search = buffer.document_for_search
 
         def search_if_known(search_state: SearchState) -> Document:

@@ -30,7 +30,7 @@ class Ornaments:
     def __init__(self, tell: Callable[[str], object]) -> None:
         self._tell = tell
         self._failed: set[str] = set()
-        self.is_bare = False  # drawing itself has failed, so all are left out
+        self.is_bare = False  # drawing itself has failed, so all ornaments are turned off
 
     def guarded(
         self, name: str, ornament: Callable[Arguments, Result], plain: Callable[Arguments, Result]
@@ -54,7 +54,10 @@ class Ornaments:
             self._tell(f"notice: {name} failed, and {consequence}: {bug.message}. {bug.advice or ''}".rstrip())
 
     def protect(self, app: Application[str]) -> None:
-        """Survive faults in prompt_toolkit's own drawing and keys."""
+        """Catch exceptions in prompt_toolkit's own drawing and handling of keys, by wrapping two of its methods.
+
+        After a key has failed, the keys that waited behind it are fed in again.
+        """
         render = app.renderer.render
         keys = app.key_processor
         process_keys = keys.process_keys
@@ -94,6 +97,7 @@ class GuardedLexer(Lexer):
         self._lexer = lexer
 
     def lex_document(self, document: Document) -> Callable[[int], StyleAndTextTuples]:
+        """Guard both steps: the lexing of the document, and the function that it returns for single lines."""
         plain = SimpleLexer().lex_document
         line = self._ornaments.guarded("colouring", self._lexer.lex_document, plain)(document)
         return self._ornaments.guarded("colouring", line, plain(document))

@@ -32,7 +32,7 @@ class Relation:
     def __init__(self, entry: SchemaObject) -> None:
         self.schema = entry.schema  # "main" or "temp"
         self.name = entry.name
-        self.table = entry.table  # that an index or a trigger belongs to
+        self.table = entry.table  # the table that an index or a trigger belongs to
         self.sql = entry.sql
         self.kind = "virtual table" if entry.is_virtual else entry.kind  # or "table", "view", "index", "trigger"
 
@@ -51,7 +51,8 @@ def definition_of(session: Session, relation: Relation) -> str:
 def relations(session: Session, pattern: str) -> list[Relation]:
     """The tables and views with this name, or whose names match it, if it contains `*` or `?`.
 
-    If there are none, the indexes and triggers. Raises ProgrammingError if there are none either, with a similar name.
+    If no table or view fits, return the indexes and triggers that do. If nothing fits, raise ProgrammingError, whose
+    advice suggests a similar name.
     """
     where = MAIN_AND_TEMP if session.temporary.are_there else "main"
     known = sorted(schema_of(session, where).objects(), key=lambda entry: (entry.name, entry.schema))
@@ -71,7 +72,11 @@ def relations(session: Session, pattern: str) -> list[Relation]:
 
 
 class Description:
-    """The description of one table or view, as read from the server."""
+    """The description of one table or view, as read from the server.
+
+    A `Definition` splits a CREATE TABLE into tokens. Its `parts` are the columns and constraints between the
+    parentheses, and its `options` the words after them, such as STRICT.
+    """
 
     def __init__(self, session: Session, relation: Relation) -> None:
         schema = schema_of(session, relation.schema)
@@ -85,12 +90,12 @@ class Description:
         try:
             table = schema.table(relation.name)
         except DatabaseError as error:
-            if is_ordinary or not error.survives:  # the connection does not survive the error
+            if is_ordinary or not error.survives:  # `survives` is False if the connection is lost
                 raise
             table = None
             broken.append(error.message)  # a view of something that does not exist
         belongings = sorted(schema.objects("index", "trigger", table=relation.name), key=lambda entry: entry.name)
-        # Reversed, the keys of a table are in the order of their declaration.
+        # SQLite lists a table's foreign keys with the last one first, so reverse them.
         own_keys = schema.foreign_keys(relation.name)[::-1]
         referring = schema.foreign_keys_to(relation.name)[::-1]
         referring.sort(key=lambda key: key.table)
@@ -118,7 +123,7 @@ def _column_row(table: Table, column: Column, definition: Definition) -> tuple[s
     default = column.default or ""
     if expression := after_keyword("AS", words):
         default = f"generated as {_text(in_parentheses(expression))}"
-    is_rowid = table.is_keyed_by_rowid and column.key_position  # a NULL becomes the next free number
+    is_rowid = table.is_keyed_by_rowid and column.key_position  # never NULL, which becomes the next free number
     nullable = "not null" if column.is_not_null or is_rowid else ""
     return column.name, declared, nullable, default
 
@@ -128,7 +133,7 @@ def _index_lines(table: Table | None, indexes: Sequence[Index], objects: Sequenc
         yield f"PRIMARY KEY {_name_list(table.primary_key)}"
     statements = {entry.name: entry.sql for entry in objects if entry.kind == "index"}
     for index in indexes:
-        if sql := statements.get(index.name):  # it also has expressions, the order, and the condition
+        if sql := statements.get(index.name):  # unlike the PRAGMAs, its SQL shows expressions and WHERE
             words = read_tokens(sql)
             indexed = _text(words[words.index(Token("(")) :])
             unique = "UNIQUE " if index.is_unique else ""
@@ -160,6 +165,7 @@ def _trigger_head(sql: str) -> str:
 
 
 def _check_lines(part: Sequence[Token]) -> Iterator[str]:
+    """A line for each CHECK in the tokens of one column or table constraint, with its name if it has one."""
     for place, word in enumerate(part):
         if word.upper() != "CHECK":
             continue
@@ -170,7 +176,7 @@ def _check_lines(part: Sequence[Token]) -> Iterator[str]:
 
 
 def _text(words: Iterable[Token]) -> str:
-    """Write tokens on one line, without comments."""
+    """Write tokens on one line, without comments. A token `is_apart` if a blank or a comment stood before it."""
     return "".join(f" {token}" if token.is_apart else token for token in words).strip()
 
 

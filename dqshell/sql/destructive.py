@@ -26,7 +26,8 @@ _MAX_COUNTED_ROWS = 100_000  # rows are counted only up to here, to keep it chea
 def ask_about(statement: Statement, session: Session, console: Console) -> None:
     """Ask for confirmation, unless the session refuses the statement anyway. Raises Refused.
 
-    Users can switch this off for tables, but not for the database.
+    The setting `confirm` switches the question off, except for a deletion of the database. That deletion is asked about
+    only as a PRAGMA outside a transaction.
     """
     transaction = session.transaction
     if session.readonly or transaction.is_lost:
@@ -57,7 +58,11 @@ def ask_about(statement: Statement, session: Session, console: Console) -> None:
 
 
 def _cascade(session: Session, table: StatementTarget) -> tuple[list[str], str]:
-    """The tables that foreign keys change if this one is emptied, and what the question adds about them."""
+    """The tables that foreign keys change if this one is emptied, and what the question adds about them.
+
+    The query `applies` returns a row only if foreign keys are switched on, and if the name does not mean a temporary
+    table. Only tables in the schema main are examined.
+    """
     queries = session.own_queries
     applies = "SELECT 1 FROM pragma_foreign_keys WHERE foreign_keys"
     try:

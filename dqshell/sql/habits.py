@@ -1,6 +1,6 @@
 r"""Say what to type in place of a command, a statement or a function that only psql, MySQL or sqlite3's shell has.
 
-The server can only call such input an error, which gives the user no way on:
+The server only reports an error for such input, which does not tell the user what to do instead:
 
     the input           the server's answer           our hint names
     SELECT 1 \gset      unrecognized token: "\"       .parameter set
@@ -33,7 +33,7 @@ _ENCODING = "dqshell always sends and receives UTF-8. `PRAGMA encoding;` shows h
 _TRIGGERS = "`SELECT name, tbl_name FROM sqlite_schema WHERE type = 'trigger';` lists the triggers."
 _WATCH = "`.watch SECONDS STATEMENT` repeats a statement."
 
-# For the commands that we lack, and for the forms that we lack of the others. Some are those of pgcli or mysql.
+# Hints for backslash commands of psql, pgcli and mysql that dqshell lacks, or has only in another form.
 _INSTEAD_OF_COMMAND = _by_word(
     {
         "gexec": "Let the query end each row with a semicolon. Type `.mode list` and `.once FILE` before it, and "
@@ -75,9 +75,9 @@ _INSTEAD_OF_COMMAND = _by_word(
     }
 )
 _IN_STATEMENT = "SQL has a backslash only inside quotes. A command needs a line of its own, outside of any statement."
-_MISSING_ENDINGS = ("gexec", "gset", "gdesc", "crosstabview")
+_MISSING_ENDINGS = ("gexec", "gset", "gdesc", "crosstabview")  # psql's ways to end a statement that dqshell lacks
 
-# By the first word after SHOW that is listed here.
+# Hints for SHOW. The first word of the statement that is a key here chooses the hint.
 _INSTEAD_OF_SHOW = _by_word(
     {
         "PROCESSLIST": "dqlite cannot list its clients or their statements. `.nodes` shows which nodes answer.",
@@ -100,7 +100,7 @@ _INSTEAD_OF_SHOW = _by_word(
 )
 _ANY_SHOW = "SQLite has no SHOW. `.tables` lists the tables, `.nodes` the nodes, and `.show` the settings."
 
-# What sqlite3's shell adds to SQLite, by the server's text in lower case.
+# The server's errors, in lower case, for the functions, tables and collations that only sqlite3's shell has.
 _OF_SQLITE3 = (
     r"no such function: (edit|sha1|sha3|sha3_agg|(sha1|sha3)_query|decimal(_\w+)?|ieee754(_\w+)?|base64|base85|"
     r"lsmode|realpath|sqlar_\w+|zipfile|usleep)|no such (table|module): (fsdir|zipfile)|"
@@ -145,7 +145,7 @@ def instead_of_show(sql: str) -> str:
 
 
 def instead_of_function(reason: str, database: str) -> str:
-    """The hint if the server misses something that only sqlite3's shell has; "" for any other `reason`."""
+    """The hint if the server's error, `reason`, is about something that only sqlite3's shell has; otherwise ""."""
     reason = reason.lower()
     if reason == "no such function: readfile":
         insert = "INSERT INTO TABLE (COLUMN) VALUES (x'$hex');"

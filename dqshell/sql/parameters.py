@@ -1,7 +1,7 @@
 """Store values for the parameters of statements, for `--param` and `.parameter`.
 
 After `--param id=7`, the executor asks `Parameters.of` for the values of `SELECT * FROM t WHERE id = :id`, and gets
-[7]. The sign of a parameter is its first character. A name that is stored without one fits :id, @id and $id.
+[7]. The sign of a parameter is its first character. A name that is stored without a sign fits :id, @id and $id.
 
 The user gives a value as text, so its type is inferred. For `--param`, 7 is an integer and x'00ff' a blob, but 007, '7'
 and Ada are texts. `.parameter set` also takes an SQL expression, which the server evaluates at once.
@@ -45,7 +45,7 @@ class Parameters:
 
     def __init__(self) -> None:
         self._values: dict[str, Value] = {}
-        self._used: set[str] = set()
+        self._used: set[str] = set()  # the names that statements have used, so that an error can name the others
 
     def __bool__(self) -> bool:
         return bool(self._values)
@@ -75,8 +75,8 @@ class Parameters:
     def _evaluate(self, name: str, text: str, session: Session) -> Value:
         """The value of an expression for the parameter `name`, or the text itself if it is not meant as SQL.
 
-        If the server rejects it, it is a text, as with Ada. But it is an error if it is a subquery, or if it has no
-        syntax error and uses a stored parameter.
+        If the server rejects the expression, it is taken as a text, as with the word Ada. But two kinds are clearly
+        meant as SQL, and raise the error: a subquery, and an expression with valid syntax that uses a stored parameter.
         """
         names = numbered_names(text)
         missing = [used for used in names if used and not self._key_of(used)]
@@ -97,6 +97,7 @@ class Parameters:
         return rows[0][0] if rows else None
 
     def unset(self, name: str) -> None:
+        """Remove the value of a parameter such as :id, also if it is stored without the sign."""
         self._values.pop(name, None)
         self._values.pop(name[1:], None)
 
@@ -140,6 +141,7 @@ class Parameters:
             self.of(sql)
 
     def _no_value(self, missing: Sequence[str], sql: str) -> NoValue:
+        """The error for missing values, with other advice if the parameter seems to be a text without quotes."""
         if value := unquoted_value(sql, missing[0]):
             return NoValue(
                 f"{value} needs quotes: without them, {missing[0]} is a parameter, which has no value",
@@ -149,7 +151,7 @@ class Parameters:
         message = _without_value(missing)
         if unused := sorted(self._values.keys() - self._used, key=_with_sign):
             message += f", and {listed(unused, _MAX_SHOWN_NAMES)} {plural(len(unused), 'is', 'are')} not used"
-        # Without its sign, a name fits all signs; a shell would replace "$name". But a bare number stands for "?1".
+        # Advise the name without its sign, as a shell would replace "$name". But ":1" keeps it, because "1" means "?1".
         first = missing[0]
         if first[0] == "?" or not first[1:].isdecimal():
             first = first.lstrip(_SIGNS)
@@ -164,8 +166,8 @@ def _without_value(names: Sequence[str]) -> str:
 def _is_plain_word(text: str, name: str) -> bool:
     """Whether a value that begins like an unknown parameter is meant as a text, such as @node-1, $5 or :8080.
 
-    A sign followed by digits is a text. Any other single word is a text unless its sign is a colon, or the same as that
-    of the parameter `name` that is being set.
+    A sign followed by digits is always a text. Any other single word is a text if it has an unusual sign. The usual
+    signs are the colon, and the sign of the parameter `name` that is being set.
     """
     if len(text.split()) != 1 or len(parameter_names(text)) != 1:
         return False
@@ -207,7 +209,11 @@ def _with_sign(name: str) -> str:
 
 
 def argument(text: str) -> Value:
-    """The value of an argument: a number if SQLite writes it exactly so, 'text' and x'blob' as in SQL, or this text."""
+    """The value for a text after `--param`.
+
+    It is a number only if SQLite would write that number in the same way, so 1.50 stays a text. 'text' and x'blob' are
+    read as in SQL. Anything else, including NULL, is the text itself.
+    """
     _, value = literal(text)
     if value is None or text != text.strip():
         return text
@@ -221,7 +227,8 @@ def argument(text: str) -> Value:
 def literal(text: str) -> tuple[bool, Value]:
     """Return whether a text is an SQL literal, and its value.
 
-    A number with leading zeros is not one, because it may be a code. A number that SQLite cannot store remains a text.
+    Digits with leading zeros do not count as a literal, because they may be a code. A number that is too large for
+    SQLite does count, but its value is the text.
     """
     word = text.strip()
     if number := _NUMBER.fullmatch(word):

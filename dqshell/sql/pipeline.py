@@ -26,10 +26,10 @@ from ..sqltext.statement import Statement
 from ..system import clock
 from .script import DotCommand, Item
 
-# Queries that are sent along with another one, and their characters. The kernel accepts this much without waiting.
+# The most queries, and characters, that are sent in advance. The kernel accepts this much without blocking the sender.
 _MAX_QUERIES_AHEAD = 400
 _MAX_CHARACTERS_AHEAD = 1 << 14
-# While more than so many answers are to come, let them gather. Waking up for each costs more than showing it.
+# While more answers than this are due, pause to let them gather. Waking up for each answer costs more than showing it.
 _MANY_ANSWERS = 30
 _PAUSE_SECONDS_PER_QUERY = 0.00003  # so short that the node should still have queries left after a pause
 _MIN_SHARE_FOR_PAUSE = 0.1  # the share of the outstanding answers that must come at once to justify another pause
@@ -47,7 +47,10 @@ class Pipeline:
         self._has_paused = False
 
     def take(self, sql: str) -> Statement | None:
-        """The statement, if this item is the next one that was sent. Otherwise, forget all that were."""
+        """The parsed statement, if `sql` is the next query that was sent in advance.
+
+        For any other text, return None, and forget all queries that were sent.
+        """
         if self._sent and self._sent[0][0] is sql:  # the same item, not an equal one that follows later
             return self._sent.popleft()[1]
         self._sent.clear()
@@ -55,7 +58,10 @@ class Pipeline:
         return None
 
     def fill(self, statement: Statement, behind: Sequence[Item]) -> Sequence[Statement]:
-        """Choose the items to send along with this statement: those up to the first that is not a plain query."""
+        """Choose the queries to send along with this statement, from the items `behind` it in the script.
+
+        The choice ends at the first item that is not a plain query, or at the limits for one sending.
+        """
         if not _is_plain_query(statement):
             return ()
         self._has_paused = False
@@ -78,6 +84,7 @@ class Pipeline:
 
         This bypasses the executor's steps for each statement, which a complete answer to a plain query does not need.
         The last query is left to the executor, so that there is always a statement at which an interrupt is reported.
+        `session.arrived` yields the column names and the rows of each result.
         """
         renderer = self.renderer
         if renderer is None or not self._sent:
@@ -94,7 +101,7 @@ class Pipeline:
                 renderer.finish()
         for _, page in results:
             statement = self._sent.popleft()[1]
-            if len(self._sent) < MAX_KEPT_STATEMENTS:  # the later ones would push it out of `.last` at once
+            if len(self._sent) < MAX_KEPT_STATEMENTS:  # `.last` keeps only the latest, so skip the earlier ones
                 done = RecentStatement(statement)
                 done.node = session.node
                 done.rows = len(page)

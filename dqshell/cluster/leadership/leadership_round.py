@@ -1,8 +1,8 @@
 """Pass the leadership from voter to voter, and record which voters follow each leader (see quorum_check.py).
 
-This is the moving part of the quorum check, which proves that voters can commit together. A node that wins an election
-has every committed change, and a voter that names it as the leader gets its messages. So after each transfer, the nodes
-are probed, and the result goes into a QuorumCheckResult. With the voters a, b and c, of which a leads:
+The quorum check proves that voters can commit together, and this module makes its transfers. A node that wins an
+election has every committed change, and a voter that names it as the leader gets its messages. So after each transfer,
+the nodes are probed, and the result goes into a QuorumCheckResult. With the voters a, b and c, of which a leads:
 
     at the start          heard[a] = {a, b, c}
     transfer to b         heard[b] = {a, b}      c gets no messages from b
@@ -39,23 +39,24 @@ from .old_leader import TransferWithheld
 
 _log = Logger(__name__)
 
-# Seconds between two transfers. In the short rest, waiting writers get their turn. The long one is for clusters whose
-# nodes are restarted: a follower may lose its first answers to a new leader on a connection from before a restart. It
-# gets another chance with each heartbeat, twice a second, and until then a transfer to it would stop the writes.
+# Seconds between two transfers. In the short rest, waiting writers get their turn. The long rest is for clusters whose
+# nodes are being restarted. There, a follower's first answers to a new leader may be lost on an outdated connection. It
+# answers again at each heartbeat, twice a second. Until an answer arrives, a transfer to it would stop the writes.
 SHORT_REST_SECONDS = 0.25
 LONG_REST_SECONDS = 2.0
 
 # The pause before a voter that may lag gets another try. It grows, because a try that fails stops the writes for 3 s.
 _FIRST_CATCH_UP_SECONDS = 15.0
 
-_QUICK_TRANSFER_MS = 50.0  # a transfer takes a few, and an election comes after thousands
+_QUICK_TRANSFER_MS = 50.0  # a transfer takes a few ms, and an election after a timeout takes thousands
 _SLOW_TRANSFER_MS = 500.0  # milliseconds that a transfer may take on a busy machine
 
 
 class LeadershipRound:
     """Moves the leadership, and adds what it sees to `findings`. Its methods raise NoLeader and ApprovalLapsed.
 
-    `leaving`: the address of a node that must give up the leadership in any case.
+    ApprovalLapsed means that the cluster has changed since the user approved the plan. `leaving` is the address of a
+    node that must give up the leadership even if that might harm it. `rest` is the pause between two transfers.
 
     is_given_up  a transfer has left the cluster without a leader, or was withheld, so no further one is tried
     withheld     why the leader was not asked to hand over, if it was not
@@ -82,11 +83,14 @@ class LeadershipRound:
         self._catch_up_pause = _FIRST_CATCH_UP_SECONDS
         self._view = View([])
         self._last_transfer: TransferPlan | None = None
-        self._checked_before = set(findings.heard)
+        self._checked_before = set(findings.heard)  # the nodes that have led in an earlier check
         self._latencies: dict[str, float] = {}  # the lowest of all probes; a single one may have been delayed
 
     def pass_around(self, wanted: Callable[[], Sequence[str]]) -> None:
-        """Move the leadership until each voter that is `wanted` has led or failed. That may depend on the findings."""
+        """Move the leadership until each voter that is `wanted` has led or failed.
+
+        `wanted` is called again after each transfer, because its answer may depend on the findings so far.
+        """
         findings = self.findings
         deadline = Deadline(self._target.wait)
         tried: set[str] = set()
@@ -109,9 +113,11 @@ class LeadershipRound:
             self._move_to(next_leader)
 
     def lagging(self, candidates: Collection[str]) -> list[str]:
-        """Those of the `candidates` that may only need time to catch up, and have enough of it left for another try.
+        """Those of the `candidates` that may only need time to catch up, and for which there is time to try again.
 
-        Such a voter does not take over. Or it names no leader, because the heartbeats wait behind its data.
+        A voter may be lagging if the transfer to it has failed, or if it does not name the present leader, whose
+        heartbeats wait behind the data that the voter lacks. Nothing is tried again if a candidate or a former leader
+        is offline.
         """
         findings = self.findings
         online = {node.address for node in self._view.nodes if node.is_online}
@@ -138,11 +144,15 @@ class LeadershipRound:
         return self._begun + self._policy.restarted.get(address, self._target.wait) - clock.monotonic()
 
     def end_on_best(self, candidates: Collection[str], by_class: bool = True) -> None:
-        """Move the leadership back to one of the `candidates` that has led, if that is worth an election: because more
-        voters hear it, or because it is of a better class (see choice.leader_class).
+        """Move the leadership back to the best of the `candidates` that have led, if it is better than the leader.
 
-        The present leader is not ranked lower for having led before. But a node that is `avoided` for any reason does
-        not get the leadership back.
+        A node is better if more voters have named it as their leader. If they are equal in that, a node that is not
+        drained is better. With `by_class`, `choice.leader_class` decides next; it ranks how well a node suits as the
+        leader.
+
+        `avoided` is a reason why a node should not lead. One such reason is FORMER_LEADER: the node has led before, and
+        runs dqlite 1.18.2. That reason does not lower a node's rank, or it would count against the present leader. But
+        a node that is avoided for any reason does not get the leadership back.
         """
         members = self._members()
         heard = self.findings.heard
@@ -151,7 +161,6 @@ class LeadershipRound:
             followers = len(heard.get(member.address, ()))
             if not by_class or member.drained:
                 return -followers, member.drained
-            # That it has led is no reason to take the leadership from a node, but decides below whether it may return.
             unbiased = member.changed(avoided="") if member.avoided == FORMER_LEADER else member
             return -followers, False, leader_class(unbiased, members)
 
@@ -201,13 +210,17 @@ class LeadershipRound:
         if findings.leaders and not findings.has_moved and leader != findings.leader:
             self._judge_first_leader()
         findings.leaders.append(leader)
-        if not view.leader.restart_reason:
+        if not view.leader.restart_reason:  # a leader that must be restarted keeps its failure
             findings.failed.pop(leader, None)  # it has led after all
         findings.heard[leader] = {node.address for node in view.voters if node.named_leader == leader}
         _log.info("quorum check: %s leads, and is followed by %s", leader, sorted(findings.heard[leader] - {leader}))
 
     def _move_to(self, address: str) -> None:
-        """Move the leadership, or note why that fails. Then probe the nodes again."""
+        """Move the leadership, or note why that fails. Then probe the nodes again.
+
+        The nodes in `may_stay` keep the leadership if a handover might harm them; the transfer is then withheld.
+        LeaderElsewhere and TimedOut mean that the node was not elected.
+        """
         if self.findings.has_moved:
             clock.sleep(self._rest)
         self._listener.waiting(f"moving the leadership to {address}")
@@ -238,11 +251,14 @@ class LeadershipRound:
     def _judge_first_leader(self) -> None:
         """Decide whether the node that led at the start has passed the check.
 
-        It has if it handed over promptly. Otherwise an election may have replaced it, so its turn does not count.
+        It has passed if it handed over promptly. After a slow handover, an election may have replaced it, which proves
+        nothing about it. It is then removed from `heard`, so that it must lead once more. On dqlite 1.18.2
+        (MIXES_PAGES), it must not lead again. There it gets the longer time limit, and fails the check if it exceeds
+        that, too.
         """
         first = self.findings.leaders[0]
         delay = self._delay_of_last_transfer()
-        # A node that has passed an earlier check was in order until moments ago, or the others would not name it.
+        # A node that has passed an earlier check, and is still named as the leader, gets the longer limit.
         if delay < _QUICK_TRANSFER_MS or (delay < _SLOW_TRANSFER_MS and first in self._checked_before):
             return
         try:
@@ -267,7 +283,7 @@ class LeadershipRound:
         )
 
     def _delay_of_last_transfer(self) -> float:
-        """The milliseconds that the leader took to hand over, less the time on the network."""
+        """The milliseconds that the leader took to hand over, less three round trips to it; infinite if unknown."""
         last = self._last_transfer
         if last is None or last.took is None:
             return inf

@@ -45,8 +45,8 @@ class LockAttempt(Enum):
     """What came of asking for the write lock."""
 
     TAKEN = auto()
-    CONTENDED = auto()  # others have committed, but never left it to us
-    BLOCKED = auto()  # nothing was committed all the time
+    CONTENDED = auto()  # others have committed, but we never got the lock between their transactions
+    BLOCKED = auto()  # we did not get the lock, and nobody has committed meanwhile
 
 
 def release_of(address: str, network: Network) -> Releases | None:
@@ -70,14 +70,18 @@ def databases_to_await(view: View, network: Network, policy: Policy) -> list[str
     There are none if the leader must be restarted, or if we are still discarding the rest of an interrupted result.
     """
     assert view.leader is not None
-    # A new connection may be what ends a leader that is known to have an old reader (see releases.DIES_OF_READERS).
+    # A leader with an old read transaction may crash when a connection is opened (see releases.DIES_OF_READERS).
     if not policy.awaits_writes or view.leader.restart_reason or is_discarding():
         return []
     return known_databases(view, network, policy)
 
 
 def report_choice_of_database(view: View, network: Network, policy: Policy, listener: Listener) -> None:
-    """Say if a transfer must choose among databases, or lacks the configured one. 1.18.2 has warnings of its own."""
+    """Tell the user if the configured database is missing, or if there are several and none is configured.
+
+    `between_writes` can protect only one database. On dqlite 1.18.2, there is no notice about several databases,
+    because a transfer there has warnings of its own.
+    """
     assert view.leader is not None
     if policy.database:
         if not known_databases(view, network, policy) and all_known_databases(view, network, policy):
@@ -103,9 +107,9 @@ def between_writes(leader: str, databases: Sequence[str], network: Network, list
     But a server with a busy timeout queues writes behind our lock, and the transfer interrupts them, so their clients
     cannot know the outcome. Never fails: the transfer can do without the lock.
 
-    Only one database is locked, or its writers would wait for those of others. It is the first one that gets writes.
-
-    Yields a database that one transaction has blocked all the time, or "". Not for dqlite 1.18.2 (see old_leader.py).
+    Only one database is locked, because its writers would be held up while we waited for the lock of a second one. We
+    choose the first database that gets commits, or else the first that is not blocked. Yields the name of a database
+    that one transaction has blocked all the time, or "". Do not use this on dqlite 1.18.2 (see old_leader.py).
     """
     in_use, blocked = _watch_writers(leader, databases, network) if len(databases) > 1 else ([], [])
     for database in blocked:
@@ -177,18 +181,18 @@ def data_version(connection: Connection) -> object:
 
 
 def is_stuck(leader: str, databases: Sequence[str], network: Network, listener: Listener, wait: float = 0.0) -> bool:
-    """Whether a new leader serves nobody, although it has the whole --timeout. Then it is marked for a restart.
+    """Whether a new leader fails to serve a client within --timeout. If so, it is also marked for a restart.
 
     A node whose client has died in the middle of a result still votes and wins elections (see
     releases.HANGS_ON_CUT_RESULTS). What its clients then meet depends on the release:
 
-        up to 1.18.1  nothing; and on some, to open a database is a risk (see releases.MIXES_DATABASES)
+        up to 1.18.1  no fault, so nothing is checked; opening a database can even do harm (releases.MIXES_DATABASES)
         1.18.2        that one database stays locked, or the node closes each connection that opens it
         from 1.18.3   it answers no query, in any database
 
-    `databases`: those that are known to exist. To open another one would create it. On 1.18.2, a lock may last for
-    `wait` seconds, if that is more than --timeout. The lock might just be that of a new transaction, and then the next
-    transfer would crash the node.
+    `databases` must be known to exist, because opening any other would create it. On 1.18.2 (KEEPS_TRANSACTIONS), we
+    wait for a lock for `wait` seconds, if that is more than --timeout. The reason is that the lock might belong to a
+    healthy transaction, and moving the leadership on would then crash the node.
     """
     release = release_of(leader, network)
     if release is None or not release.may(HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS):
@@ -234,7 +238,10 @@ def _leaves_a_query_unanswered(leader: str, database: str, network: Network) -> 
 
 
 def _mark_if_it_leads(address: str, network: Network) -> bool:
-    """Mark the node for a restart, and return True, unless it is frozen or no longer leads, which explains silence."""
+    """Mark the node for a restart, and return True, if it still answers that it is the leader.
+
+    A node that is frozen, or no longer leads, has another reason for not serving clients, and is not marked.
+    """
     try:
         with network.connect(address) as connection:
             if connection.leader().address != address:

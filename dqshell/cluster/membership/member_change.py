@@ -68,8 +68,9 @@ class MemberChange:
     """One step in progress.
 
     `check` gets the view before each request, and raises Refused if that must not be sent.
-    `awaited`: see ClusterPoller.
-    `is_first`: no step came before. Otherwise, the caller lists all steps in an error, so a timeout does not name it.
+    `awaited` has the addresses of nodes that get the whole --timeout to answer a probe.
+    `is_first` means that no step came before. The error for the timeout of a later step does not name that step,
+    because the caller adds a list of all steps.
 
     What is known about the requests so far decides how a failure is reported:
 
@@ -122,10 +123,10 @@ class MemberChange:
 
     def _request_if_needed(self, view: View) -> None:
         assert view.leader is not None
-        # The next leader may lack what an earlier one has accepted, permanently (libraft before 0.18,
-        # appendFollowerCb). So the present leader's list decides whether to send it again.
+        # The next leader may permanently lack a change that an earlier leader has accepted (libraft before 0.18,
+        # appendFollowerCb). So the present leader's list decides whether to send the request again.
         is_taken = self._accepted and self._step.is_done(roles_of(view.leader.members))
-        # A change is applied to the leader's own list. So it would undo an earlier one that is missing there.
+        # A leader applies our change to its own list. If that list lacks an earlier change, ours would undo that one.
         self._outdated_leader = "" if _majority_shares_list(view, self._step.id) else view.leader.address
         if not is_taken and not self._outdated_leader:
             self._check_safety(view)
@@ -133,8 +134,11 @@ class MemberChange:
 
     @property
     def _may_happen(self) -> bool:
-        """Whether a request may take effect later. The members cannot deny it: until another change succeeds, the next
-        leader may still have the request in its log."""
+        """Whether a request may take effect later.
+
+        The list of members cannot rule that out. Until another change succeeds, the next leader may still have the
+        request in its log.
+        """
         return self._accepted or self._unknown_outcome is not None
 
     def _probe_with_leader(self) -> View:
@@ -153,7 +157,7 @@ class MemberChange:
         return self._step.is_done(roles_of(view.leader.members)) and len(listing) >= view.quorum
 
     def _check_safety(self, view: View) -> None:
-        """Somebody else may have changed the cluster, or a node may have died."""
+        """Run `check` before a request, because somebody may have changed the cluster, or a node may have died."""
         if self._check is None:
             return
         try:
@@ -174,7 +178,7 @@ class MemberChange:
         try:
             with borrow(self._target.network, address, Connection.cluster) as (connection, members):
                 if roles_of(members) != roles_of(view.leader.members):
-                    return  # somebody else was faster, so the check was made for another state
+                    return  # the members have changed since the check, so probe and check again
                 self._send_on(connection)
         except Abandoned:
             raise
@@ -197,7 +201,7 @@ class MemberChange:
         self._unknown_outcome = self._cause = None
 
     def _note_failure(self, error: DatabaseError, leader: Node) -> None:
-        """Raise if the leader has refused the step for good. Otherwise it will be looked for, and sent again."""
+        """Raise if the leader has refused the step for good. After other failures, `carry_out` tries again."""
         _log.info("the request to %s has failed: %s, code %s", leader.address, type(error).__name__, error.code)
         self._cause = error
         if not self._is_refusal(error, leader):
@@ -236,7 +240,7 @@ class MemberChange:
     def _advice_after_timeout(self, leader: str, voters: int) -> str:
         if self._may_happen and self._if_it_hangs:
             return self._if_it_hangs
-        # On some releases, a transfer beside a write transaction would crash the leader.
+        # On dqlite 1.18.2, a transfer during a write transaction would crash the leader, so advise a restart.
         if voters == 1 or must_not_lead_again(leader, self._target.network):
             wait, depose = f"{_WAIT}.", f"restart {leader}"
         else:
@@ -247,7 +251,7 @@ class MemberChange:
             return f"If `{nodes}` keeps showing that the nodes list different members, {depose}. Then try again."
         if self._may_happen and isinstance(self._step, AssignStep) and self._step.role == VOTER:
             longer = max(_PROMOTION_WAIT_SECONDS, 2 * self._target.patience)
-            # The rarer causes are named when the leader gives up. Until then, a removal has to wait, too.
+            # `_about_the_data` names rarer causes once the leader gives up. Until then, a removal has to wait, too.
             remove = shell_command("dqshell", "remove", "--wait", f"{_PROMOTION_WAIT_SECONDS:.0f}", self._step.address)
             return (
                 f"The node may still be catching up, so try again with --wait {longer:.0f}. If that fails, too, "
@@ -258,7 +262,7 @@ class MemberChange:
         return f"{_how_to_find_out()} If it was not, try again with a longer --wait."
 
     def _about_the_data(self) -> str:
-        """Why a node may never get its data."""
+        """The advice if the leader has given up a promotion, because the node did not catch up (_NO_CONNECTION)."""
         text = (
             f"Check that the leader can reach {self._step.address}. If that node was added with a wrong id, remove it."
         )
@@ -299,7 +303,7 @@ def _how_to_find_out() -> str:
 
 
 def _about_the_disks(step: AssignStep | AddStep, view: View) -> str:
-    """The advice if the step takes the vote from a node that is down, and hangs; "" for other steps."""
+    """The advice for the case that a step hangs, if it concerns a voter that is down; "" for any other step."""
     if not any(node.id == step.id and not node.is_online for node in view.voters):
         return ""
     others = [node.address for node in view.voters if node.is_online]

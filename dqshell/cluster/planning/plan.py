@@ -88,7 +88,11 @@ class AssignStep:
 
 @dataclass(eq=False)
 class AddStep:
-    """Add a node as a spare, which takes part in nothing."""
+    """Add a node as a spare, which takes part in nothing.
+
+    If the node is not `online`, it may be `silent` (it does not answer, but may be running) or `unusable` (it answers,
+    but rejects our certificate, for example).
+    """
 
     id: int
     address: str
@@ -124,7 +128,7 @@ class TransferStep:
     address: str
     source: int
     is_optional: bool = False
-    is_check: ClassVar[bool] = False  # see QuorumCheckStep
+    is_check: ClassVar[bool] = False  # True in the subclass QuorumCheckStep, which moves the leadership as a test
 
     def __str__(self) -> str:
         return f"move the leadership to {self.address}"
@@ -154,7 +158,7 @@ class Plan:
 
     before  the present members
     leaves  the id of a member that goes down after the steps
-    again   makes the same plan for other members, to find out what would make a refused plan safe
+    again   plans the same change for another state of the members, to find out what would make a refused plan safe
     """
 
     def __init__(
@@ -184,7 +188,7 @@ class Plan:
 
     @property
     def meanwhile(self) -> list[Member]:
-        """The members after that, while the leaving node and the drained ones are down."""
+        """The members after all steps, for the time in which the node `leaves` and the drained nodes are down."""
         return without_drained(self.after, self.leaves)
 
     @property
@@ -201,7 +205,7 @@ class Plan:
         if self.leaves is not None and QuorumState(self.before).works and not QuorumState(self.meanwhile).works:
             address = next((member.address for member in self.before if member.id == self.leaves), "it")
             found.append(f"without {address}, the quorum is lost, because {_why_no_quorum(self.after, self.leaves)}")
-        if any(member.id == self.leaves and member.leads for member in self.after):  # an election would follow
+        if any(member.id == self.leaves and member.leads for member in self.after):  # any voter may win the election
             unfit = [member.address for member in self.after if member.needs_restart and member.id != self.leaves]
             found += [f"{address} must be restarted before it leads again" for address in unfit]
         explained = {danger.partition(", so ")[0] for danger in found if ", so " in danger}
@@ -240,7 +244,11 @@ class Plan:
         return node.role == VOTER and not any(one.id == node.id and one.role == VOTER for one in self.after)
 
     def lines(self, on_terminal: bool = False) -> list[str]:
-        """The plan as text: each step, and the numbers before and after. A terminal gets equal numbers only once."""
+        """The plan as text: each step, and then the state of the quorum.
+
+        That state is given before the steps, after them, and while the leaving and the drained nodes are down. On a
+        terminal, a line that would only repeat the numbers of its neighbour is left out.
+        """
         lines = [f"{number}. {step}" for number, step in enumerate(self.steps, 1)]
         before, after, meanwhile = (str(QuorumState(members)) for members in (self.before, self.after, self.meanwhile))
         leaving = next((one.address for one in self.before if one.id == self.leaves), "")
@@ -286,13 +294,13 @@ def drain(members: Members, node: Member, later: Collection[int] = ()) -> Plan:
     """Take from `node` everything that the cluster would miss while it is down: the leadership, and its vote.
 
         its application chooses the roles    leave them to it (see `_leaves_roles_alone`)
-        its vote is not needed               give it up (one of an even number of votes)
+        its vote is not needed               give it up, as with four voters, where three tolerate as many failures
         a stand-by or spare can take it      promote that one first, then demote the node, so the tolerance never drops
         the node is already down             demote it first, because a dead voter only makes a majority harder to reach
         nobody can take the vote             give it up only if that is better than keeping it
 
     Other drained nodes may go down, too. So they take over nothing, and their votes are not counted on. `later`: the
-    ids of nodes that will be drained after this one. If one of them took the leadership, it would have to move again.
+    ids of nodes that will be drained after this one. If one of them took over, the leadership would have to move again.
     """
 
     def plan(*steps: Step) -> Plan:
@@ -318,8 +326,8 @@ def drain(members: Members, node: Member, later: Collection[int] = ()) -> Plan:
 def _leaves_roles_alone(node: Member, vote_kept: Plan) -> bool:
     """Whether a drain leaves the roles to the application.
 
-    An application hands a vote over itself, at the shutdown or when it misses the node. We step in only if the cluster
-    would otherwise stop, and no member can be left with a wrong copy of its role.
+    An application gives the vote to another node by itself, when the node shuts down or no longer answers. So we change
+    roles only if the cluster would lose its quorum with the plan `vote_kept`, and if `may_lend_vote` allows it.
     """
     if not node.is_managed:
         return False
@@ -329,9 +337,10 @@ def _leaves_roles_alone(node: Member, vote_kept: Plan) -> bool:
 def may_lend_vote(node: Member, members: Members) -> bool:
     """Whether another member may hold the vote of `node` for a while, and give it back, without the application.
 
-    Some applications keep their own copy of each role (`keeps_role`). They note the loss of a vote with their next
-    heartbeat, but not its return. A cluster of two members is safe, though, because only one of them votes. The member
-    that borrows this vote does not know that it leads, and so sends no heartbeat.
+    Some applications keep their own copy of each role (`keeps_role`). With its next heartbeat, such an application
+    notices that a member has lost its vote, but it never notices that the vote has come back. A cluster of two members
+    is safe, though, because only one of them votes. The member that borrows this single vote becomes the leader, but
+    its application does not know that, and so sends no heartbeat.
     """
     return not node.keeps_role or len(members) == 2
 
@@ -339,9 +348,9 @@ def may_lend_vote(node: Member, members: Members) -> bool:
 def _promote_and_hand_over(members: Members, node: Member, successor: Member, later: Collection[int]) -> list[Step]:
     """The steps that give `successor` a vote, and take the leadership from `node`.
 
-    The transfer comes first. Among three voters, the next leader needs only the vote of the old one. Among four, it
-    needs another vote, and its request is lost if it goes over a connection from before a restart. Then nobody leads
-    for seconds.
+    The transfer comes before the promotion, unless `successor` itself must take over. Among three voters, the next
+    leader needs only the vote of the old leader. Among four, it also needs the vote of a third node. Its request for
+    that vote is lost if it goes over a connection from before a restart, and then nobody leads for seconds.
     """
     promote = AssignStep(successor.id, successor.address, VOTER)
     if not node.leads:
@@ -355,9 +364,9 @@ def _promote_and_hand_over(members: Members, node: Member, successor: Member, la
 def undrain(members: Members, node: Member, roles: Mapping[int, int]) -> Plan:
     """Give back the `roles` (by id) that members had before `node` was drained.
 
-    Voters come first, but after dead ones that lose their vote, as in `drain`. Another member keeps its vote if the
-    cluster tolerates more failures with it than without, also counting the vote that `node` gets back: somebody has
-    changed the cluster since the drain, so that it relies on that vote.
+    As in `drain`, voters that are down lose their votes first. Then come the members that get a vote, and then the
+    rest. A member other than `node` keeps its present role if the change would make the cluster tolerate fewer
+    failures. That happens if somebody has changed the cluster since the drain, so that it now relies on that vote.
     """
     changes = [member for member in members if roles.get(member.id, member.role) != member.role]
 
@@ -378,9 +387,10 @@ def undrain(members: Members, node: Member, roles: Mapping[int, int]) -> Plan:
 
 
 def _with_transfer_first(members: Members, steps: list[Step]) -> list[Step]:
-    """Hand over only while there is no additional voter. `_promote_and_hand_over` has the reason.
+    """Reorder the steps "promote, transfer, demote", so that the leadership moves before a voter is added.
 
-    So another voter takes over first, if there is one that may lead. If the returning node suits better, it gets the
+    `_promote_and_hand_over` explains why a transfer is risky with the additional voter. So a present voter takes over
+    first, if there is one that may lead. If the `planned` leader is the better choice, a second transfer gives it the
     leadership at the end. That is safe only among three voters, where the old leader's vote is enough to elect it.
     """
     match steps:
@@ -409,7 +419,11 @@ def _hand_over(members: Members, node: Member, later: Collection[int] = ()) -> l
 
 
 def _relies_on_replaced(members: Members) -> bool:
-    """A first node that has lost its data may follow the leader, and be all that keeps its majority."""
+    """Whether too few voters are online for a quorum, and a voter is `replaced`: another node runs at its address.
+
+    That may be a first node that has lost its data. It can follow the leader, and so keep the cluster working, although
+    we do not count its vote.
+    """
     return not QuorumState(members).works and any(member.replaced and member.role == VOTER for member in members)
 
 

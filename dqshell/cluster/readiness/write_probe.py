@@ -7,7 +7,8 @@ test write needs a quorum like any other, but changes no data:
     PRAGMA user_version = 7;
 
 `prove_write` is for `health --write`, and describes a failure with advice. `check_writes_without` is for a change that
-gives up a voter which is down, and refuses that change if the other voters cannot commit.
+gives up a voter which is down, and refuses that change if the write fails. If the database is locked or missing, it
+leaves the decision to its caller.
 """
 
 from __future__ import annotations
@@ -39,13 +40,14 @@ def prove_write(
     Setting `PRAGMA user_version` to its present value is written like any change, so a majority of the voters must
     confirm it. It creates nothing, so an interrupt leaves nothing behind.
 
-    Raises Refused if the database does not exist, or if the session is `readonly`.
+    `known` has the names of the databases that are known to exist. Raises Refused if the database does not exist, or if
+    the session is `readonly`.
     """
-    if view.leader is None and not target.wait and not readonly:  # each node was just asked
+    if view.leader is None and not target.wait and not readonly:  # `view` is fresh, so do not search again
         return 0.0, f"no write to {database!r} was tried: there is no leader"
     leader = view.leader.address if view.leader else target.addresses[0]
     begun = clock.monotonic()
-    release = KINDS[0]
+    release = KINDS[0]  # the oldest releases, until the leader is identified
     problem = ""
     try:
         with target.network.connect(leader) as connection:
@@ -74,24 +76,32 @@ def prove_write(
 
 
 def check_writes_without(stopped: str, database: str, target: Target, listener: Listener) -> str:
-    """Make a test write while this voter is stopped. Returns why none is possible; "" if it has committed.
+    """Make a test write, to show that the other voters can commit without the voter `stopped`.
 
-    Raises Refused if it fails, or if an earlier one still hangs. A change of the members would hang, too, and starting
-    the voter would no longer help.
+    There are three results:
+
+        returns ""        the write was committed
+        returns a reason  the database is locked or missing, so nothing is proven; the caller decides what follows
+        raises Refused    it has failed, or the test write of an earlier dqshell command still hangs
+
+    In the last case, a change of the members would hang, too, and starting the voter would then no longer help.
+
+    A lock may also come from another client whose commit hangs. But a long transaction is far more common, so a lock
+    counts as a failure only if `PendingWrite` has a note that our own earlier test write got no answer.
     """
     try:
         with target.session(database, listener, create=False) as session:
             try:
                 _write_nothing(session, target)
                 return ""
-            except Busy:  # somebody else's commit that hangs looks the same, but a long transaction is far more common
+            except Busy:
                 if not PendingWrite.of(session).hangs():
                     return f"another transaction is holding the write lock of {database!r}"
         problem = (
             f"The test write of an earlier dqshell command got no answer, and {database!r} is still locked, so its "
             "commit probably hangs"
         )
-    except Refused as error:  # the database may have been deleted since it was found
+    except Refused as error:  # from the session, not our verdict: the database may have been deleted meanwhile
         return error.reason
     except (Interrupted, Abandoned, NoLeader):
         raise
@@ -118,7 +128,7 @@ def _about_the_lock(database: str, seconds: float, leader: str, release: Release
     followers = [node.address for node in view.voters if node.is_online and node.address != leader]
     if len(followers) >= view.quorum or not followers:
         return problem + _how_to_end_it(leader, release, may_restart=True)
-    # Each of them is needed for a commit, and a restart of the leader would stop the cluster.
+    # Each of the followers is needed for a commit, and a restart of the leader would stop the cluster.
     return (
         f"{problem}. Either a client keeps the transaction open, or its commit waits for a voter that cannot store "
         f"it. First {run_health_on(followers)}, and fix any problem that it reports. Go on with the following only "
@@ -129,7 +139,9 @@ def _about_the_lock(database: str, seconds: float, leader: str, release: Release
 def _how_to_end_it(leader: str, release: Releases, may_restart: bool) -> str:
     """The advice to append to the problem. It begins with a full stop, and does not end with one.
 
-    KEEPS_TRANSACTIONS is dqlite 1.18.2, where a former leader keeps its transactions open.
+    `may_restart` is False if a restart of the leader would stop the cluster. KEEPS_TRANSACTIONS is dqlite 1.18.2, where
+    a former leader keeps its transactions open. With HANGS_ON_CUT_RESULTS, the transaction of a client that dies in the
+    middle of a result lasts until the node is restarted.
     """
     if release.may(KEEPS_TRANSACTIONS):
         when = "" if may_restart else " once the cluster tolerates a failure"

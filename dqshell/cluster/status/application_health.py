@@ -44,8 +44,8 @@ class MemberFindings(HealthFindings):
     application  whose list of members was read; if None, the rest is empty
     members      that list
     mismatched   the addresses that are in one list of members, and not in another
-    behind       the members that have not been upgraded
-    days         until the members' own certificates expire, by name
+    behind       the members whose versions are older than another member's
+    days         the days until each member's own certificate expires, by the member's name
     """
 
     names: Mapping[str, str] = field(default_factory=dict)
@@ -130,7 +130,11 @@ def _compare_with_dqlite(found: MemberFindings, application: Application, view: 
 
 
 def _compare_with_this_machine(found: MemberFindings, application: Application, view: View) -> None:
-    """Check the list in this machine's files, but only for members on which the table and dqlite agree."""
+    """Check the list of members that the application keeps in this machine's files (`local_list`), if it has one.
+
+    An address is reported only if the table and dqlite agree about it, and this list differs from both.
+    `application.home` is the application's directory on this machine, and is empty if there is none.
+    """
     if not (application.local_list and application.home):
         return
     what = f"{application.local_list} on this machine"
@@ -157,7 +161,8 @@ def _compare_with_this_machine(found: MemberFindings, application: Application, 
 def _outdated_here(text: str, application: Application, view: View) -> Finding:
     """The finding that this machine's list is outdated, which a restart mends.
 
-    All machines may print it at the same time. So the command begins with `drain --strict`, which lets only one go on.
+    All machines may print this advice at the same time. So the advised command begins with `drain --strict`, which lets
+    only one machine go on to its restart.
     """
     service = application.service(application.home).with_quorum()
     if len(view.voters) > view.quorum:  # otherwise, even one restart stops the cluster
@@ -176,7 +181,11 @@ def _outdated_here(text: str, application: Application, view: View) -> Finding:
 
 
 def _compare_versions(found: MemberFindings, application: Application, membership: Membership, view: View) -> None:
-    """An upgraded member writes its versions into the table, and then serves nobody until all have the same."""
+    """Report the members that an upgrade has not reached yet.
+
+    An upgraded member writes its versions into the table, and then serves nobody until all members have the same.
+    `member.version` has several numbers by name, such as that of the schema.
+    """
     members = [member for member in found.members if not member.is_pending]
     if not members:
         return
@@ -215,7 +224,7 @@ def _check_certificates(found: MemberFindings, application: Application) -> None
             continue
         what = f"the member certificate of {_named(member)}"
         try:
-            if not certificate.is_pem(member.certificate):  # it would be taken for a path
+            if not certificate.is_pem(member.certificate):  # `read` would take any other text for a path
                 raise ConfigurationError("not PEM")
             found.days[member.name] = certificate.read(member.certificate)[0].days_left
         except ConfigurationError:
@@ -247,7 +256,10 @@ def _check_heartbeats(found: MemberFindings, application: Application, view: Vie
 
 
 def _check_phases(found: MemberFindings, application: Application) -> None:
-    """Somebody has taken these members out of service on purpose, so that is only a warning, as for a drained node."""
+    """Report the members that are out of service, such as evacuated ones.
+
+    Somebody has taken them out on purpose, so this is only a warning, as for a drained node.
+    """
     for member in found.members:
         phase, text = member.state.phase, f"{_named(member)} {member.state.absence}"
         if phase is MemberPhase.UNKNOWN:
@@ -275,7 +287,7 @@ def _why_offline(members: Sequence[ListedMember], found: MemberFindings, view: V
     assert found.application is not None
     they_answer = plural(len(members), "Its node answers", "Their nodes answer")
     leader = next((member for member in found.members if is_same(member, view.leader)), None)
-    # Each round of heartbeats also updates the leader's own row. If that is old by its own clock, no clock is to blame.
+    # The leader also records its own heartbeat. If that is overdue by the leader's clock, the clocks are not to blame.
     if leader is not None and leader.is_overdue:
         return f"{they_answer}, but {_about_silent_leader(leader, found.application, view)}"
     offset = _latest_heartbeat(members).clock_offset
@@ -306,7 +318,7 @@ def _about_silent_leader(leader: ListedMember, application: Application, view: V
         f"If writes succeed, the leader's {application.title} may not know that its node is a voter, because the role "
         f"was changed only in dqlite. {condition}, restart {application.title} on {leader.name}"
     )
-    if application.home:  # which tells how it is installed
+    if application.home:  # the application's directory tells how it is installed, and so how to restart it
         cure += f". {application.service(application.home).with_quorum().restart_advice('On that machine, run')}"
     check = application.dqshell("health", "--write")
     return (

@@ -1,7 +1,8 @@
 """Resolve a node argument, such as an address, an id or a name, to the nodes that it matches.
 
-A command that changes something may run again after its node is gone, and must not take another node then. So it
-accepts only names that are whole, and the beginning of an id where an accident is improbable:
+A command that changes something may run again after its node is gone, and must not match another node then. So it
+accepts only whole names, and the beginning of an id if that is too long to match by accident. A command that only shows
+something accepts more:
 
     the word is                                example          to change   to show
     an address, or a port with its colon       :9002            yes         yes
@@ -12,8 +13,9 @@ accepts only names that are whole, and the beginning of an id where an accident 
     a long enough beginning of a generated id  2dc1             yes         yes
     any beginning of an address or an id       10.0.0, 2        no          yes
 
-`transfer` is easily taken back, so it also accepts the last line, except for a whole IP address: 10.0.0.2 never stands
-for 10.0.0.21. The word `self` stands for the node on this machine, unless a member has that name or host.
+A transfer is easily taken back, so `transfer` also accepts the last line of the table, unless the word is a whole IP
+address: 10.0.0.2 never stands for 10.0.0.21. If the word `self` matches no name or host here, the caller takes it for
+the node on this machine. A sandbox is a cluster for experiments, whose nodes listen on consecutive ports of 127.0.0.1.
 """
 
 from __future__ import annotations
@@ -108,7 +110,7 @@ def _hosts(node: Nameable) -> list[str]:
     for address in _addresses(node):
         host = address.rpartition(":")[0]
         found += [host, f"{host}:", host.strip("[]")]
-        if host[:1].isalpha():  # the first part of an IP address names nothing
+        if host[:1].isalpha():  # a host name also counts without its domain; an IP address is never shortened
             found.append(host.partition(".")[0])
     return found
 
@@ -142,7 +144,7 @@ def _by_local_port(nodes: Sequence[_Node]) -> dict[int, _Node]:
 
 
 def _by_position(word: str, nodes: Sequence[_Node]) -> list[_Node]:
-    """The node with the n-th port. When a node is removed, those after it move up."""
+    """The node with the n-th lowest port. Only for showing, because a removal moves the later nodes up."""
     by_port = _by_local_port(nodes)
     if not word.isdecimal() or not 1 <= int(word) <= len(by_port):
         return []
@@ -150,8 +152,10 @@ def _by_position(word: str, nodes: Sequence[_Node]) -> list[_Node]:
 
 
 def _by_sandbox_number(word: str, nodes: Sequence[_Node]) -> list[_Node]:
-    """The node with this number in a sandbox, whose ports follow that of its first node. A node keeps that number when
-    others are removed."""
+    """The node with this number in a sandbox: the first node is 1, the one at the next port is 2, and so on.
+
+    A node keeps that number when others are removed. FIRST_IDS has the ids that a first node can have.
+    """
     by_port = _by_local_port(nodes)
     if not word.isdecimal() or not by_port:
         return []

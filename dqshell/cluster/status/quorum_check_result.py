@@ -1,13 +1,14 @@
 """Hold what a quorum check has found, and put it into words.
 
 A voter that answers may still lag behind, or be unable to reach the other voters. The quorum check finds that out by
-making the voters lead in turn, and noting which voters name each leader (see leadership/quorum_check.py). For example:
+making the voters lead in turn, and asking each voter who leads. A voter that names the present leader must have got its
+messages (see leadership/quorum_check.py). For example:
 
     heard = {a: {a, b, c}, b: {a, b}}
 
 Here a and b have led, and each has named the other, so they can commit together. But c did not name b, which is
-reported as "c got no messages from the leader b". The result is kept apart from the check, because health.py reports
-it, too.
+reported as "c got no messages from the leader b". This class has a module of its own, because health.py reports the
+result, too.
 """
 
 from __future__ import annotations
@@ -69,7 +70,7 @@ class QuorumCheckResult:
 
     @property
     def problems(self) -> list[Finding]:
-        """The findings, with where to look for their causes."""
+        """A finding for each node that has failed, with advice, and for each connection that does not work."""
         failures = [Finding(self.failure(address), self.advice(address), address) for address in self.failed]
         return [*failures, *map(Finding, self.unheard())]
 
@@ -85,7 +86,11 @@ class QuorumCheckResult:
         return f"{address} could not take the leadership ({error.reason})"
 
     def advice(self, address: str) -> str:
-        """What to do about a node that has `failed`."""
+        """What to do about a node that has `failed`.
+
+        LeaderElsewhere and TimedOut mean that the node was not elected. AdministrationFailed means that the leader has
+        reported the failure of the transfer.
+        """
         error = self.failed[address]
         if isinstance(error, (LeaderElsewhere, TimedOut)):
             return IF_NOT_ELECTED
@@ -96,16 +101,19 @@ class QuorumCheckResult:
         return error.advice
 
     def unheard(self) -> list[str]:
-        """A sentence for each connection between two leaders that does not work."""
+        """A sentence for each node that did not name another as the leader, among the nodes that have led.
+
+        Nodes that have stopped answering are left out, because `failure` explains their silence.
+        """
         pairs = permutations([one for one in self.heard if not isinstance(self.failed.get(one), NotAnswering)], 2)
         return [
             f"{other} got no messages from the leader {one}" for one, other in pairs if other not in self.heard[one]
         ]
 
     def are_connected(self, group: Collection[str]) -> bool:
-        """Whether each of these that has led was named by all the others."""
+        """Whether each node of the `group` that has led was named as the leader by the whole group."""
         return all(self.heard[one].issuperset(group) for one in group if one in self.heard)
 
 
 class WithheldCheck(QuorumCheckResult):
-    """The findings of a check that was withheld, because it might have harmed the leader."""
+    """The result of a check that was not made, because a transfer might have harmed the leader."""

@@ -1,4 +1,9 @@
-"""Check whether all nodes hold the same data."""
+"""The command `compare`, which checks whether all nodes hold the same data.
+
+It compares each running node with the leader, or with --directory the files of stopped nodes. tools/compare/ does the
+work, and yields a ComparisonResult for each node and database. This module prints the results, and gives advice. In a
+result, `other` is the reference that the node was compared with, and `changes` has the rows that differ.
+"""
 
 from __future__ import annotations
 
@@ -52,10 +57,10 @@ def _explaining_backups(words: Sequence[str], kind: type[Error]) -> Iterator[Non
 
 
 class _Compare(Command):
-    """It explains `compare DATABASE BACKUP`, which has a word too many."""
+    """A command that answers `compare DATABASE BACKUP` with advice about backups, and not only with its usage."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        # Only files with a suffix count here, because `dump` leaves a file with the name of the database.
+        # Look only at words with a dot. The word DATABASE may name a file, too, which `dqshell dump` has left here.
         with _explaining_backups([word for word in args if "." in word], InterfaceError):
             return super().parse_args(ctx, args)
 
@@ -94,7 +99,7 @@ def compare(
     after another. The leader is asked once for each of them, and more often if something seems to differ.
     """
     console = call.console
-    with _explaining_backups(directory, Error), find_data(directory) as places:  # none without --directory
+    with _explaining_backups(directory, Error), find_data(directory) as places:  # empty without --directory
         if len(places) == 1:
             raise InterfaceError(
                 f"{directory[0]} is the data of one node, and a comparison needs at least two",
@@ -116,7 +121,7 @@ def compare(
                 for row in rows:
                     console.line(row)
                 console.shown()
-    console.progress("")  # with --quiet, nothing else may follow
+    console.progress("")  # erase the progress line, because with --quiet no other output may replace it
     if format is not None:
         columns = ("database", "node", "compared_with", "state", "pages", "places", "rows", "problem")
         console.show(columns, [_row(result) for result in results])
@@ -130,7 +135,11 @@ def compare(
 
 
 def _compare_nodes(call: Call, database: str | None) -> Iterator[ComparisonResult]:
-    """Compare a database, or all known ones, on all nodes, one after another, with the leader. Raises Error."""
+    """Compare a database, or all known ones, on all nodes, one after another, with the leader. Raises Error.
+
+    A name that the user has typed `is_asked_for`. `may_lock=False` says that a copy of the leader alone is of no use
+    here, and so is not worth taking the write lock for.
+    """
     console, target = call.console, call.target
     leader = partial(connect_to_leader, console, target)
     if database:
@@ -187,7 +196,10 @@ def _lines(result: ComparisonResult) -> Iterator[str]:
 
 
 def _advice(results: Sequence[ComparisonResult], are_stopped: bool) -> str:
-    """Say what to do about differences. A node is blamed only if two others agree."""
+    """Say what to do about differences. A node is blamed only if two others agree.
+
+    PARTED means that two logs have gone separate ways, as after a recovery. `are_stopped` is True with --directory.
+    """
     if parted := next((result for result in results if result.problem == PARTED), None):
         inspect = shell_command("dqshell", "inspect", parted.node, parted.other)
         return (

@@ -41,7 +41,11 @@ from .words import split_words
 
 
 class Shell(Protocol):
-    """The parts of the interpreter that a command may use."""
+    """The parts of the interpreter that a command may use.
+
+    `is_on_files` means that the database was opened from files, and not on a cluster. `use` switches to another
+    session. `run` and `run_lines` run statements and commands, and return False if an error has stopped them.
+    """
 
     chosen: ChosenSettings
     console: Console
@@ -88,7 +92,7 @@ class DotCommandSpec:
                NODE, TABLE, PATTERN, MODE, DATABASE, COMMAND, ..., or the words of on|off. A final STATEMENT or LINE
                takes the rest of the line unchanged
     short      its shortest abbreviation. That and all longer ones mean this command, even if they also fit another
-    options    come before a repeated FILE, which may be a |COMMAND with its own options
+    options    its options. With FILE... they must come first, because that may be a |COMMAND with options of its own
     offline    the command does not use the session's connection, so it runs immediately, whatever the cluster does
     changes    the command may change a cluster or its data
 
@@ -131,7 +135,7 @@ class DotCommandSpec:
 
     @cached_property
     def most(self) -> int:
-        """The largest number of arguments."""
+        """The largest number of arguments; 100 stands for any number."""
         return 100 if self.arguments.endswith(("...", "...]")) else len(self.arguments.split())
 
     @property
@@ -152,7 +156,7 @@ class DotCommandSpec:
         """Split the part of a line after the command's name."""
         if self.kinds[-1:] in (["STATEMENT"], ["LINE"]):
             return [word.rstrip() for word in rest.split(maxsplit=self.most - 1)]
-        # A final semicolon is a habit from SQL, and is dropped, unless it may belong to a text or to --null's value.
+        # Drop a final semicolon, a habit from SQL. Keep it if the last word may be any text, or is the value of --null.
         if ";" in rest and _TEXTS.isdisjoint(self.kinds[-1:]) and not re.search(r"-null[=\s]+\S+$", rest):
             rest = re.sub(r"(?<!\\);\s*$", "", rest)
         return split_words(rest, self.name)
@@ -169,7 +173,7 @@ class DotCommandSpec:
                 options[name] = tuple(map(_with_home, value)) if isinstance(value, tuple) else _with_home(value)
         if not self._fewest <= len(words) <= self.most:
             raise self.misused()
-        if words and self.kinds[0].startswith("FILE"):  # no command has its file in another place
+        if words and self.kinds[0].startswith("FILE"):  # a FILE is always the first argument
             words = [_with_home(words[0]), *words[1:]]
         return options, words
 
@@ -237,7 +241,9 @@ def find(commands: Mapping[str, DotCommandSpec], text: str) -> tuple[DotCommandS
 def named(commands: Mapping[str, DotCommandSpec], name: str) -> DotCommandSpec:
     """Find a command by its name, or by a prefix of it.
 
-    Raises InterfaceError, which suggests similar names.
+    If a prefix fits several commands, the one whose `short` it begins with wins. Raises InterfaceError, which suggests
+    similar names. PROGRAM_COMMANDS has the subcommands of `dqshell` itself, and VERBS the first words of SQL
+    statements.
     """
     name = name.removeprefix(".").removesuffix(";").lower()
     if not name:

@@ -40,7 +40,8 @@ OVERRIDDEN = "overridden"  # in a context's `meta`: a notice for each option of 
 class ValueKind(click.ParamType):  # type: ignore[type-arg]
     """The type of a value: "NODE", "FILE", "json|text". The name selects what Tab offers.
 
-    `read` raises ValueError with what was expected, and perhaps with advice.
+    `read` converts the text. For a bad text, it raises ValueError(what was expected), or ValueError(what was expected,
+    advice).
     """
 
     def __init__(self, name: str, read: Callable[[str], object] = str) -> None:
@@ -127,7 +128,11 @@ class Command(click.Command):
         return rest
 
     def _with_our_format(self, words: Sequence[str], unknown: str) -> list[str]:
-        """The words with our option in place of `--json`, `-o json` or `--header`; none for any other unknown one."""
+        """Translate an `unknown` option that other tools have into ours: `--json` and `-o json` become `--format json`.
+
+        The same holds for csv, and `--header` becomes `--headers`. Returns all the words, or [] if there is no
+        translation.
+        """
         if "--format" not in _by_flag(self.params) or words.count(unknown) != 1:
             return []
         index = words.index(unknown)
@@ -145,11 +150,16 @@ class Command(click.Command):
         return any(argument.type.name in ("NODE", "VOTER", "ADDRESS") for argument in self.positional)
 
     def _unknown_option(self, flag: str, command: str) -> InterfaceError:
+        """The error for an unknown option, with the likeliest advice.
+
+        The `known` options show which command this is. One with --execute runs SQL. One that has --cluster but lacks
+        --servers reads files.
+        """
         known = [flag for option in self.options for flag in option.opts]
         near = mistyped(flag, known)
-        if not near and len(flag) > 2 and flag != "--dir":  # an abbreviation, but --dir may name a place to write
+        if not near and len(flag) > 2 and flag != "--dir":  # --dir may mean a place to write, unlike --directory
             near = [name for name in known if name.startswith(flag)]
-        if self.takes_a_node:  # `--server NODE` may mean that node, and with --servers, all would be restarted
+        if self.takes_a_node:  # `--server X` may mean only the node X; with --servers, a restart would hit all nodes
             near = [name for name in near if not name.startswith("--server")]
         if flag in ("-s", "--servers") and "--cluster" in known:
             advice = f"This command reads a node's files, not a server. `{command} --help` explains it."
@@ -159,14 +169,14 @@ class Command(click.Command):
             advice = did_you_mean(near)
         elif command.startswith("."):
             advice = f"Options: {', '.join(map(long, self.options))}."
-        elif "--execute" in known:  # the name of this command is usually left out
+        elif "--execute" in known:  # this is `dqshell sql`, whose name users usually leave out
             advice = f"`{shell_command('dqshell', 'sql', '--help')}` lists all options."
         else:
             advice = f"`{command} --help` lists all options."
         return InterfaceError(f"{command} has no option {flag}", advice=advice)
 
     def values(self, ctx: click.Context) -> Values:
-        """The values of the options. An argument DATABASE must not be taken for the setting of that name."""
+        """The values of the options only. An argument DATABASE is left out, or it would be taken for --database."""
         return {str(option.name): ctx.params.get(str(option.name)) for option in self.options}
 
     def invoke(self, ctx: click.Context) -> object:
@@ -180,7 +190,11 @@ class Command(click.Command):
         return self.run(ctx.obj.call(self, ctx), words)
 
     def run(self, call: Any, words: Sequence[str]) -> object:
-        """Call the function, and print its CommandResult. Returns its exit code, if any. Raises Error."""
+        """Call the function, and print its CommandResult. Returns its exit code, if any. Raises Error.
+
+        The function gets the arguments in their order, and those options that it has as keyword-only parameters. A
+        DATABASE argument is resolved first. It is also noted in `choices.opened`, so that suggested commands name it.
+        """
         assert self.callback is not None
         keywords = inspect.getfullargspec(self.callback).kwonlyargs
         words = list(words)
@@ -204,7 +218,8 @@ class Command(click.Command):
 def _with_long_flags(params: Sequence[click.Parameter], words: Sequence[str], allow_interspersed: bool) -> list[str]:
     """A copy of the words with --servers for -s, and so on, as far as it is certain which of them are options.
 
-    For each short flag, click first makes an error about an unknown long one. That imports two slow modules.
+    This only saves time. Click first tries each short flag as a long one, and builds an error for that, which imports
+    two slow modules.
     """
     by_flag = _by_flag(params)
     words = list(words)
@@ -330,7 +345,7 @@ def options_of(decorator: Decorator) -> list[click.Option]:
 
 
 def is_among(option: click.Option, decorator: Decorator) -> bool:
-    """Whether a command has this option from that decorator."""
+    """Whether the decorator declares this option, with the same flags and the same help."""
     return any((declared.opts, declared.help) == (option.opts, option.help) for declared in options_of(decorator))
 
 

@@ -89,6 +89,7 @@ def export(
 def _result(
     console: Console, done: str, to: str, count: int, steps: list[NextStep], is_complete: bool
 ) -> CommandResult:
+    """The result of an export. `done` is its headline, `to` the directory or URL, and `count` its objects or keys."""
     result = CommandResult.record(
         *step_lines(done, steps, console), to=to, exported=count, complete=is_complete, next_steps=list(map(str, steps))
     )
@@ -98,8 +99,9 @@ def _result(
 def _to_manifests(console: Console, source: KineSource, path: str, namespace: str | None) -> CommandResult:
     """Write the manifests, and say how to apply them.
 
-    With a `namespace`, `part` chooses its objects, and those from outside that it needs. The export is incomplete if an
-    object had a problem, or if the source `is_damaged`, which means that its newest entries are lost.
+    With a `namespace`, `part` chooses that namespace's objects, and the cluster-wide objects that they need. The export
+    is incomplete if an object had a problem, or if the source `is_damaged`, which means that its newest entries are
+    lost.
     """
     catalog = ObjectCatalog(source.kine)
     part = None
@@ -123,7 +125,7 @@ def _to_manifests(console: Console, source: KineSource, path: str, namespace: st
         console.warning(problem)
     _tell_how_to_read(console, path)
     apply = ["kubectl", "apply"]
-    if exported.has_large:  # otherwise kubectl repeats each manifest in an annotation, whose size is limited
+    if exported.has_large:  # a plain apply repeats each manifest in an annotation, whose size is limited
         apply.append("--server-side")
     apply.append("-f")
     commands = [shell_command(*apply, path)]
@@ -144,7 +146,12 @@ def _tell_how_to_read(console: Console, path: str) -> None:
 
 
 def _tell_about_the_rest(console: Console, part: NamespaceExport, exported: manifests.ExportResult) -> None:
-    """Say what an export of one namespace has from outside it, and what it lacks."""
+    """Say what an export of one namespace has from outside it, and what it lacks.
+
+    `part.referring()` yields the cluster-wide objects that refer to the namespace, but are not exported. Those that
+    even a full export would leave out (`why_left_out`) get no warning. `part.elsewhere` maps each object that is needed
+    from another namespace to an exported object that refers to it.
+    """
     included = [key for key in exported.cluster_wide if key.path != NAMESPACES.path]
     for resource, keys in groupby(included, lambda key: key.resource.name):
         names = listed([key.name for key in keys], MAX_NAMED_OBJECTS)
@@ -167,7 +174,11 @@ def _tell_about_the_rest(console: Console, part: NamespaceExport, exported: mani
 
 
 def _to_etcd(console: Console, source: KineSource, etcd: Etcd) -> CommandResult:
-    """Copy all keys, and say how to start Kubernetes on them. An incomplete copy is an error."""
+    """Copy all keys, and say how to start Kubernetes on them. If the source is damaged, the exit code is 1.
+
+    A revision is the number of a write. etcd numbers its writes anew, so clients that remember a higher revision would
+    miss changes. They must be restarted, unless etcd's revision is raised above the source's.
+    """
     revision = source.kine.revision()
     copied = etcd.copy(source.kine, console.progress)
     if source.is_running and (written := source.kine.revision() - revision):

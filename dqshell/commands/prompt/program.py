@@ -1,4 +1,9 @@
-"""Dot-commands about the program itself: help, scripts, leaving."""
+"""Dot-commands about the program itself: help, scripts, leaving.
+
+In a declaration, `short` is the shortest abbreviation, and `offline` means that the command needs no connection. The
+docstring of a command is its help. A command that runs statements returns False if an error has stopped them, and the
+remaining input must then not run (see framework/dot_command.py).
+"""
 
 from __future__ import annotations
 
@@ -70,18 +75,18 @@ def _shell(shell: Shell, line: str) -> None:
 
     shell.console.flush()
     keyboard = shell.console.environment.keyboard
-    if keyboard.is_in_paste:  # the rest is for the prompt, but a command like ssh would swallow it
+    if keyboard.is_in_paste:  # read the rest of the paste now, or a command like ssh would swallow it
         keyboard.collect()
     process = subprocess.Popen(line, shell=True)
     try:
         code = wait_for_end(process)
         if code:
-            raise_if_interrupted()  # Ctrl-C may have ended it before the wait noticed
+            raise_if_interrupted()  # Ctrl-C may have ended the process before the wait noticed the interrupt
     except Cancelled:
-        clock.sleep(_CHILD_EXIT_SECONDS)  # it got the signal, too
-        shell.position.is_done = process.poll() == 0  # then a script is resumed behind it
+        clock.sleep(_CHILD_EXIT_SECONDS)  # the process got the signal, too
+        shell.position.is_done = process.poll() == 0  # if it has succeeded, --resume-from need not repeat it
         process.kill()
-        shell.console.say("")  # the terminal shows ^C
+        shell.console.say("")  # end the line in which the terminal shows ^C
         raise
     if code:
         shell.console.notice(f"exit code {code}")
@@ -109,7 +114,7 @@ def _edit(shell: Shell, statement: str = "") -> bool | None:
     with NamedTemporaryFile("w", suffix=".sql", encoding="utf-8", errors="surrogateescape") as file:
         file.write(text)
         file.flush()
-        # The variable may have options, so a shell reads it. An editor may replace the file, so it is opened again.
+        # `editor` may include options, so a shell runs it. An editor may replace the file, so it is opened again.
         code = wait_for_end(subprocess.Popen(["/bin/sh", "-c", f'{editor} "$1"', editor, file.name]))
         with open(file.name, encoding="utf-8", errors="surrogateescape", newline="") as changed:
             edited = changed.read()
@@ -152,6 +157,7 @@ def _read(shell: Shell, path: str) -> bool:
 
 
 def _run_script(shell: Shell, path: str) -> bool:
+    """Run a file, or the output of a |COMMAND. Returns False if an error has stopped the script."""
     if not path.startswith("|"):
         with open_script(path) as file:
             return shell.run_lines(file, path)

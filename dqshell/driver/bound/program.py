@@ -103,6 +103,7 @@ class Program:
         self._runs: dict[_Block, float | None] = {}  # None while it is being worked out
 
     def bound(self) -> QueryBound:
+        """Add up the rounds of all loops, the rows that count(*) reads, and a share for all other instructions."""
         rows = sum(self._runs_of(block) for block in self._blocks if block.kind == "loop")
         rows += sum(self._count(one) * (1 + self._rows_of(one.p1)) for one in self._find("Count"))
         steps = sum(map(self._count, self._code))
@@ -128,14 +129,17 @@ class Program:
         return loops
 
     def _repeats(self, jump: Instruction, target: int) -> bool:
-        """Whether this jump makes a loop of its own."""
+        """Whether this jump makes a loop of its own.
+
+        Any jump backwards does, except for the five patterns that the comments below name.
+        """
         if target > jump.address or (jump.opcode, target) == ("Rewind", 1):  # Rewind to 1 means "never empty"
             return False
         if any(one.opcode == "Return" for one in self._code[target : target + 2]):  # it leaves its subroutine
             return False
         if jump.opcode != "Goto":
             return True
-        if jump.address >= self._code[0].p2:  # it ends the part that loads the constants, where the program begins
+        if jump.address >= self._code[0].p2:  # this Goto ends the setup, to which instruction 0 jumps
             return False
         previous = self._code[jump.address - 1]
         if previous.opcode in ("SeekGT", "SeekLT"):  # DISTINCT skips to the next value, in the loop of that cursor
@@ -147,6 +151,12 @@ class Program:
         return before is previous or before.opcode != "IfPos"
 
     def _called_blocks(self) -> Iterator[_Block]:
+        """Yield the blocks that are no loops.
+
+        Once jumps to its p2 from the second time on. The p3 of InitCoroutine is the coroutine's first instruction. A
+        subroutine reaches from the target of its Gosub to its last Return, but a Return whose p2 names that target is
+        preferred, because the subroutine of a RIGHT JOIN has a second Return further on.
+        """
         for once in self._find("Once"):
             yield _Block(once.address + 1, once.p2 - 1, "once")
         for start in self._find("InitCoroutine"):
@@ -155,7 +165,7 @@ class Program:
         for register in {call.p1 for call in self._find("Gosub")}:
             first = min(call.p2 for call in self._find("Gosub", p1=register))
             returns = self._find("Return", p1=register)
-            marked = [one for one in returns if one.p2 == first]  # that of a RIGHT JOIN has a spare one further on
+            marked = [one for one in returns if one.p2 == first]
             last = max((one.address for one in marked or returns), default=first)
             yield _Block(first, last, "subroutine", register)
 
@@ -185,7 +195,7 @@ class Program:
             return 1
         if block.kind == "coroutine":
             starts = self._find("InitCoroutine", p1=block.register)
-            restarts = [start for start in starts if not start.p2]  # the first one then only skips its code
+            restarts = [start for start in starts if not start.p2]  # with these, the first start only skips the code
             return sum(map(self._count, restarts or starts))
         outer = self._blocks[: self._blocks.index(block)]
         entries = self._runs_of_innermost([other for other in outer if other.has(block.first)])
@@ -194,7 +204,11 @@ class Program:
         return self._rounds(block, entries)
 
     def _rounds(self, loop: _Block, entries: float) -> float:
-        """The total number of rounds of a loop that is entered `entries` times."""
+        """The total number of rounds of a loop that is entered `entries` times.
+
+        A loop over one cursor begins anew at each entry, so its rows are multiplied. For any other loop, they are
+        added.
+        """
         if self._code[loop.last].opcode == "DecrJumpZero":  # an index is searched once more, for its NULLs
             return 2 * entries
         drivers = self._drivers(loop)
@@ -218,7 +232,7 @@ class Program:
             return [last]
         if last.p2 == loop.first and first.opcode == "Yield" and not self._gives_row(first):
             return [first]
-        # A merge or a window: all that only moves forwards in it.
+        # The loop is a merge or a window. Its drivers are the coroutines and temporary cursors that it never restarts.
         body = self._code[loop.first : loop.last + 1]
         restarted = {one.p1 for one in body if one.opcode == "InitCoroutine"}
         rewound = {one.p1 for one in body if one.opcode in _REWINDS}
@@ -227,11 +241,15 @@ class Program:
         return yields + [one for one in steps if not self._roots(one.p1)]
 
     def _gives_row(self, switch: Instruction) -> bool:
-        """Whether this Yield is inside its coroutine, and not in the loop that reads the coroutine's rows."""
+        """Whether this Yield hands a row out of its coroutine. The other kind of Yield asks the coroutine for a row."""
         return any(block[2:] == ("coroutine", switch.p1) and block.has(switch.address) for block in self._blocks)
 
     def _limit(self, loop: _Block) -> float:
-        """The rounds after which a LIMIT, min() or max() ends a loop that skips no row; otherwise infinity."""
+        """The rounds after which a LIMIT, min() or max() ends a loop that skips no row; otherwise infinity.
+
+        A jump that stays inside the loop may skip a row, so the search ends there. A Goto out of the loop ends min() or
+        max() after the first row. DecrJumpZero counts a LIMIT down, in a register that an Integer has loaded.
+        """
         for one in self._code[loop.first : loop.last]:
             if any(target <= loop.last for target in one.targets):
                 break
@@ -245,7 +263,11 @@ class Program:
     # The rows of a cursor.
 
     def _equal_columns(self, advance: Instruction) -> int:
-        """How many leading columns of its index are the same in all rounds of a loop."""
+        """How many leading columns of its index are the same in all rounds of a loop.
+
+        A lookup is a seek just before the loop, and a check of the same key (p3) as its first instruction. Their p4 is
+        the number of columns that they compare.
+        """
         seek, check = self._code[advance.p2 - 1 : advance.p2 + 1]
         is_lookup = seek.opcode in _SEEKS and check.opcode in _KEY_CHECKS
         if is_lookup and seek.p1 == check.p1 == advance.p1 and seek.p3 == check.p3:

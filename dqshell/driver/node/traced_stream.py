@@ -6,7 +6,8 @@ sees requests that were sent in advance, and answers that were discarded.
     TIME 10.0.0.1:9001 4711.2 > #5 EXEC_SQL 56 B: DELETE FROM books WHERE id = <number>
     TIME 10.0.0.1:9001 4711.2 < #5 RESULT 24 B after 1.3 ms: changed=1
 
-4711.2 is the second connection of process 4711, and #5 its fifth request.
+4711.2 is the second connection of process 4711, and #5 its fifth request. The sign > marks a request, < an answer, -
+the beginning or end of the connection, and ! a problem.
 """
 
 from __future__ import annotations
@@ -39,13 +40,13 @@ class TracedStream:
         self._file = file
         self._process = os.getpid()
         self._name = f"{address} {self._process}.{next(file.connections)}"
-        self._has_greeted = False
+        self._has_greeted = False  # whether the handshake, which precedes the first request, was sent
         self._sent = bytearray()  # the beginning of the next request
         self._requests = 0
         self._unanswered: deque[_Asked] = deque()
         self._reader = FrameReader()
-        self._files_left = 0  # bytes of a dump that are still to come
-        self._is_readable = True  # False once the bytes could not be followed
+        self._files_left = 0  # the bytes of a database's copy (the answer FILES) that are still to come
+        self._is_readable = True  # False once the bytes could not be parsed, which ends this connection's trace
         self._is_closed = False
         self._write("- connected")
 
@@ -74,6 +75,7 @@ class TracedStream:
         return received
 
     def is_quiet(self) -> bool:
+        """Whether the connection is open, and has nothing to read. While no answer is due, False means it is lost."""
         is_quiet = self._stream.is_quiet()
         if not (is_quiet or self._unanswered):
             self._write("! lost while idle: it has ended, or has data that nobody asked for")
@@ -99,7 +101,10 @@ class TracedStream:
             self._write(f"! lost: {reason_of(error)}")
 
     def _follow(self, note: Callable[[memoryview], None], data: memoryview) -> None:
-        """Call `note`. Data that it cannot read ends only the trace of this connection."""
+        """Pass the data to `note`. If that fails, end the trace of this connection, but leave the connection alone.
+
+        An exception that may belong to the program which uses the driver, as from its signal handler, is passed on.
+        """
         if not (self._is_readable and self._file.is_open):
             return
         try:
@@ -121,7 +126,7 @@ class TracedStream:
             del sent[: len(HANDSHAKE)]
         while len(sent) >= HEADER.size:
             words, kind, schema = HEADER.unpack_from(sent)
-            size = HEADER.size + words * 8
+            size = HEADER.size + words * 8  # the header counts the body in words of 8 bytes
             if len(sent) < size:
                 return
             frame = Frame(kind, schema, bytes(sent[HEADER.size : size]))
@@ -146,6 +151,10 @@ class TracedStream:
             self._note_answer(frame)
 
     def _note_answer(self, frame: Frame) -> None:
+        """Write the line for one frame. A result may have several frames, and `is_last` tells which one ends it.
+
+        A FilesStart is only the beginning of a database's copy. Its `length` bytes follow, and are skipped.
+        """
         if isinstance(frame, FilesStart):
             self._files_left = frame.length
         what = f"{name_of_answer(frame)} {HEADER.size + len(frame.body) + self._files_left} B"

@@ -1,8 +1,8 @@
 """PEP 249 (DB-API 2.0) over a Session: connections with transactions, and cursors.
 
 The first statement begins a transaction, which lasts until `commit` or `rollback`; the setting `begin` chooses how.
-With `autocommit`, only BEGIN does. After a transaction was lost with its leader, every statement raises TransactionLost
-until `rollback`.
+With `autocommit`, only an explicit BEGIN begins a transaction. After a transaction was lost with its leader, every
+statement raises TransactionLost until `rollback`.
 
 A node sends one result at a time. So before the next statement, the unread rows of the last one are read into memory.
 """
@@ -87,14 +87,14 @@ class Connection:
         self.session = session
         self.row_factory: RowFactory | None = None
         self.text_factory: Callable[[bytes], Any] = str
-        self.is_supervised = False  # whether run_transaction is running, and so alone may end the transaction
+        self.is_supervised = False  # True while run_transaction runs; only that function may end the transaction
         self.has_only_read = False  # a query has begun the open transaction, and only queries have followed
         self._autocommit = autocommit
         self._begin = begin  # the setting: "deferred", "immediate" or "sqlite3"
         self._level = ""  # what `isolation_level` was set to
         self._foreign_keys = PostponedPragma(session)  # a PRAGMA foreign_keys that waits for its transaction
         self._arriving: Unfetched | None = None  # the rows of the last result, which the node may still be sending
-        self._many: ManyRows | None = None  # of a running executemany, whose iterator may run statements
+        self._many: ManyRows | None = None  # the running executemany, whose iterator of rows may run statements, too
         self._is_closed = False
         self._lock = RLock()
         self._process = getpid()
@@ -193,6 +193,7 @@ class Connection:
             raise Closed("the connection is closed")
 
     def _notice_fork(self) -> None:
+        """In a child process after a fork, replace the lock, and let the session give up the parent's connection."""
         if self._process != getpid():
             # Another thread of the parent may have held the lock during the fork.
             self._process, self._lock = getpid(), RLock()
@@ -202,6 +203,7 @@ class Connection:
                 self.session.transaction.ended()
 
     def _receive(self) -> None:
+        """Read the rest of the last result into memory, so that the node can answer the next statement."""
         arriving, self._arriving = self._arriving, None
         if arriving is not None:
             arriving.receive()
@@ -209,7 +211,9 @@ class Connection:
     def _prepare(self, statement: Statement, may_begin: bool) -> None:
         """Get ready for a statement: receive what is left of the last result, and begin a transaction if necessary.
 
-        The stage UNBEGUN means that the BEGIN itself has failed. Any other lost transaction lasts until `rollback`.
+        No transaction is begun while one is open, or is lost and awaits `rollback`. The exception is a transaction that
+        was lost at its BEGIN (Stage.UNBEGUN). `has_only_read` ends with any statement that is not a query, except for a
+        PRAGMA that only sets something for the connection (`is_local`).
         """
         self._check_open()
         ends = statement.control in (BEGIN, COMMIT, ROLLBACK)
@@ -224,7 +228,7 @@ class Connection:
         transaction = self.session.transaction
         # After a failed BEGIN, the program may just try its statement again, as in sqlite3.
         if transaction.is_open or (transaction.is_lost and transaction.stage is not Stage.UNBEGUN):
-            if not statement.reads and self.has_only_read:  # a setting of the connection leaves nothing to commit
+            if not statement.reads and self.has_only_read:
                 self.has_only_read = statement.is_local and bool(statement.pragma) and transaction.is_open
             return
         self.has_only_read = False
@@ -238,13 +242,16 @@ class Connection:
         # Python's sqlite3 begins a transaction only before INSERT, REPLACE, UPDATE and DELETE.
         if self._begin != "sqlite3" or statement.changes_rows:
             writes = self._begin == "immediate" or statement.writes
-            self.session.run("BEGIN IMMEDIATE" if writes else BEGIN)  # waits for another writer here, and not later
+            self.session.run("BEGIN IMMEDIATE" if writes else BEGIN)  # IMMEDIATE waits for other writers now
             self.has_only_read = statement.reads
             if not writes:
                 OVERLAPS.began(self.session)  # warns if read transactions overlap without a gap (see overlapping.py)
 
     def _take_turn(self) -> RLock:
-        """Keep other threads out, which would read the answers to our statement. The caller releases the lock."""
+        """Acquire the connection's lock, and return it for the caller to release.
+
+        The lock keeps other threads from reading the answers to our statement. Raises ProgrammingError if one has it.
+        """
         self._notice_fork()
         lock = self._lock
         if not lock.acquire(blocking=False):
@@ -290,12 +297,12 @@ class Connection:
         """Run a PRAGMA, or answer it here: busy_timeout, and foreign_keys where it is postponed.
 
         SQLite ignores a change of foreign_keys inside a transaction, which a mere query may have begun here. So if the
-        transaction has only read, the change is postponed until it writes or ends. Otherwise the program gets a
-        warning.
+        transaction has only read, the change is postponed until the transaction writes or ends. If it has written, the
+        change has no effect, and the program gets a warning.
         """
         name, argument = statement.pragma or ("", None)
         session = self.session
-        if name == "busy_timeout" and (argument is None or argument.isdecimal()):  # it is the client that waits
+        if name == "busy_timeout" and (argument is None or argument.isdecimal()):  # the client does the waiting
             _log.debug("PRAGMA busy_timeout is answered here, and not sent")
             if argument is not None:
                 session.limits.busy = int(argument) / 1000
@@ -348,7 +355,7 @@ def _statement(sql: object) -> Statement:
     return parsed(sql)
 
 
-# Programs for sqlite3 test what `connect` returns against `driver.Connection`, which is one to a node.
+# `driver.Connection` is the class for a single node. Programs for sqlite3 expect `connect` to return an instance of it.
 NodeConnection.register(Connection)
 
 
@@ -413,7 +420,7 @@ class Cursor:
         self._begin()
         connection = self.connection
         work = ManyRows(connection.session, _statement(sql), connection._receive)
-        is_alone = connection.autocommit and not connection.in_transaction
+        is_alone = connection.autocommit and not connection.in_transaction  # so an error keeps the earlier rows
         try:
             connection.run_many(work, rows)
         except BaseException:
@@ -423,7 +430,7 @@ class Cursor:
         return self
 
     def executescript(self, script: str) -> Cursor:
-        """Commit, and run the statements of a script, up to the first error. Only its own BEGIN begins a transaction.
+        """Commit, and run the statements of a script, up to the first error. No transaction is begun implicitly.
 
         Raises Error.
         """

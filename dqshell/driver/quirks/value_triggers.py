@@ -7,8 +7,9 @@ triggers that abort the statement at such a value.
 The triggers belong to the connection, and check everything that is written through it: literals, parameters, INSERT ...
 SELECT, other triggers. Creating one takes 0.1 ms, so a table gets them only when a statement may write to it.
 
-We are not told whether a transaction was committed or rolled back. So triggers that were created inside one count as
-gone after its end, and are created again before the next transaction, where they last.
+We are not told whether a transaction was committed or rolled back. So triggers that were created inside a transaction
+count as gone after its end. They are created again just before the next transaction begins, so that no rollback can
+remove them.
 """
 
 from __future__ import annotations
@@ -27,8 +28,8 @@ from .typed_columns import GuardedTable, TypedColumns
 
 _log = Logger(__name__)
 
-_MAX_TABLES_WITH_TRIGGERS = 32  # tables that keep their triggers while more tables are created
-# A write that leaves nothing behind. DROP TRIGGER IF EXISTS is none if the trigger does not exist.
+_MAX_TABLES_WITH_TRIGGERS = 32  # if more tables have triggers, `_thin_out` drops them all
+# Takes the write lock, and leaves nothing behind. Our DROP TRIGGER IF EXISTS takes no lock if there is no trigger.
 _TAKE_LOCK = f"CREATE TEMP VIEW {OUR_NAME_PREFIX}lock AS SELECT 1;DROP VIEW temp.{OUR_NAME_PREFIX}lock"
 
 
@@ -42,9 +43,9 @@ class ValueTriggers:
         self._has_temporary = has_temporary  # whether the connection has a schema for temporary objects
         # Tables are known by their folded names.
         self._ever_guarded: set[str] = set()  # tables that may have triggers: a rollback brings dropped ones back
-        self._checked: dict[str, GuardedTable] = {}  # those that certainly have, with the columns that are checked
-        self._in_transaction: set[str] = set()  # those of them that got their triggers in the open transaction
-        self._to_renew: set[str] = set()  # tables that got theirs in an earlier transaction
+        self._checked: dict[str, GuardedTable] = {}  # tables that certainly have triggers, with the checked columns
+        self._in_transaction: set[str] = set()  # tables that got their triggers in the open transaction
+        self._to_renew: set[str] = set()  # tables that got their triggers in an earlier transaction
 
     def distrust(self) -> None:
         """Any table may have changed, so create its triggers anew before the next write to it."""
@@ -66,8 +67,8 @@ class ValueTriggers:
         try:
             self._create(connection, [typed.guarded[table] for table in self._to_renew], False, reply_timeout)
         except Busy:
-            # Newer servers let only one connection at a time create triggers. A transaction that will only read must
-            # not wait for that, and one that writes creates them then.
+            # On newer servers, creating triggers needs the write lock. A transaction that will only read must not wait
+            # for that lock. If the transaction does write, `before_write` creates the triggers.
             pass
 
     def before_write(
@@ -93,7 +94,7 @@ class ValueTriggers:
         CREATE leaves the triggers as they are, and after anything else, none of them is trusted.
         """
         target = statement.target
-        if statement.verb == "ALTER":  # it fails if a trigger names the column
+        if statement.verb == "ALTER":  # dropping a column fails if a trigger names it
             self.distrust()
             _drop(connection, self._ever_guarded, is_open, reply_timeout)
         elif target is not None and target.kind == "table":  # triggers end with their table
@@ -117,6 +118,11 @@ class ValueTriggers:
     def _create(
         self, connection: Connection, tables: Sequence[GuardedTable], is_open: bool, reply_timeout: Patience
     ) -> None:
+        """Create the triggers of these tables. Raises only for a locked database or a lost connection.
+
+        Any other error comes from a connection that must not write, or from a table that has just changed. The tables
+        then stay unchecked, and the next write tries again.
+        """
         try:
             if not self._has_temporary:
                 _keep_temporary_objects_in_memory(connection, reply_timeout)
@@ -127,7 +133,7 @@ class ValueTriggers:
             if isinstance(error, Busy) or not error.survives:  # `survives`: the connection can still be used
                 raise
             _log.info("the temporary triggers could not be created (code %s)", error.code)
-            return  # other errors come from a connection that must not write, or from a table that has just changed
+            return
         for table in tables:
             self._checked[table.folded_name] = table
             self._to_renew.discard(table.folded_name)
@@ -143,8 +149,11 @@ class ValueTriggers:
 
 
 def _keep_temporary_objects_in_memory(connection: Connection, reply_timeout: Patience) -> None:
-    """A later CREATE TEMP TABLE needs this setting (see refusals.spills), and cannot change it in a transaction once
-    there is a trigger. If it is too late already, the triggers must be created all the same."""
+    """Set temp_store=MEMORY before the first trigger, on releases that crash on temporary files.
+
+    The user's later CREATE TEMP TABLE needs this setting (see refusals.spills). Once a trigger exists, it cannot be
+    changed inside a transaction any more. If SQLite already refuses the change now, the triggers are created anyway.
+    """
     if identify(connection).may(CRASHES_ON_FILES):
         with suppress(ProgrammingError):
             _log.debug("setting temp_store=MEMORY for the temporary triggers")
@@ -164,8 +173,9 @@ def _drop(connection: Connection, tables: Collection[str], is_open: bool, reply_
 def _run_together(connection: Connection, statements: Iterable[str], is_open: bool, reply_timeout: Patience) -> None:
     """Send the statements in one request.
 
-    From dqlite 1.18.2 on, only the first statement of a request can get Busy, and a later one would wait for the write
-    lock without a limit. So there, the request begins with a statement that takes the lock.
+    From dqlite 1.18.2 on (QUEUES_LATER_WRITES), only the first statement of a request can fail with Busy. A later
+    statement would wait for the write lock without a limit. So on those releases, the request begins with a statement
+    that takes the lock.
     """
     script = ";".join(statements)
     if not identify(connection).may(QUEUES_LATER_WRITES):

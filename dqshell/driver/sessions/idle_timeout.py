@@ -35,8 +35,8 @@ from .transaction import Lock
 _log = Logger(__name__)
 
 USUAL_IDLE_SECONDS = 30.0
-# Seconds that count as a pause, and the age from which other writers are watched. That must begin early: once they have
-# written too much, it would be our own second connection that ends the node.
+# Seconds that count as a pause of the program, and the age of a transaction from which other writers are watched. The
+# watch must begin early: once they have written too much, opening our second connection would itself crash the node.
 _MIN_PAUSE_SECONDS = 0.25
 
 _VERSION = "PRAGMA data_version"
@@ -47,7 +47,7 @@ class IdleTransaction:
     """Decides when the idle transaction of the session with this `state` must end, and ends it.
 
     is_attended  a person types the statements, and sees the listener's warnings
-    has_fetched  set it when the program takes rows; that is cheaper than to read the clock for each
+    has_fetched  the caller sets this when the program takes rows, which is cheaper than reading the clock each time
     """
 
     def __init__(self, state: State) -> None:
@@ -58,12 +58,12 @@ class IdleTransaction:
         self._active = 0.0  # the same, or when rows were last fetched
         self._is_warned = False
         self._others: OtherWriters | None = None
-        self._watched = 0.0  # the beginning of the transaction to which `_others` belongs
-        self._version: object = None  # of the snapshot that was given up; None while it was not
+        self._watched = 0.0  # the time at which the transaction began to which `_others` belongs
+        self._version: object = None  # PRAGMA data_version of the snapshot that was given up; None if there is none
         self._reason = ""
 
     def restart_clock(self) -> bool:
-        """A statement has ended. Returns `may_expire`."""
+        """Note that a statement has ended, so that the idle time begins anew. Returns `may_expire`."""
         if not self._state.transaction.is_open:
             self._others = None
             return False
@@ -99,7 +99,10 @@ class IdleTransaction:
         return self._state.link.limits.idle
 
     def watch_others(self) -> None:
-        """Start or stop watching other writers. This needs no lock, so it also works during a long query."""
+        """Start or stop watching other writers. They are watched only if no time `limit` ends the transaction anyway.
+
+        This does not need the session's thread lock, so it also works during a long query.
+        """
         link, transaction = self._state.link, self._state.transaction
         node, began = link.address, transaction.began
         if node is None or not self.may_expire or transaction.lock is Lock.NONE or self.limit is not None:
@@ -112,8 +115,8 @@ class IdleTransaction:
     def _danger(self) -> str:
         """Why the transaction must end for the sake of the node; "" if it need not.
 
-        `others.wrote_after` is a time after which another client has certainly committed. If that is not before our
-        last statement ended, our transaction cannot hold the write lock.
+        `others.wrote_after` is a time after which another client has certainly committed. If that client committed
+        after our last statement had ended, our transaction cannot hold the write lock.
         """
         others, transaction = self._others, self._state.transaction
         if others is None or self._watched != transaction.began or not self.may_expire:
@@ -190,21 +193,25 @@ class IdleTransaction:
                 connection.close()  # the next statement finds that, and reports the loss
 
     def _roll_back(self, connection: Connection) -> None:
+        """Roll back. A transaction that has only read is begun again by its `openers`: its BEGIN and its savepoints."""
         transaction = self._state.transaction
         if transaction.only_reads:
             version = connection.query(_VERSION).fetchall()
-            for sql in ROLLBACK, *transaction.openers:  # in one request, the second would wait for another writer
+            for sql in ROLLBACK, *transaction.openers:  # sent together, the later ones would wait for other writers
                 connection.exec(sql)
             self._version = version
             transaction.gave_up_snapshot()
-            self._state.declared.rolled_back()  # our checking triggers for a failed write may be gone now
+            self._state.declared.rolled_back()  # the triggers of value_triggers.py may be gone now
         else:
             connection.exec(ROLLBACK)
             transaction.was_undone(self._reason, is_told=self.is_attended)
 
     def resume(self, connection: Connection, statement: Statement) -> None:
-        """Before a statement, take the snapshot again if it was given up. Raises TransactionLost if it is gone, or
-        BusySnapshot for a write, as the server would have; and DatabaseError if the connection fails."""
+        """Before a statement, take the snapshot again if it was given up.
+
+        If another client has written since, the transaction is lost. A write then raises BusySnapshot, as it would have
+        on the server, and any other statement raises TransactionLost. Raises DatabaseError if the connection fails.
+        """
         transaction = self._state.transaction
         if not transaction.is_open:  # it may have ended without a statement, as when its session was closed
             self._version = None

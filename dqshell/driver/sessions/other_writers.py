@@ -34,14 +34,14 @@ _VERSION_AND_SIZE_QUERY = """SELECT data_version, page_count - freelist_count
     FROM pragma_data_version, pragma_page_count, pragma_freelist_count"""
 _POLL_SECONDS = 0.05  # seconds between two polls; a quick writer needs ten of them to crash the node
 
-_MAX_GROWTH_PAGES = 7000  # pages of growth; the WAL may have had 1,000 before
+_MAX_GROWTH_PAGES = 7000  # less than 8,000, because 1,000 pages may have been in the write-ahead log before
 _STEADY_WRITING_PAGES = 4000  # half of what crashes the node
 _STEADY_WRITING_LOOKS = 50  # polls that have found a commit
-# An UPDATE can write the whole database without changing its size. So a few commits in a short time count as steady
-# writing, too, if the database is large enough for them to have written this many pages.
+# An UPDATE can write the whole database without changing its size. So a burst counts as steady writing, too: this many
+# polls find a commit within this many seconds, and one rewrite of the database for each would make this many pages.
 _BURST_LOOKS, _BURST_SECONDS, _BURST_PAGES = 3, 10.0, 2500
-# So does a slower series, once it may have written _STEADY_WRITING_PAGES. A pause of this many seconds ends a series,
-# so that a program can wait beside one that writes every 10 s.
+# A slower series of commits counts once it may have written _STEADY_WRITING_PAGES. A pause of this many seconds ends a
+# series, so that a client which commits only every 10 s never makes one.
 _SERIES_GAP_SECONDS = 9.5
 
 
@@ -58,7 +58,7 @@ class OtherWriters:
     """What the polls have shown of other writers during one transaction.
 
     write_much      the database has grown by so much that the node is certainly in danger
-    write_steadily  they commit so often, or have added so much, that it may be
+    write_steadily  they commit so often, or have added so much, that the node may be in danger
     wrote_after     a time after which one of them has certainly committed
     is_blind        the second connection has failed, so nothing more will be seen
     """
@@ -66,10 +66,10 @@ class OtherWriters:
     def __init__(self) -> None:
         self.write_much = self.write_steadily = self.is_blind = False
         self.wrote_after = 0.0
-        self._last_look: tuple[float, int, int] | None = None
+        self._last_look: tuple[float, int, int] | None = None  # the arguments of the last call of `see`
         self._growth = 0
         self._series = 0  # polls that have found a commit since the last pause of _SERIES_GAP_SECONDS
-        self._commits: deque[float] = deque(maxlen=_STEADY_WRITING_LOOKS)  # when they were seen
+        self._commits: deque[float] = deque(maxlen=_STEADY_WRITING_LOOKS)  # the times of polls that found a commit
 
     def watch(self, link: Link, node: str) -> None:
         """Poll from a thread, for as long as anybody keeps this object."""
@@ -119,7 +119,7 @@ class _Watches:
         with self._lock:
             is_new = place not in self._served
             self._served.setdefault(place, WeakSet()).add(writers)
-        if is_new:  # the thread starts without the lock, which gevent may not have patched
+        if is_new:  # start the thread outside the lock: gevent may not have patched that lock
             try:
                 start_thread(self._keep_looking, (place, network))
             except Error as error:
@@ -132,8 +132,9 @@ class _Watches:
                 writers.is_blind = True
 
     def _keep_looking(self, place: _Place, network: Network) -> None:
+        """Poll until nobody needs it. The timeout is long (SILENCE), as a node may answer nobody during a statement."""
         try:
-            with network.connect(place.node, SILENCE) as connection:  # 1.18.2 answers nobody while it runs a statement
+            with network.connect(place.node, SILENCE) as connection:
                 connection.open(place.database)
                 while self._look(place, connection):
                     clock.sleep_uninterrupted(_POLL_SECONDS)

@@ -6,7 +6,7 @@ second half of a transaction would be applied without the first. So `State.drop`
 ended, and `State.ready` prepares them for the next one. The other files of sessions/ share this object.
 
 It also tracks whether reads may be stale. A read is "confirmed" once a majority of the voters has named its node as the
-leader. Asking them is called a "vote" (see routing/stale_reads.py).
+leader. Asking them is called a "vote" here, although it is no election (see routing/stale_reads.py).
 """
 
 from __future__ import annotations
@@ -46,8 +46,8 @@ class Reads:
     """The reads of a session that no majority has confirmed as current."""
 
     def __init__(self) -> None:
-        self.unconfirmed = False  # whether there are some on the present connection
-        self.lost = ""  # why earlier ones can never be confirmed, or ""
+        self.unconfirmed = False  # whether the present connection has such reads
+        self.lost = ""  # why some earlier reads can never be confirmed, or ""
 
     @property
     def is_open(self) -> bool:
@@ -119,7 +119,11 @@ class State:
                 connection.is_checking = False
 
     def _check_after_pause(self, connection: Connection) -> None:
-        """Check that the node still leads. Ask for the members first, because even a former leader knows them."""
+        """Check that the node still leads. Ask for the members first, because even a former leader knows them.
+
+        `foresee` sends both requests at once, so that the calls below only read the answers. `declared.look` reads the
+        schema's version, which only a leader answers.
+        """
         # A read inside a transaction could make it impossible to write later.
         may_read = not (self.transaction.is_open or self.link.is_bare)
         question = QuerySql(0, SCHEMA_VERSION) if may_read else Leader()
@@ -131,8 +135,11 @@ class State:
             connection.reset_session()  # despite its name, this only checks that the node still leads
 
     def follow_members(self, begun: float) -> None:
-        """After a statement that has `begun` at this time, ask for the members if that is due. They are needed when
-        this connection is lost."""
+        """After a statement that began at the time `begun`, read the list of members again if ours is old.
+
+        The list is needed to find the next leader when this connection is lost. Nothing is asked inside a transaction,
+        or while answers to requests that were sent in advance are still due (`has_sent_ahead`).
+        """
         connection = self.link.connection
         if connection is None or not self.link.members_are_old(begun) or self.transaction.is_open:
             return
@@ -147,8 +154,11 @@ class State:
                 note()  # makes the interrupt pending again
 
     def ready(self, then: str = "", is_for_reading: bool = False) -> Connection:
-        """Return the connection, and make a new one if necessary. For the arguments, see Link.get. Raises NoLeader,
-        Refused."""
+        """Return the connection, and make a new one if necessary. Raises NoLeader, Refused.
+
+        `then` is added to the notice about a reconnection, and says what happens next. With `is_for_reading`, the
+        voters are asked to confirm the leader while the connection is made.
+        """
         if self.link.connection is not None:
             return self.link.connection
         losses = (
@@ -166,15 +176,16 @@ class State:
         return connection
 
     def confirm_leader(self, since: float) -> bool:
-        """Before a read: whether a majority of the voters has named the leader after the time `since`, so that the rows
-        will certainly be current.
+        """Before a read: whether a majority of the voters has named the leader after the time `since`.
 
-        The voters are asked only while a connection is made, when this costs no time, and where a later check cannot be
-        certain (see stale_reads.ReadCheck).
+        If so, the rows will certainly be current. If not, the read needs a check afterwards (see
+        stale_reads.ReadCheck). Normally, this only uses the vote that was begun while the connection was made
+        (`link.vote`), which costs no time. `vote.doubt` waits for the voters. It returns "" if a majority has named the
+        leader, and otherwise the reason.
 
-        `vote.doubt` waits for the voters, and returns "" if a majority has named the leader. KEEPS_TRANSACTIONS is a
-        flaw of dqlite 1.18.2: a transaction that was left open on a former leader hides later commits. There, a vote
-        alone never confirms a read.
+        On dqlite 1.18.2 (KEEPS_TRANSACTIONS), a transaction that was left open on a former leader hides later commits.
+        There, a vote alone never confirms a read, so the result is always False. But the later check is not enough
+        either, so the voters are asked before each read, and a failed vote is noted in `reads.lost`.
         """
         link = self.link
         vote, link.vote = link.vote, None
@@ -182,7 +193,6 @@ class State:
             vote = None
         if not link.kind.may(KEEPS_TRANSACTIONS):
             return vote is not None and not vote.doubt(self._time_for_a_vote)
-        # These servers need both: a vote before each read, and the later check that no transaction hides anything.
         if vote is None and link.voters is not None:
             vote = link.voters.ask()
         if vote is not None and (doubt := vote.doubt(self._time_for_a_vote)):
@@ -194,7 +204,11 @@ class State:
         return VOTE_BEFORE_READ_SECONDS + 4 * self.link.delay
 
     def has_read(self, is_confirmed: bool, seconds: float) -> None:
-        """Record whether a read still needs a check. Its first rows arrived `seconds` after they were requested."""
+        """Record whether a read still needs a check. Its first rows arrived `seconds` after they were requested.
+
+        `is_confirmed` is what `confirm_leader` has returned. It does not count after a slow answer, because the leader
+        may have changed meanwhile. On dqlite 1.18.2, the voters are then asked again at once.
+        """
         is_quick = seconds < QUICK_ANSWER_SECONDS + 2 * self.link.delay
         if not (is_confirmed and is_quick):
             self.reads.unconfirmed = True
@@ -202,7 +216,10 @@ class State:
             self.reads.lost = self.reads.lost or self.link.voters.ask().doubt(self._time_for_a_vote)
 
     def give_up(self, rows: Rows) -> None:
-        """Stop the server from sending more of these rows. Does nothing if they are not those of the last query."""
+        """Close the connection, so that the server stops sending these rows.
+
+        Does nothing if they are complete, or are not those of the last query.
+        """
         if rows is self.rows and not rows.complete and self.link.is_open:
             self.drop(GIVEN_UP, quietly=True)
 
@@ -226,7 +243,10 @@ class State:
         self.drop(f"{node}: {error.message}")
 
     def wrote(self, connection: Connection) -> None:
-        """The first write on this connection has succeeded, so no earlier one holds the lock."""
+        """Note that the first write on this connection has succeeded.
+
+        So no lost connection still holds the write lock, and the record of that risk (`lost_locks`) is removed.
+        """
         self.has_written = True
         self.link.network.lost_locks.forget(connection.address, self.link.database)
 

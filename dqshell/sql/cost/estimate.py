@@ -54,9 +54,10 @@ class Estimate(NamedTuple):
 
 
 def may_be_huge(statement: Statement) -> bool:
-    """False if the text alone shows that the statement combines no rows. A single name may be that of a view.
+    """False if the text alone shows that the statement combines no rows.
 
-    For an UPDATE or DELETE, the table that it changes is among the names, so it takes a second one.
+    One name is enough for True, because it may be that of a view over several tables. An UPDATE or DELETE needs two
+    names, because the table that it changes is among them.
     """
     try:
         names = len(list(tables_read(tokens(reading_part(statement)))))
@@ -70,8 +71,8 @@ def huge_work(
 ) -> Estimate | None:
     """The estimate for those parts of a statement that can be judged, if it is huge. Raises what `queries` raises.
 
-    It takes at most four round trips: one for the tables, one for the plan and the sizes, and two for samples. Each
-    level of views adds one.
+    `queries` runs several SQL texts in one round trip, and returns the rows of each. The estimate takes at most four
+    round trips: one for the tables, one for the plan and the sizes, and two for samples. Each level of views adds one.
     """
     try:
         statement = Statement(with_literals(statement.sql, params, _literal))
@@ -88,7 +89,8 @@ def _judge(queries: Queries, outline: QueryOutline) -> Estimate:
     """The estimate for the parts that can be judged, by the two rules in the module's docstring.
 
     A *nest* is a series of loops, each inside the one before. `work.nest` is the costliest one, and `work.peak` the
-    rows of the costliest loop.
+    number of rows that the costliest loop examines. `outline.sources` has the items of all FROM clauses, each under a
+    unique label by which the steps of the plan name it.
     """
     tables = {label: source.table for label, source in outline.sources.items() if source.table}
     stored = sorted(set(tables.values()))
@@ -114,6 +116,7 @@ def _judge(queries: Queries, outline: QueryOutline) -> Estimate:
 
 
 def _literal(value: Value) -> str:
+    """SQL for a parameter's value, so that the plan and the samples can take it into account."""
     if isinstance(value, (int, float)) and isfinite(value):
         return str(value)
     if isinstance(value, str) and len(value) < _MAX_VALUE_CHARACTERS and value.isprintable():

@@ -32,11 +32,11 @@ class Loop(NamedTuple):
 
     visited: float  # rows that it looks at
     passed: float  # those that are left after the tests of its table
-    answered: int = 0  # how many other conditions its index answers
+    answered: int = 0  # how many conditions that involve other tables its index answers
 
 
 class LoopContext(NamedTuple):
-    """How often something runs, what the loops around it read, and the conditions that connect them."""
+    """The surroundings of a loop: how often it `runs`, the `sources` of the outer loops, and the join `conditions`."""
 
     runs: float = 1
     sources: tuple[QuerySource, ...] = ()
@@ -66,9 +66,12 @@ def measured(
 ) -> Loop:
     """The likely rows, according to samples. `listed`: how many values an IN searches the index for.
 
-    `samples.found` and `samples.passing` both estimate how many rows of the table meet some tests. The literal tests
-    give the rows that the index can find at all. The terms with values from other loops narrow those down to `visited`,
-    and the remaining tests leave a `share` of them.
+    `samples.found` and `samples.passing` both estimate how many rows of the table meet some tests. The estimate has
+    three steps:
+
+    found    the rows that meet the `literal` tests, for which the index is searched, as in `b.year = 2000`
+    visited  those of them that also meet the `joined` terms, whose values come from outer loops, as in `author=?`
+    share    the part of the visited rows that passes the table's remaining tests
     """
     table = source.table
     assert table is not None
@@ -93,13 +96,16 @@ def measured(
             visited *= listed
     visited = min(_within_range(visited, len(joined) - len(equal)), found)
     share = 1.0
-    if len(source.tests) > len(literal) and "<expr>" not in equal:  # such an index may have answered them
+    if len(source.tests) > len(literal) and "<expr>" not in equal:  # an index on an expression may answer the tests
         share = samples.passing(table, source.tests) / (samples.passing(table, literal) or 1)
     return Loop(visited, visited * share, len(joined))
 
 
 def _within_range(rows: float, bounds: int) -> float:
-    """The rows that are left by this many unknown bounds. The width of a range with two is a guess."""
+    """The rows that are left by comparisons such as `x > ?`, whose values are unknown.
+
+    This is a guess: one bound leaves half of the rows, and two leave their square root.
+    """
     return sqrt(rows) if bounds > 1 else rows / (1 + bounds)
 
 
@@ -117,19 +123,19 @@ def _answers(table: StoredTable, column: str, operator: str, condition: Conditio
 def rows_per_value(source: QuerySource, columns: list[str], size: int, samples: Samples, context: LoopContext) -> float:
     """How many rows a search of these columns finds, for values that come from the loops around it.
 
-    `spread.average` is the number of rows for an average value. `spread.skew` says how many times more share the value
-    of a random row. It is 1 if all values are equally frequent.
+    `spread.average` is the number of rows for an average value. A value that is taken from a random row tends to be a
+    frequent one, and has `spread.skew` times as many rows. The skew is 1 if all values are equally frequent.
     """
     assert source.table is not None
     if not all(map(source.table.has, columns)):
         return GUESSED_ROWS  # an index on an expression
     spread = samples.spread(source.table, columns)
-    # If some values prevail on both sides of a join, they are probably the same, and are searched for most often.
+    # If both sides of a join have very frequent values, those are probably the same, so most searches find many rows.
     skew = 1.0
     if spread.skew > 1.5:
         skews = [samples.spread(table, [name]).skew for table, name in _partners(source, columns, context)]
         skew = min(spread.skew, max(skews, default=1))
-    # A few searches may all be for frequent values. But searches for different keys find each row only once.
+    # If the loop runs rarely, each run may hit a frequent value, but all runs together find at most the whole table.
     return max(spread.average * skew, min(spread.average * spread.skew, size / max(context.runs, 1)))
 
 

@@ -44,6 +44,7 @@ class QueryCost:
     nest: list[PlanStep] = field(default_factory=list)  # that loop, after those around it
 
     def add(self, part: QueryCost, times: float = 1, around: tuple[PlanStep, ...] = ()) -> None:
+        """Add the cost of a `part` that runs so many `times`, inside the loops `around` it."""
         self.examined += part.examined * times
         self.sorted += part.sorted * times
         if part.peak * times >= self.peak:
@@ -53,11 +54,11 @@ class QueryCost:
 
 @dataclass
 class _Nest:
-    """Loops inside of each other, as far as they have been read."""
+    """The loops of one join, from the outermost to the one that was added last. `is_grouped`: the query has groups."""
 
     is_grouped: bool
     rows: float = 1  # the combinations of rows that pass the innermost loop
-    loops: tuple[PlanStep, ...] = ()  # for a subquery, its own loops
+    loops: tuple[PlanStep, ...] = ()  # a loop over a subquery's result is listed as that subquery's own loops
     sources: tuple[QuerySource, ...] = ()
     once: QueryCost = field(default_factory=QueryCost)  # work that is done only once, such as an automatic index
     repeated: QueryCost = field(default_factory=QueryCost)  # the part that a LIMIT can cut short
@@ -71,7 +72,11 @@ class _Nest:
 
 
 class CostModel:
-    """Works out the cost of a plan. Without `samples`, it is an upper bound. An unknown source counts as one row."""
+    """Works out the cost of a plan. Without `samples`, it is an upper bound. An unknown source counts as one row.
+
+    `sizes` has the rows of each stored table. In the methods, `wanted` is the number of rows after which the reader of
+    a query stops, as with a LIMIT; it is infinite if all rows are read.
+    """
 
     def __init__(
         self, plan: PlanStep, outline: QueryOutline, sizes: dict[StoredTable, int], samples: Samples | None
@@ -79,7 +84,7 @@ class CostModel:
         self._outline = outline
         self._sizes = sizes
         self._samples = samples
-        self._makers = {step.label: step for step in plan.walk() if step.makes_table}  # they run subqueries
+        self._makers = {step.label: step for step in plan.walk() if step.makes_table}  # each runs a FROM subquery
         self._made: dict[str, QueryCost] = {}  # the cost of each of those subqueries, by its label
         self.work = self._query(plan, LoopContext(), inf)
 
@@ -113,7 +118,8 @@ class CostModel:
         """The work of the join below `parent`, if no more than `wanted` rows are taken from it.
 
         `filters` counts the conditions that may reject rows, and that no index has answered so far. `step.says(X)`
-        means that the step's line in the plan has the words X.
+        means that the step's line in the plan has the words X. A SELECT `streams` if it passes each row on at once, so
+        that a LIMIT can stop its loops.
         """
         selects = self._selects(parent)
         conditions = tuple(condition for select in selects for condition in select.conditions)
@@ -143,10 +149,11 @@ class CostModel:
         return work
 
     def _add_subquery(self, step: PlanStep, nest: _Nest, context: LoopContext) -> None:
+        """Add a subquery in an expression. It runs once, for each row of the result, or for each row of the loops."""
         if not step.says("CORRELATED"):
             nest.once.add(self._subquery(step, LoopContext()))
         elif any(select.is_in_result for select in self._selects(step)):
-            # After GROUP BY, it runs only once for a frequent value.
+            # After GROUP BY, it runs once even for a frequent value. So the skew of the outer tables must not count.
             nest.for_each_result.add(self._subquery(step, context._replace(sources=()) if nest.is_grouped else context))
         else:
             nest.repeated.add(self._subquery(step, context), nest.rows, nest.loops)
@@ -155,7 +162,11 @@ class CostModel:
         return self._query(step, context, 1 if step.says("SCALAR") else inf)
 
     def _prepare(self, step: PlanStep, nest: _Nest, context: LoopContext, wanted: float) -> None:
-        """Add what is done before a loop can run, and note where its rows come from."""
+        """Add the work that precedes the loop `step`, and note the loop in `nest.loops` and `nest.sources`.
+
+        That work is to build an automatic index, to run the subqueries in the branches of an OR, or to run the subquery
+        whose result the loop reads. The `maker` is the step of the plan that runs this last kind of subquery.
+        """
         source = self._outline.sources.get(step.label)
         if source and source.table and step.says("AUTOMATIC"):
             nest.once.examined += self._sizes[source.table]
@@ -182,7 +193,10 @@ class CostModel:
         nest.sources += self._ungrouped_sources(label)
 
     def _loop(self, step: PlanStep, following: PlanStep, context: LoopContext) -> Loop:
-        """Estimate one run of the loop `step`. The `following` step may be the subquery of its IN."""
+        """Estimate one run of the loop `step`. The `following` step may be the subquery of its IN.
+
+        A loop has `branches` if it searches an index for each side of an OR.
+        """
         source = self._outline.sources.get(step.label)
         if step.branches:
             rows = sum(self._loop(branch, PlanStep(""), context).visited for branch in step.branches)
@@ -203,10 +217,10 @@ class CostModel:
         return loop
 
     def _listed(self, step: PlanStep, otherwise: int) -> float:
-        """The number of values after an IN, if this step finds them."""
+        """The number of values in `IN (subquery)`, if this step is that subquery. For any other step, `otherwise`."""
         if not step.says("LIST SUBQUERY"):
             return otherwise
-        made = dict(self._made)  # its work is added later
+        made = dict(self._made)  # restored below, so that the subquery's work is still added in its own turn
         rows = self._subquery(step, LoopContext()).result
         self._made = made
         return rows
@@ -260,7 +274,11 @@ class CostModel:
         return selects
 
     def _ungrouped_sources(self, label: str) -> tuple[QuerySource, ...]:
-        """What a subquery reads, if values are as frequent in its result as they are there."""
+        """The sources that a subquery reads; none if it groups its rows.
+
+        Without grouping, a value is about as frequent in the subquery's result as in these sources, so their samples
+        apply.
+        """
         sources = [self._outline.sources.get(step.label) for step in self._made[label].nest]
         is_grouped = any(select.groups for select in self._selects(self._makers[label]))
         return () if is_grouped else tuple(filter(None, sources))

@@ -11,6 +11,8 @@ An item is a statement or a dot-command. `--resume-from N` runs a script from th
 
 The ledger goes by the text of the items alone. So the run that stops, and offers a number, comes to the same verdict as
 the run that is given this number, and has skipped the items. commands/sql/resuming.py keeps the ledger of a run.
+Methods such as `runs`, `changes`, `shows` and `connects` do not do what they are named after. They record that the
+current item does it.
 """
 
 from __future__ import annotations
@@ -52,7 +54,7 @@ class Replay(NamedTuple):
 class OutputTarget(NamedTuple):
     """The file or |COMMAND that gets the results.
 
-    open              opens it again; the argument says whether to keep what it has
+    open              opens it again; the argument says whether to append to the file's content
     is_for_one_item   it was opened by .once or .excel
     can_be_continued  more results can be added to those of another run
     has_results       an item may have written to it
@@ -72,13 +74,14 @@ class Ledger:
     place       that of the current item
     repeats     what a resumed run must do again, by the number of the item; only for those before `first`
     obstacle    why the script cannot be resumed anywhere behind the item `obstacle_at`; or ""
-    reports     the dot-commands that are on, and write something about each statement
+    reports     the dot-commands that are switched on, and write something about each statement, such as "changes"
+    needs       the ProcessStates so far, and which items use them (see needs.py)
 
     These are numbers of items, or 0:
 
     number      the current one
     began       the one that has begun the open transaction
-    set_at      the last one that has set something, and changed nothing
+    set_at      the last one that has changed a setting; 0 again after an item that may have changed a database
     changed_at  the last one that may have changed a database
     rows_at     the last one whose statement returns rows
     shell_at    the last one that has run a shell command
@@ -99,8 +102,8 @@ class Ledger:
         self.shell_at = 0
         self.reports: set[str] = set()
         self._first = first
-        self._skips_transactions = skips_transactions  # as --transaction does
-        self._savepoints: list[str] = []  # with "" for a BEGIN
+        self._skips_transactions = skips_transactions  # --transaction ignores the script's BEGIN and COMMIT
+        self._savepoints: list[str] = []  # the names of the open savepoints, with "" for a BEGIN
         # Few scripts need these, so they are made on first use.
         self._temporary: TemporaryTracker | None = None
         self._computed: ComputedValues | None = None
@@ -186,7 +189,7 @@ class Ledger:
             self._temporary.remove(statement)
         if statement.writes:
             self.changes(set_by(statement))
-        if statement.pragma is None and not self.began:  # its transaction has ended
+        if statement.pragma is None and not self.began:  # defer_foreign_keys has ended with the transaction
             self.repeats.pop(self._deferred_at, None)
 
     def runs_last_statement(self) -> None:
@@ -199,12 +202,16 @@ class Ledger:
         self.needs.use(_LAST_STATEMENT, self.number)
 
     def changes(self, counters: Iterable[str] = ()) -> None:
-        """The item may change a database, and set these counters."""
+        """The item may change a database, and set these counters, such as last_insert_rowid().
+
+        total_changes() adds up all changes, so its state stays that of the first item that has changed something. So
+        does the total that `.changes on` shows.
+        """
         self.set_at, self.changed_at = 0, self.number
         self._end_freshness()
         states = self.needs.states
         for counter in counters:
-            if counter != TOTAL_CHANGES or (_COUNTER, counter) not in states:  # the total goes back to the first change
+            if counter != TOTAL_CHANGES or (_COUNTER, counter) not in states:
                 self._make(
                     (_COUNTER, counter),
                     f"{counter}() of an earlier statement, which a resumed run would skip",
@@ -234,6 +241,7 @@ class Ledger:
             self.names(sql, only_reads=statement.reads)
 
     def _note_pragma(self, statement: Statement, name: str, set_again: Callable[[], object] | None) -> None:
+        """Record a PRAGMA. It is repeated only if it sets something for the connection (`is_local`)."""
         if name in ("auto_vacuum", "page_size") and statement.writes:
             self._make(_PENDING_PRAGMA, f"the PRAGMA at {self.where()}, which only a VACUUM applies")
         is_ignored = name == "foreign_keys" and self.began  # SQLite ignores it inside a transaction
@@ -247,6 +255,7 @@ class Ledger:
     # Transactions, and what belongs to the connection.
 
     def _note_control(self, statement: Statement) -> None:
+        """Follow BEGIN, COMMIT, ROLLBACK and savepoints, to know which item has begun the open transaction."""
         control, savepoints, temporary = statement.control, self._savepoints, self._temporary
         self._end_freshness()
         if control == ROLLBACK_TO and temporary is not None:
@@ -289,7 +298,10 @@ class Ledger:
         return self._computed
 
     def sets_parameter(self, name: str, expression: str, is_constant: bool, set_again: Callable[[], object]) -> None:
-        """The item gives a parameter the value of an expression."""
+        """The item gives a parameter the value of an expression.
+
+        `is_constant` means that the value depends neither on the data nor on the time. `set_again` repeats the item.
+        """
         uses_state = not is_constant and self.names(expression)
         for counter in counters_called(expression):
             uses_state |= self.needs.use((_COUNTER, counter), self.number)
@@ -300,7 +312,7 @@ class Ledger:
             self.repeat(set_again)
 
     def forgets_parameter(self, name: str) -> None:
-        """The item unsets a parameter, or gives it a literal value. Neither needs to be followed."""
+        """The item unsets a parameter, or gives it a literal value. Its earlier value no longer matters."""
         if self._computed is not None:
             self._computed.unset(name)
 
@@ -329,7 +341,10 @@ class Ledger:
             self.writes(output.path)
 
     def shows(self) -> None:
-        """Note that the item may write results. If the output cannot be continued, it becomes a ProcessState."""
+        """The item may write results. If the output cannot be appended to, it becomes a ProcessState.
+
+        The item that has opened the output does not count as writing to it.
+        """
         output = self.output
         if output is None or output.place is self.place:
             return
@@ -354,7 +369,7 @@ class Ledger:
     def runs_shell_command(self) -> None:
         self.shell_at = self.number
         self.changes()
-        if self.output is not None and not self.output.path.startswith("|"):  # it may add to that file
+        if self.output is not None and not self.output.path.startswith("|"):  # the command may add to that file
             self.shows()
 
     def has_written(self, path: str, first: int) -> bool:

@@ -14,8 +14,9 @@ and about the scripts that they `.read`. None of them is run.
 A state is *lacking* if an item before `first` has made it. It is *missed* if `first` or a later item also uses it.
 
 If the rest cannot be read yet, it may need any lacking state. That is tolerated only for a *guarded* state, without
-which a statement fails instead of silently doing something else. The value of last_insert_rowid() is one, because the
-session refuses to read it. A temporary table is not: the name could then mean an ordinary table.
+which a statement fails instead of silently doing something else. The value of last_insert_rowid() is guarded, because a
+resumed session refuses to read it. A temporary table is not guarded, because its name could then mean an ordinary
+table.
 """
 
 from __future__ import annotations
@@ -40,7 +41,7 @@ from .upcoming import InputNotVisible, NestedInput, ScriptPieces
 _MAX_SCRIPT_DEPTH = 25  # levels of scripts
 
 Describe = Callable[[Ledger, Item, str], NestedInput | None]
-"""Tells a ledger what an item of the script with this path does. Returns the items that it runs, if there are some."""
+"""Tells a ledger what an item of the script with this path does. Returns the input that the item runs, if any."""
 
 
 class _Decided(Exception):
@@ -61,9 +62,10 @@ class LookAhead:
     ) -> str:
         """Say what that run would lack, and may need; "" if nothing.
 
-        `sources` are the open scripts, with the innermost last, and `later` the inputs after them. `pending` is the
-        current item if the ledger does not have it yet, which is so when the resumed run is about to begin. Only then
-        does this wait for the rest of an open script that comes from a pipe.
+        `sources` are the open scripts, with the innermost last, and `later` the inputs after them. A run that has
+        stopped passes None for `pending`. A resumed run that is about to begin passes its first item, which the ledger
+        does not have yet. Only in that case does this method wait for the rest of a script that comes from a pipe.
+        `at_hand` yields the items that were read already, and `further` reads more.
         """
         try:
             if pending is None:
@@ -95,7 +97,10 @@ class LookAhead:
         return [state for state in self._ledger.needs.lacking(self._first) if not state.is_guarded]
 
     def _check_that_more_matters(self) -> None:
-        """Raise _Decided unless it is worth reading more input. The lack of a guarded state does no harm."""
+        """Raise _Decided if it is not worth reading more input.
+
+        That is so if a state is already known to be missed, or if only guarded states are lacking.
+        """
         if self._missed() or not self._unguarded():
             raise _Decided
 
@@ -134,15 +139,15 @@ class LookAhead:
             raise InputNotVisible from None
 
     def _may_change(self, path: str) -> bool:
-        """Whether an item may change the file before its turn comes.
+        """Whether an item may change the file before its turn comes, so that its present content proves nothing.
 
-        Any shell command may. `ledger.shell_at` is the number of the last item that runs one, and
-        `ledger.computed.states` are the states of parameters.
+        Any shell command from `first` on may do so; `ledger.shell_at` is the number of the last one. Few really do. So
+        that risk is accepted if the only unguarded states that are lacking are parameters (`ledger.computed.states`),
+        because a statement fails if its parameter has no value.
         """
         ledger = self._ledger
         if ledger.has_written(path, self._first):
             return True
-        # Few shell commands write the scripts that follow. If one does, a statement that lacks a parameter still fails.
         lacks_only_parameters = all(state in ledger.computed.states for state in self._unguarded())
         return ledger.shell_at >= self._first and not lacks_only_parameters
 

@@ -47,7 +47,9 @@ class Staging:
     def mark(self, file: str, old_size: int, made_tokens: bool) -> None:
         """Create the marker. It tells a later run what this one would have cleaned up.
 
-        `made_tokens`: the table of commit tokens was made for this restore. If it has only one row, that is ours.
+        `file` is the backup, and `old_size` the bytes of the database's content before the restore. TABLE has the
+        commit tokens of --exactly-once, one row for each session. `made_tokens` means that it was created for this
+        restore. If it then has only one row, that row is ours, and the marker notes its id for `drop_leftovers`.
         """
         session = f"(SELECT CASE count(*) WHEN 1 THEN id END FROM {TABLE})" if made_tokens else "NULL"
         self._session.run(f"CREATE TABLE {self.marker} (file TEXT, old_size INTEGER, session TEXT)")
@@ -56,7 +58,8 @@ class Staging:
     def definition(self, item: SchemaObject) -> str:
         """The SQL of a table or index, with the staged name for itself and for every table that it names.
 
-        If a foreign key kept its parent, the application's deletions in the old table would cascade into staged rows.
+        If a foreign key still named the old parent table, the application's deletions there would cascade into staged
+        rows.
         """
         sql = item.sql
         target = target_of(sql, "CREATE")
@@ -65,7 +68,7 @@ class Staging:
         before_a_table = "ON" if item.kind == "index" else "REFERENCES"
         for place, token in reversed(list(enumerate(tokens))):
             is_own_name = target is not None and token.end == target.end
-            # As the t in CHECK (t.a > 0) and in WHERE main.t.a > 0.
+            # The token is the table's name before a column, like the t in CHECK (t.a > 0) and in WHERE main.t.a > 0.
             qualifies = words[place + 1] == "." and words[place + 3] != "." and folded_name(token) == fold(item.table)
             if is_own_name or qualifies or words[place - 1] == before_a_table:
                 sql = f"{sql[: token.begin]} {quoted(self.prefix + unquoted(token))} {sql[token.end :]}"
@@ -74,7 +77,7 @@ class Staging:
     def rename(self, items: Collection[SchemaObject]) -> None:
         """Give the staged objects the names and the SQL of these `items`, and add the virtual tables among them."""
         self._session.run(f"DROP TABLE {self.marker}")  # this also makes all other connections read the schema again
-        # sqlite_master has no index, so each search for a name would read all of it.
+        # Look up all rowids at once. sqlite_master has no index, so each search for a name would read all of it.
         places = SchemaQuery("SELECT name, rowid FROM sqlite_master WHERE type <> 'trigger'")
         rowids = {row[0]: row[1] for row in self._session.run(places).fetchall()}
         self._session.set("PRAGMA writable_schema=ON")
@@ -102,7 +105,10 @@ class Staging:
 
 
 def drop_leftovers(session: RestoringSession, markers: Collection[str]) -> None:
-    """Drop all that the restores with these markers have left, in the open transaction. Raises Error."""
+    """Drop all that the restores with these markers have left, in the open transaction. Raises Error.
+
+    That includes their rows in the table of commit tokens, and the table itself if it has no other rows.
+    """
     tables = {item.name: item for item in session.schema.objects("table")}
     doomed = [name for name in staged_among(tables) if name.startswith(tuple(markers))]
     if TABLE in tables:

@@ -8,7 +8,9 @@ CustomResourceDefinitions ("definitions") add. And it converts an object from it
     a definition                 is stored as apiextensions.k8s.io/v1beta1, and served as v1
     a custom resource            is served in its preferred version, unless the conversion needs a webhook
 
-A `head` is the newest row of a key, without its value. The last functions hide the data of Secrets from the output.
+The table has a row for each write to a key, such as /registry/pods/shop/web-1. All keys begin with ROOT, and a
+resource's `path` follows it, here "pods". `split` takes a key apart, and returns None if it is not that of an object. A
+`head` is the newest row of a key, without its value. The last functions hide the data of Secrets from the output.
 """
 
 from __future__ import annotations
@@ -76,10 +78,14 @@ class ObjectCatalog:
                 least = name + "\x01"  # just behind this key
 
     def at(self, path: str) -> Resource:
+        """The resource with this path: a built-in one, a custom one, or else one that is guessed from the path."""
         return BUILT_IN.get(path) or self._custom.get(path) or resource_at(path)
 
     def named(self, word: str) -> list[Resource]:
-        """The resource with this name, or those of a category such as "all". As for kubectl, built-in ones win."""
+        """The resource with this name, or those of a category such as "all". As for kubectl, built-in ones win.
+
+        If no known resource has the name, the resources that have keys are tried. Their keys tell only the plural.
+        """
         if word.lower() == "events.events.k8s.io":  # both groups serve the same objects
             word = "events"
         if built_in := [resource for resource in BUILT_IN.values() if resource.is_called(word)]:
@@ -90,7 +96,7 @@ class ObjectCatalog:
         matches = [resource for resource in known if resource.is_called(word)]
         if not matches:  # its definition is deleted, or the resource is newer than our list
             known += self._resources_with_keys()
-            as_plural = re.sub(r"(\.|$)", r"s\1", word, count=1)  # keys tell only the plural
+            as_plural = re.sub(r"(\.|$)", r"s\1", word, count=1)  # foo.example.com becomes foos.example.com
             matches = [resource for resource in known if resource.is_called(word) or resource.is_called(as_plural)]
         if len(matches) > 1:
             names = " or ".join(resource.name for resource in matches)
@@ -114,7 +120,10 @@ class ObjectCatalog:
         return None
 
     def objects(self, resource: Resource | None = None, namespace: str | None = None) -> Iterator[StoredObject]:
-        """Yield the objects of a resource, or of all that the API lists; in one namespace, or everywhere."""
+        """Yield the objects of a resource, in one namespace or in all.
+
+        Without a resource, yield those of all resources except the INTERNAL ones, which the API does not list.
+        """
         prefix = resource.prefix if resource else ROOT
         if resource and not resource.is_namespaced:
             namespace = None
@@ -131,6 +140,7 @@ class ObjectCatalog:
             yield self._stored(head, value)
 
     def object(self, key: str) -> StoredObject | None:
+        """The object with this key; None if there is none, or if it is deleted."""
         row = self.kine.living(key)
         if row is None or split(key) is None:
             return None
@@ -185,7 +195,10 @@ def _preference(version: str) -> tuple[int, int, int, str]:
 
 
 def _convert(obj: Object, resource: Resource) -> None:
-    """Turn the stored form of an object into the served one."""
+    """Turn the stored form of an object into the served one.
+
+    `resource.version` is set only for a custom resource that can be converted to its preferred version here.
+    """
     version, kind = obj["apiVersion"], obj["kind"]
     if resource.version:
         obj["apiVersion"] = f"{resource.group}/{resource.version}"
@@ -195,16 +208,19 @@ def _convert(obj: Object, resource: Resource) -> None:
         obj["apiVersion"] = "apiextensions.k8s.io/v1"
         _convert_definition(dig(obj, "spec", of=dict))
     elif (version, kind) == ("batch/v1", "Job") and (labels := dig(obj, "spec", "template", "metadata", "labels")):
-        obj["metadata"].setdefault("labels", copy(labels))  # a default that applies only after the Job was stored
+        obj["metadata"].setdefault("labels", copy(labels))  # the API server adds this default on reading
     elif version == "v1" and kind in ("PersistentVolume", "PersistentVolumeClaim"):
-        dig(obj, "status", of=dict).setdefault("phase", "Pending")  # the same
+        dig(obj, "status", of=dict).setdefault("phase", "Pending")  # the API server adds this default, too
     elif (version, kind) == ("apps/v1", "StatefulSet"):
         for claim in records(obj, "spec", "volumeClaimTemplates"):
             claim.update(apiVersion="v1", kind="PersistentVolumeClaim")
 
 
 def _convert_definition(spec: Object) -> None:
-    """Definitions are stored as v1beta1, which has at the top what all versions share."""
+    """Convert a definition's spec from v1beta1 to v1.
+
+    v1beta1 has the fields that all versions share at the top, and v1 repeats them in each version.
+    """
     versions = records(spec, "versions")
     only_version = spec.pop("version", None)
     if not versions:

@@ -32,9 +32,9 @@ class EndingClaim:
     """A claim that has a volume, and is being deleted: by itself, with its namespace, or both."""
 
     key: ObjectKey
-    volume: str  # its name
+    volume: str  # the volume's name
     policy: str  # the volume's reclaim policy; "" if that cannot be read
-    is_terminating: bool
+    is_terminating: bool  # the claim itself is being deleted
     namespace_is_terminating: bool
     gets_retain: bool = False  # the running command is about to set that policy to Retain
 
@@ -84,6 +84,10 @@ def ending_claims(query: Query) -> EndingClaims:
 
 
 def _holds_lasting_data(claim: Object, volume: Object) -> bool:
+    """Whether the volume is meant to last, and belongs to this claim.
+
+    The volume's `claimRef` names its claim. If that has no uid, or cannot be read, the volume counts as this claim's.
+    """
     if any(owner.get("kind") == "Pod" for owner in records(claim, "metadata", "ownerReferences")):
         return False  # an ephemeral volume is meant to end with its pod
     return dig(volume, "spec", "claimRef", "uid", of=str) in (dig(claim, "metadata", "uid"), "")
@@ -92,7 +96,9 @@ def _holds_lasting_data(claim: Object, volume: Object) -> bool:
 def _objects(query: Query, resource: Resource) -> Iterator[tuple[ObjectKey, Object]]:
     """Yield the objects of a resource; {} for one that cannot be decoded.
 
-    This does not use the class Kine, which needs a session, because `health` has none.
+    Kubernetes' table `kine` has a row for each write, and the newest row of a key has its present value. The rows are
+    read here with plain queries, because the class Kine needs a session, and `health` has none. END sorts after every
+    key that has the prefix.
     """
     decoder, after = ValueDecoder(), resource.prefix
     while True:
@@ -106,7 +112,11 @@ def _objects(query: Query, resource: Resource) -> Iterator[tuple[ObjectKey, Obje
 
 
 def rescues(claims: Iterable[EndingClaim]) -> list[Rescue]:
-    """Return a rescue for each claim, or for each namespace that is being deleted. The urgent ones come first."""
+    """Return the rescues for these claims, with those first that prevent a loss of data.
+
+    The claims in a namespace that is being deleted share one rescue, which names only those that would lose data. Any
+    other claim gets its own.
+    """
     found = []
     by_namespace: dict[str, list[EndingClaim]] = {}
     for claim in claims:

@@ -1,7 +1,7 @@
 """Check quickly that a protobuf value is undamaged, without decoding it. `kube top` checks every object in this way.
 
-The answer is one-sided: yes, or "sound", means that `values.decode` would succeed, and know every field. After a no,
-call that function to find out.
+A value is "sound" if `values.decode` would succeed, and would know every field. Only a yes from `is_sound` is certain.
+After a no, the value may still be sound, and the caller must decode it to find out.
 
 A value is an envelope with the kind and the message of a Kubernetes object. The check walks over the fields of that
 message, and tests only that each tag is known and each length fits. Two caches save most of the walk:
@@ -11,7 +11,8 @@ message, and tests only that each tag is known and each length fits. Two caches 
               those. A value that equals a sound one under the mask is sound, too, once its embedded JSON has passed
 
 On the tables of `./dev bench kube`, decoding every value makes `kube top` take 3.5 times the CPU time with 10,000 small
-Pods, and 8.5 times with 20,000 large ones. With 200,000 Pods, it takes 1.9 times as much just to do without the shapes.
+Pods, and 8.5 times with 20,000 large ones. With 200,000 Pods, leaving out only the shapes makes it take 1.9 times the
+CPU time.
 
 In protobuf, each field begins with a tag: its number shifted left by three bits, plus its wire type. That type is
 VARINT for a number, or SIZED for a length and so many bytes. A varint has seven bits in each byte, whose highest bit
@@ -29,7 +30,7 @@ from struct import Struct
 from .protobuf import METADATA, SIZED, SPECIAL, VARINT, Undecodable, fields_of, is_known, parts, varint
 from .values import PROTOBUF, type_name
 
-_SMALL_VALUE_BYTES = 400_000  # such a value cannot have too many parts
+_SMALL_VALUE_BYTES = 400_000  # up to this size, a value cannot exceed the decoder's limit on nested messages
 _MAX_CACHED_BYTES = 8_000_000  # bytes of sound parts
 _OVERHEAD_BYTES_PER_PART = 100
 _OBJECT_TAG = 2 << 3 | SIZED  # the tag of the object in the envelope
@@ -37,7 +38,7 @@ _ENDINGS = (b"", b"\x1a\0\x22\0")  # after the object: an empty encoding and con
 _TIMES = ("meta.v1.Time", "meta.v1.MicroTime")
 _EMBEDDED_JSON = ("meta.v1.FieldsV1", "pkg.runtime.RawExtension")  # both are read in the same way
 _MAX_SHAPES_PER_LENGTH = 3
-# A shape is made only after so many values of one length fitted none: that takes several walks, and may be in vain.
+# Making a shape costs as much as several walks. So wait until this many values of one length have fitted no shape.
 _MIN_MISFITS_FOR_SHAPE = 64
 
 
@@ -47,7 +48,7 @@ class _Message:
     def __init__(self, name: str = "") -> None:
         self.name = name
         self.read: Callable[[bytes], object] | None = SPECIAL.get(name)  # decodes a special type, which is not walked
-        self.tags: dict[int, _Message | None] = {}  # the type of each field that is a message, else None
+        self.tags: dict[int, _Message | None] = {}  # by tag: the field's type if it is a message, else None
         self.sound: set[bytes] = set()  # messages of this type that have passed before
 
 
@@ -59,7 +60,7 @@ class _Shape:
     and the mask, each as one long integer, are compared in a few steps, however many fields there are.
     """
 
-    layout: Struct  # cuts a value into protobuf and embedded JSON, in turn; JSON of any shape may be malformed
+    layout: Struct  # cuts a value into pieces of protobuf and embedded JSON, in turn; the JSON is checked separately
     mask: int  # the bits of the protobuf that must be the same, such as those of tags and sizes
     fixed: int  # the values of those bits
 
@@ -114,7 +115,7 @@ class Soundness:
         self._walk(self._kinds[header], value[start:end])
         self._misfits[len(value)] += 1
         misfits = self._misfits[len(value)]
-        # Only at powers of two, so that objects which all differ lose little time by it.
+        # Make a shape only when the count is a power of two, so that little time is wasted if all objects differ.
         if misfits >= _MIN_MISFITS_FOR_SHAPE and misfits.bit_count() == 1:
             shape = _shape_of(self._kinds[header], value, start, end)
             self._shapes[len(value)] = [shape, *self._shapes.get(len(value), ())][:_MAX_SHAPES_PER_LENGTH]
@@ -124,7 +125,8 @@ class Soundness:
     def _kind(self, header: bytes) -> _Message:
         """The type that a header names. Raises ValueError, or LookupError if it is not a known kind.
 
-        Field 1 of a kind must be its metadata.
+        The header's field 1 has the apiVersion and the kind. A type counts as a kind only if its own field 1 is the
+        metadata. `fields_of(name)[0]` has the fields of a type by number.
         """
         [names] = parts(header[len(PROTOBUF) :], 1)
         name = type_name(*(part.decode() for part in parts(names, 1, 2)))
@@ -133,13 +135,14 @@ class Soundness:
         return self._type(name)
 
     def _type(self, name: str) -> _Message:
+        """The type with this name, prepared on first use, together with the types of all its fields."""
         if name in self._types:
             return self._types[name]
         self._types[name] = message = _Message(name)
         if name in SPECIAL:
             return message
         for number, field in fields_of(name)[0].items():
-            if field.type == "[]string":  # rare, and wrapped in a way of its own
+            if field.type == "[]string":  # rare and encoded specially, so an object with it gets a no
                 continue
             inner = None if field.convert else self._type(field.type)  # only a scalar has `convert`
             if field.shape == "{}":  # protobuf writes each entry of a map as a message with a key and a value
@@ -158,7 +161,7 @@ class Soundness:
             tag = data[offset]
             if tag > 127:  # a varint of two bytes
                 offset += 1
-                tag += data[offset] - 1 << 7
+                tag += data[offset] - 1 << 7  # the 1 takes away the highest bit of the first byte
             inner, size = tags[tag], data[offset + 1]
             offset += 2
             if size > 127:
@@ -192,11 +195,11 @@ def _shape_of(kind: _Message, value: bytes, start: int, end: int) -> _Shape:
         message, offset, end = messages.pop()
         while offset < end:
             tag, after_tag = varint(value, offset)
-            if tag & 7 not in (VARINT, SIZED):  # only in a time, whose rest then stays fixed
+            if tag & 7 not in (VARINT, SIZED):  # possible only inside a time; its remaining bytes stay fixed
                 break
             size, offset = varint(value, after_tag)
             if tag & 7 == VARINT:
-                if offset - after_tag <= 5:  # a longer number may be an impossible time
+                if offset - after_tag <= 5:  # a longer number stays fixed, because it may be an impossible time
                     mask[after_tag:offset] = b"\x80" * (offset - after_tag)  # the bits that tell its length
                 continue
             place, inner = slice(offset, offset + size), message.tags.get(tag)
@@ -213,5 +216,5 @@ def _shape_of(kind: _Message, value: bytes, start: int, end: int) -> _Shape:
 
 
 def _as_number(pieces: tuple[bytes, ...]) -> int:
-    """The protobuf of a value that its layout has cut."""
+    """The pieces of protobuf, without the embedded JSON between them, as one long integer."""
     return int.from_bytes(b"".join(pieces[::2]), "little")

@@ -26,7 +26,7 @@ MAX_VALUE_BYTES = 8_000_000  # the API server accepts no request of more than 3 
 PROTOBUF = b"k8s\0"
 ENCRYPTED = b"k8s:enc:"
 
-# Marks a value that `stand_in` has made. The API server does not know this field of the envelope, and skips it.
+# Ends each value that `stand_in` makes. The API server does not know this field of the envelope, and skips it.
 _STAND_IN_ENDING = encode_field(1000, b"damaged")
 _MAX_CACHED_BYTES = 4_000_000  # bytes of values whose parts a ValueDecoder remembers
 
@@ -61,13 +61,16 @@ def too_large(size: int) -> Undecodable:
 
 
 def type_name(version: str, kind: str) -> str:
-    """The name of a kind in the table of types."""
+    """The name of a kind in the table of protobuf types, such as "apps.v1.Deployment" or "core.v1.Pod"."""
     group, _, release = version.rpartition("/")
     return f"{group.partition('.')[0] or 'core'}.{release}.{kind}"
 
 
 def decode(value: bytes, seen: dict[tuple[str, bytes], Any] | None = None) -> DecodedObject:
-    """Decode a whole object. Decoder explains `seen`. Raises Undecodable, or Encrypted."""
+    """Decode a whole object. Raises Undecodable, or Encrypted.
+
+    `seen` is a cache of the nested messages that were decoded before. Objects from the same cache share those parts.
+    """
     if len(value) > MAX_VALUE_BYTES:
         raise too_large(len(value))
     if not value.startswith(PROTOBUF):
@@ -103,7 +106,7 @@ class ValueDecoder:
         if self._size > _MAX_CACHED_BYTES or len(self._seen) > 20_000:
             self._seen, self._size = {}, 0
         decoded = decode(value, self._seen)
-        if decoded.lacks:  # a remembered part would not be reported again
+        if decoded.lacks:  # forget the parts, because the unknown fields of a cached part would not be reported again
             self._seen = {}
         return decoded
 
@@ -134,9 +137,11 @@ def _envelope(value: bytes) -> tuple[str, str, bytes]:
 def stand_in(key: ObjectKey, damaged: bytes) -> bytes | None:
     """Return a value with only the kind and name of a damaged one; None if not even the kind can be read.
 
-    The row that deletes or replaces an object repeats it in `old_value`, and an API server's cache stops following the
-    table if it cannot decode that. So the stand-in is written there instead. For `decode`, it still counts as damaged,
-    so that it is never undeleted.
+    The row that deletes or replaces an object repeats the old value in its column `old_value`. If an API server cannot
+    decode that column, its cache stops following the table. So the stand-in is written there instead of the damaged
+    value. Our `decode` still rejects the stand-in, so that it is never undeleted. In the envelope, field 1 has the
+    type, and field 2 the object. The object's field 1 is its metadata, with the name in field 1 and the namespace in
+    field 3.
     """
     if not damaged.startswith(PROTOBUF):
         return None
@@ -198,14 +203,14 @@ def is_being_deleted(obj: Object) -> bool:
 
 
 def short_size(size: float) -> str:
-    """A size within a result, whose form must stay because programs may read it: "512 B", "2.1 KB"."""
+    """A size for a result: "512 B", "2.1 KB". Programs may read results, so this form must not change."""
     if size < 1000:
         return f"{size:.0f} B"
     return readable_size(size)
 
 
 def label(value: bytes) -> str | None:
-    """A few words in place of a value: "<Pod shop/web-1, 2.1 KB>". None if it is not one of Kubernetes."""
+    """A few words in place of a value: "<Pod shop/web-1, 2.1 KB>". None if the value is no object at all."""
     size = short_size(len(value))
     if provider := encryption(value):
         return f"<encrypted ({provider}), {size}>"

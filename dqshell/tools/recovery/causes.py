@@ -49,10 +49,11 @@ def causes(
     progress: ReportProgress,
     ask: Ask | None = None,
 ) -> Iterator[Finding]:
-    """Yield a finding for each cause; for a node that answers, only a second cluster. Raises OSError.
+    """Yield a finding for each cause. A node that answers is checked only for a second cluster. Raises OSError.
 
-    `asked`: the cluster, or None if it could not be asked. `named`: the application that the user named. `library`: as
-    for `inspect`. `ask` reaches the members that only the node's files name.
+    `asked` has the answers of the nodes, or is None if they could not be asked. `named` is the application that the
+    user named. `library` returns the version of libdqlite on this machine, or "". `ask` probes the members that are
+    named in the node's files, but not in `asked`.
 
     A node that `stands_alone` is the only voter by its own list, but is not the leader. It is examined although it
     answers, because it may be a second cluster.
@@ -97,7 +98,7 @@ def _answering(view: View) -> set[str]:
 
 
 def _may_answer(inspection: Inspection, view: View, address: str) -> bool:
-    """A running node whose files do not name it may be any of those that answer."""
+    """Whether the node may be among those that answer: it runs, and its files do not tell its address."""
     return bool(inspection.running and not address and _answering(view))
 
 
@@ -117,7 +118,7 @@ def _file_faults(inspection: Inspection, application: Application, view: View, a
         step = "\n  ".join([diagnosis.remedy, *diagnosis.to_type])
         if refill and diagnosis.is_loss:  # the last finding has the remedy for all lost data
             step = ""
-        elif len(diagnosis.to_type) > 1:  # the lines of a file would be wrong if they were joined
+        elif len(diagnosis.to_type) > 1:  # several lines are a file's content, which only `inspect` shows intact
             step = f"For the remedy, run:\n  {inspect}"
         file = os.path.join(directory, diagnosis.finding.file)
         yield Finding(f"has damage in {file}: {diagnosis.finding.what}. {diagnosis.means}", step, fact=diagnosis.fact)
@@ -130,9 +131,10 @@ def _file_faults(inspection: Inspection, application: Application, view: View, a
 def _refill_advice(inspection: Inspection, application: Application, view: View, address: str) -> str:
     """How a node whose log is damaged gets a new one from the leader, and stays a member; "" if it cannot.
 
-    The application's own removal would also drop the member's instances or disks. dqlite must forget the node, so that
-    it neither votes with an empty log nor counts as up to date. Its metadata stay: they have its last vote, and keep
-    the first node of a cluster from founding another one.
+    The advice removes the node from dqlite, moves its log aside, and adds it again with the same id. Without the
+    removal, the node would vote with an empty log, and would count as up to date. The application's own command for a
+    removal is avoided, because it would also drop the member's instances or disks. The node's metadata files stay: they
+    have its last vote, and keep the first node of a cluster from founding another cluster.
     """
     member = next((listed for listed in view.members() if listed.address == address), None)
     metadata = inspection.directory.metadata
@@ -168,7 +170,7 @@ def _refill_advice(inspection: Inspection, application: Application, view: View,
         )
     promotion = ""
     if application is PLAIN and INFO not in inspection.directory.foreign and member.role != SPARE:
-        # No program assigns the roles, and only a running node can get one.
+        # Without an application or go-dqlite's info.yaml, no program assigns roles. Only a running node gets one.
         assign = application.dqshell("assign", member.address, role_name(member.role))
         promotion = f" Finally, give the node its role back with `{assign}`."
     return (
@@ -189,7 +191,11 @@ def _address_faults(inspection: Inspection, application: Application, view: View
 
 
 def _move_advice(inspection: Inspection, application: Application, view: View, address: str) -> str:
-    """Say how to give the node another address."""
+    """Say how to give the node another address.
+
+    With a leader, the node can be removed, and join again. Without one, a recovery must change the addresses.
+    `move_objection` says why dqshell's recovery cannot do that for this application, and what to do instead.
+    """
     if view.leader_is_confirmed:
         remove = application.remove_command(view.names().get(address, ""), address, is_lost=True)
         remove = remove or application.dqshell("remove", address)
@@ -255,7 +261,7 @@ def _about_the_process(inspection: Inspection, application: Application, view: V
     if taken := why_running(inspection.place.path, [address]):
         step = f"To see which program has the port, run:\n  {shell_command('ss', '-ltnp')}"
         return Finding(f"may be unable to use its port: {taken}", step)
-    # These are only notes if libdqlite on this machine is not affected. But the node's program may bring its own.
+    # This machine's libdqlite can read these files, so they are only notes. But the program may bring another release.
     for note in inspection.notes:
         if note.finding.kind in ("format", DELETED):
             cause = f"{os.path.join(inspection.place.shown, note.finding.file)}: {note.finding.what}"

@@ -9,8 +9,8 @@ Diagnosis:
 
 Both come from a simulation of the node's start (data_directory/start.py). A remedy is advised only if the node is
 predicted to start with the whole log after all remedies together. Otherwise the advice is not to start the node
-(`_give_up`). It then depends on whether the other voters have a majority without this one: if so, they can replace it,
-and if not, it needs a recovery.
+(`_give_up`). What to do instead depends on the other voters. If they have a majority without this node, they can
+replace it. If not, the cluster needs a recovery.
 """
 
 from __future__ import annotations
@@ -75,7 +75,7 @@ class Diagnosis:
 
     @property
     def is_reversible(self) -> bool:
-        """Whether the file was only renamed or packed. To undo that may bring back what seems lost."""
+        """Whether the file was only renamed or compressed ("packed"). Undoing that may bring back what seems lost."""
         return bool(self.finding.proper_name) or self.finding.kind == "packed"
 
 
@@ -137,7 +137,11 @@ class Diagnostician:
         return predict_start(self._directory, self._id, moved, extended).loads(self._directory.last.index)
 
     def _give_up(self, finding: FileFinding, means: str = "") -> Diagnosis:
-        """The diagnosis for damage that has no remedy in this directory."""
+        """The diagnosis for damage that has no remedy in this directory. `means` replaces the predicted start.
+
+        The last resort is `dqshell recover`. That would refuse a directory that lacks pages or members, and that of an
+        application that has its own command for a recovery. Then only a backup of the readable data is advised.
+        """
         condition = ""
         has_own_recovery = self._directory.path and self._application.recover_command(self._directory.path)
         if self._directory.has_all_pages and self._directory.members and not has_own_recovery:
@@ -199,7 +203,12 @@ class Diagnostician:
         return f"The node starts, with all entries up to {start.last}."
 
     def _diagnose(self, finding: FileFinding) -> Diagnosis:
-        """Explain one finding, as if it were the only damage."""
+        """Explain one finding, as if it were the only damage.
+
+        An "unfit" entry has correct checksums, but no node could have written it. A "misnumbered" segment has the wrong
+        indexes in its name. An "overlap" or "misplaced" segment does not fit among the others. DELETED is a snapshot
+        that contains a deleted database.
+        """
         if finding.proper_name:  # the name under which a node would read the file
             return self._diagnose_renamed(finding)
         if finding.kind in (WRONG_PAGES, "unfit", "misnumbered"):
@@ -265,6 +274,7 @@ class Diagnostician:
         return Diagnosis(finding, means, f"Move {finding.file} away. {self._start_advice()}", moves=[finding.file])
 
     def _diagnose_snapshot(self, finding: FileFinding) -> Diagnosis:
+        """Explain damage to a snapshot. `directory.snapshot` is the one of the `snapshots` that is used."""
         directory = self._directory
         file = finding.file.removesuffix(META)
         if not directory.has_all_pages:
@@ -311,6 +321,7 @@ class Diagnostician:
         return self._give_up(finding)
 
     def _diagnose_open_segment(self, finding: FileFinding) -> Diagnosis:
+        """Explain damage to an open segment, at the byte `finding.at`, in the entries `first` to `last`."""
         if finding.last < self._directory.end:  # later segments have entries, which the node would lose
             return self._give_up(finding)
         if finding.kind == "cut-off":
@@ -327,7 +338,11 @@ class Diagnostician:
         )
 
     def _diagnose_cut_off(self, finding: FileFinding) -> Diagnosis:
-        """A node drops a last batch that is damaged, but fails at one that its file is too short for."""
+        """Explain an open segment whose file ends in the middle of its last batch of entries.
+
+        A node refuses to start with such a file, but it simply drops a last batch that is damaged. So the remedy is to
+        fill the file up with zeros.
+        """
         missing = entries(finding.first, finding.last).capitalize()
         means = f"{self._prediction} {missing} and all that follows are missing."
         with self._directory.files.source(finding.file) as source:
@@ -375,7 +390,7 @@ def odd_entry(finding: FileFinding) -> Diagnosis:
 
 
 def explain_note(finding: FileFinding, directory: DataDirectory) -> Diagnosis:
-    """Explain one of the directory's notes."""
+    """Explain one of the directory's notes, which are the findings that do not count as damage."""
     if finding.kind == UNCHECKED and finding.file:
         return Diagnosis(finding, "No damage was found in the rest of the database.", ASK_THE_SERVER)
     if finding.kind == UNCHECKED:

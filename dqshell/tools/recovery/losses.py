@@ -10,9 +10,13 @@ logs of a majority were read. With three voters:
 Each line begins with a label. "lost" is certain, "perhaps lost" cannot be decided from these files, and "dropped" is
 for entries that were never committed.
 
-A DataDirectory records its own losses. `lost` has the entries of the log that cannot be read. `left_out` has the
-transactions in files outside the log. Its attribute `dropped`, which is unrelated to the label, has those of them in
-damaged files. A note of the kind ASIDE is about a file that is not used, and NEWER about one with more than the log.
+A DataDirectory records its own losses, in these attributes:
+
+    lost      the entries of the log that cannot be read
+    left_out  for each file that is no part of the log, the transactions that it has and the log lacks
+    dropped   those items of `left_out` whose files are damaged; this is unrelated to the label "dropped"
+    notes     findings that are no damage. The kind ASIDE is a file in a subfolder, where no node reads it, and NEWER is
+              an unused file that has more than the log
 """
 
 from __future__ import annotations
@@ -39,8 +43,9 @@ def describe_losses(
 ) -> list[str]:
     """Describe the losses, or say that there are none.
 
-    `directories`: the id of the node and the content of each, by its shown name. `source`: the one that is used.
-    `left_behind`: why the node of that one gets no changes, if so.
+    `directories` maps the name of each directory, as the user sees it, to its node's id and its content. `source` is
+    the name of the directory that the recovery uses. `left_behind` says why the source's node had stopped getting
+    changes, as a spare does; it is "" if nothing shows that.
     """
     used = directories[source][1]
     voters = _voters(used)
@@ -54,11 +59,11 @@ def describe_losses(
         if parting := find_parting(other, used):  # the logs have gone separate ways at a recovery
             lost.append(_lost_side(shown, other, source, parting))
         elif alone := only_in(other, used):  # the first and the last entry that only the other log has
-            if election_rank(other) > election_rank(used):  # a newer log is passed over only if it is damaged
+            if election_rank(other) > election_rank(used):  # `other` is newer, so only damage kept it from use
                 lost.append(f"lost: {entries(*alone)} of {shown}, whose data is damaged")
             else:
                 dropped.append(f"dropped: entries {alone[0]} to {alone[1]} of {shown}, which were not committed")
-        # Without a majority of whole logs, what cannot be read in another one may have been committed.
+        # Without a majority of whole logs, what cannot be read in another directory may have been committed.
         if other is not used and not is_complete:
             lost += _perhaps_lost_in(shown, other, used)
 
@@ -107,6 +112,7 @@ def _about_files(source: str, used: DataDirectory) -> list[str]:
 
 
 def _lost_side(shown: str, other: DataDirectory, source: str, parting: Parting) -> str:
+    """The line for the entries that only `other` has, from the point at which the two logs have parted."""
     label = "lost" if parting.is_certain else "perhaps lost"
     return (
         f"{label}: {describe_own_part(other, parting)}, which only {shown} has. The recovery uses {source}, and the "
@@ -115,7 +121,10 @@ def _lost_side(shown: str, other: DataDirectory, source: str, parting: Parting) 
 
 
 def _how_to_find_out(shown: str, source: DataDirectory, read: Collection[int]) -> list[str]:
-    """Name the members that were not read, and whose logs may have later entries. Spares get no entries."""
+    """Advise comparing with the members whose directories were not read, because they may have later entries.
+
+    `read` has the ids of the members that were read. Spares are not named, because they get no entries.
+    """
     unread = [member.address for member in source.members if member.id not in read and member.role != SPARE]
     if not unread:
         return []
@@ -124,18 +133,18 @@ def _how_to_find_out(shown: str, source: DataDirectory, read: Collection[int]) -
 
 
 def _notes(directory: DataDirectory, kind: str) -> list[str]:
-    """The notes of one kind, without those on files whose transactions are counted."""
+    """A line for each note of one kind, except for the files in `left_out`, which get more exact lines elsewhere."""
     counted = {part.file for part in directory.left_out}
     return [f"{note.file}: {note.what}" for note in directory.notes if note.kind == kind and note.file not in counted]
 
 
 def _lost_in_source(shown: str, source: DataDirectory) -> list[str]:
-    """What the directory that is used has lost by itself."""
+    """The losses that the source's own files show, without a comparison of the logs."""
     lost = []
     if source.lost:
         lost.append(f"lost: {source.lost.described()}, because of the damage")
     for part in source.left_out:
-        # A segment in a subfolder may be another node's, unless it continues the log.
+        # A segment in a subfolder may be another node's. If it continues this node's log, it is among the `dropped`.
         label = "perhaps lost" if "/" in part.file and part not in source.dropped else "lost"
         lost.append(f"{label}: {part.described()} in {shown}/{part.file}. The recovery leaves these changes out")
     lost += [f"perhaps lost: the changes in {shown}/{line}" for line in _notes(source, NEWER)]

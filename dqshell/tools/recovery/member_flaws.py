@@ -31,11 +31,11 @@ from .private_keys import has_der_key
 
 
 class Grade(IntEnum):
-    """How good a file is. An archive replaces none by one of a lower grade."""
+    """How good a file is. An archive never replaces its copy with a file of a lower grade."""
 
     NOTHING = 0  # it is missing or empty
     DAMAGED = 1
-    UNKNOWN = 2  # it is not what its name says, which a program that we do not know may intend
+    UNKNOWN = 2  # it lacks the format that its name suggests, but an unknown program may have written it so
     SOUND = 3
 
 
@@ -74,11 +74,16 @@ def has_known_form(path: str) -> bool:
 
 
 def is_cut_from(path: str, content: bytes, earlier: bytes) -> bool:
-    """Whether a file is only the beginning of its earlier version, and ends within a line, or has lost a key or PEM."""
+    """Whether a file seems to be its `earlier` version with the end cut off.
+
+    The `content` must be the beginning of `earlier`. Since a program may also shorten a file on purpose, there must be
+    a second sign: the file ends within a line, or has lost its private key, or is a member's record in YAML that has
+    lost a block of PEM.
+    """
     if not earlier.startswith(content) or not earlier[len(content) :].strip():
         return False
     ends_within_line = earlier.endswith(b"\n") and b"\n" not in earlier[len(content) - 1 : len(content) + 1]
-    # A bundle of certificates may lose its last one, but the record of a member does not.
+    # A bundle may be meant to lose its last certificate. The record of a member or of Juju's agent never is.
     has_lost_pem = _check_for(path) in (_check_member, _check_agent) and _BEGIN in earlier[len(content) :]
     return ends_within_line or has_lost_pem or (_KEY_LABEL in earlier and _KEY_LABEL not in content)
 
@@ -126,7 +131,11 @@ def _check_server_pem(content: bytes) -> Flaw | None:
 
 
 def _check_encoded(content: bytes, label: bytes, is_right: Callable[[bytes], bool], kind: str) -> Flaw | None:
-    """Check a file in PEM or DER. `label`: how the label of at least one block of PEM must end."""
+    """Check a file in PEM or DER.
+
+    In PEM, the label of at least one block must end with `label`. `is_right` tells whether a value in DER is of the
+    expected kind, and `kind` names that kind in the flaw.
+    """
     if _is_whole_der(content) and is_right(content):
         return None
     if flaw := _check_blocks(content):
@@ -157,7 +166,7 @@ def _is_opaque(label: bytes, body: bytes) -> bool:
 
 
 def _is_whole_der(data: bytes) -> bool:
-    """Whether this is a sequence in DER, and as long as it says."""
+    """Whether the data begin like a SEQUENCE in DER (0x30), and have the length that their header states."""
     if len(data) < 2 or data[0] != 0x30:
         return False
     if data[1] < 0x80:
@@ -188,8 +197,8 @@ def _loads(key: bytes, certificate: bytes) -> bool:
     import ssl
 
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    with suppress(ssl.SSLError):  # some libraries have no levels
-        context.set_ciphers("DEFAULT:@SECLEVEL=0")  # Go accepts short keys and old signatures
+    with suppress(ssl.SSLError):  # some TLS libraries have no security levels
+        context.set_ciphers("DEFAULT:@SECLEVEL=0")  # accept short keys and old signatures, as Go does
     with ExitStack() as stack:
         paths = []
         for content in certificate, key:
@@ -217,7 +226,10 @@ def _check_uuid(content: bytes) -> Flaw | None:
 
 
 def _check_yaml(content: bytes) -> Flaw | None:
-    """Check that a file has only mappings and lists in YAML. It may be large, so they are not built."""
+    """Check that a file is valid YAML, and that no document in it is just a text or a number.
+
+    The file may be large, so it is only parsed, and no objects are built.
+    """
     import yaml
 
     try:
@@ -253,7 +265,7 @@ def _texts(records: list[dict[str, object]]) -> Iterator[str]:
 _check_agent = partial(_check_records, fields=())
 _check_member = partial(_check_records, fields=("name", "address"))
 
-# The first pattern that matches the end of a path counts. One that begins with a slash must match all of it.
+# The first pattern that matches the end of a path counts. A pattern with a leading slash must match the whole path.
 _CHECKS: tuple[tuple[str, _Check], ...] = (
     ("*.crt", _check_certificate),
     ("*.cert", _check_certificate),

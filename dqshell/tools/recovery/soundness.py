@@ -12,7 +12,7 @@ compute another result, as for round(2.675, 2). So these count as not checked:
     it finds a CHECK or a virtual column wrong     everything else
     it takes a stored text for a number            everything else
     it computes other values for an index          the pages of the index, and the number of its entries
-    it finds a full-text index out of date         its pages; only for one with content=, which the user must update
+    it finds a full-text index out of date         its pages; only with content=, where the user updates the index
     it cannot read or compute an index or a table  its pages, in a temporary copy where it gets a simple definition
 
 A failure of this machine says nothing about the database, and raises MachineError.
@@ -51,7 +51,7 @@ _COMPUTED_INDEXES = f"""SELECT i.name, s.name
     WHERE s.type = 'table' AND s.rootpage > 0 AND (i.partial OR c.cid = -2
         OR upper(c.coll) NOT IN ('BINARY', 'NOCASE', 'RTRIM') OR (s.name, c.name) IN ({_VIRTUAL_COLUMNS}))"""
 
-# The complaints of SQLite's checks that may come from SQL. Each has one group that matches.
+# The complaints of SQLite's checks that may come from SQL. In each, one named group has the object that it is about.
 _COMPLAINT = r"""(?xs)
       wrong\ \#\ of\ entries\ in\ index\ (?P<counted>.*)
     | (?:row|non-unique).*?\ index\ (?P<index>.*)
@@ -155,7 +155,8 @@ class _Checker:
     def check(self, connection: sqlite3.Connection) -> None:
         """Check the database itself if this SQLite can, and otherwise a copy with simplified definitions.
 
-        `unknown` has the objects whose definitions this SQLite cannot read. Those with a `root` have pages.
+        `unknown` has the objects whose definitions this SQLite cannot read. Those with a `root` have pages. If none
+        has, `_failure_of_run` checks the database itself, and the copy is needed only if that check cannot finish.
         """
         connection.set_progress_handler(self._must_stop, _STEPS_PER_INTERRUPT_CHECK)
         unknown = skip_unknown(connection)
@@ -166,19 +167,23 @@ class _Checker:
                 connection.backup(copy, pages=_PAGES_AT_ONCE, progress=lambda *_: raise_if_interrupted())
                 copy.text_factory = connection.text_factory
                 copy.set_progress_handler(self._must_stop, _STEPS_PER_INTERRUPT_CHECK)
-                unknown = skip_unknown(copy)  # this connection has not met them yet
+                unknown = skip_unknown(copy)  # the copy's own connection must skip them, too
                 self._check_copy(copy, unknown)
-            if not unknown and not self.result.unchecked:  # the copy differs only in ignoring CHECKs
+            if not unknown and not self.result.unchecked:  # nothing was simplified, so a CHECK had stopped the run
                 self.result.unchecked.append(f"{THIS_SQLITE} cannot compute the CHECK constraints")
         if unknown:
             self.result.unchecked.insert(0, cannot_read(unknown))
 
     def _must_stop(self) -> bool:
         self._progress("checking it")
-        return forget()  # whether the user has interrupted
+        return forget()  # True if the user has interrupted; this also clears the interrupt
 
     def _check_copy(self, copy: sqlite3.Connection, unknown: Sequence[SchemaObject]) -> None:
-        """Simplify more and more definitions, until the check runs to its end."""
+        """Simplify more and more definitions, until the check runs to its end.
+
+        First come the `unknown` objects, then the indexes that SQLite must compute, and then the tables with computed
+        parts. The check is run after each of these steps.
+        """
         copy.execute("PRAGMA ignore_check_constraints=ON")
         self._simplified |= simplify(copy, unknown)
         computed = _Computed(copy, self._simplified)
@@ -193,7 +198,10 @@ class _Checker:
             self.result.unchecked.append(f"{THIS_SQLITE} cannot run the check ({failure})")
 
     def _failure_of_run(self, connection: sqlite3.Connection) -> str:
-        """Run the check. Returns SQLite's error if it has given up because it cannot compute something, or else ""."""
+        """Run the check, and add what it finds to `result`.
+
+        Returns "" if it ran to its end, or SQLite's error if it gave up because it cannot compute something.
+        """
         try:
             self._run(connection)
         except (sqlite3.OperationalError, sqlite3.DataError) as error:  # damage is neither of these
@@ -203,13 +211,13 @@ class _Checker:
         return ""
 
     def _run(self, connection: sqlite3.Connection) -> None:
-        """Run the check, and sort SQLite's complaints."""
+        """Run the check. A complaint is a flaw, unless a computed part explains it, which is then "unchecked"."""
         complaints = [str(row[0]) for row in connection.execute(f"PRAGMA {self._pragma}({_MAX_COMPLAINTS})")]
         if complaints == ["ok"]:
             return
         computed = _Computed(connection, self._simplified)
         flaws = [complaint for complaint in complaints if not computed.explains(complaint)]
-        if not flaws and len(complaints) == _MAX_COMPLAINTS:  # damage may come after any number of the others
+        if not flaws and len(complaints) == _MAX_COMPLAINTS:  # the limit may have cut off real damage
             with closing(connection.execute(f"PRAGMA {self._pragma}({_UNLIMITED_COMPLAINTS})")) as rows:
                 flaws = next(([complaint] for (complaint,) in rows if not computed.explains(complaint)), [])
         self.result.flaws.extend(flaws)
@@ -249,6 +257,10 @@ class _Computed:
         If so, that part is added to `differing`, unless it was simplified. `kind` is the group of _COMPLAINT that
         matches. For example, "row 5 missing from index i" is explained if i is on lower(name), but not if it is on the
         plain column.
+
+        Three kinds are damage even in a computed part: a wrong number of entries in an index that is not partial
+        ("counted"), a wrong full-text index that has its own content ("searched"), and rows out of order in a table
+        that was not simplified ("ordered").
         """
         match = re.fullmatch(_COMPLAINT, complaint)
         if not match:
@@ -260,7 +272,7 @@ class _Computed:
         item = self._objects.get(name)
         if item is None:
             return False
-        if kind == "counted" and not item.definition.is_partial:  # it has an entry for each row, whatever the values
+        if kind == "counted" and not item.definition.is_partial:  # such an index has an entry for each row
             return False
         if kind == "searched" and not item.definition.has_external_content:
             return False

@@ -26,16 +26,16 @@ class NodeState(Enum):
     """Where a node stands in the rolling restart. Scripts read these words."""
 
     PENDING = "pending"
-    LEFT_OUT = "left out"
-    DRAINED = "drained"  # or partly so; its restart was not asked for
+    LEFT_OUT = "left out"  # it was down or drained at the start, and the user chose to do without it
+    DRAINED = "drained"  # it is drained, at least in part, and its restart was not asked for yet
     NOT_RESTARTED = "not restarted"  # it is drained, and its restart may have been asked for
     DOWN = "down"
-    NOT_UNDRAINED = "not undrained"
+    NOT_UNDRAINED = "not undrained"  # it has restarted, but is not back in service yet
     DONE = "done"
-    DONE_EARLIER = "done earlier"
+    DONE_EARLIER = "done earlier"  # by the run that this one resumes
 
 
-AFTER_SIGHTING = {
+AFTER_SIGHTING = {  # the state of a node, by what was seen of it while the run waited for its restart
     Sighting.UNCHANGED: NodeState.NOT_RESTARTED,
     Sighting.SILENT: NodeState.DOWN,
     Sighting.RESTARTED: NodeState.NOT_UNDRAINED,
@@ -44,7 +44,11 @@ AFTER_SIGHTING = {
 
 @dataclass
 class NodeReport:
-    """`command_exit`: the exit code of the command. `seconds`: how long the node's turn took in this run."""
+    """One node's row in the result.
+
+    `name` is the application's name for the node, or "". `command_exit` is the exit code of the user's command that
+    restarts it, and `seconds` is how long its turn took in this run.
+    """
 
     node: Member
     name: str
@@ -61,7 +65,11 @@ class NodeReport:
 def first_reports(
     state: RunState, members: Members, absent: Collection[str], names: Mapping[str, str]
 ) -> dict[str, NodeReport]:
-    """The reports at the start of a run, by address, in the order of the nodes' turns."""
+    """The reports at the start of a run, by address, in the order of the nodes' turns.
+
+    `state.named` has the nodes that the user has named, and is empty for all. Those of them that are `absent`, and have
+    no turn, come last.
+    """
     by_address = {member.address: member for member in members}
     states = dict.fromkeys(state.restarted, NodeState.DONE_EARLIER)
     if state.turn is not None:
@@ -75,6 +83,7 @@ def first_reports(
 
 
 def _state_in_turn(turn: Turn, node: Member) -> NodeState:
+    """The state of the node whose turn an earlier run has left unfinished. A restart removes its drain `marker`."""
     if not node.answers:
         return NodeState.DOWN
     if turn.phase is TurnPhase.DRAINING:

@@ -7,16 +7,19 @@ than a day old, and the user has not given the run up by undraining its node. Ot
 Either way, the node whose turn was interrupted comes first. Its drain marker, a weight that a node forgets when it
 restarts, tells whether the restart has happened:
 
-    the command                         the node                        what the new run does
-    was not started                                                     it drains the node, and runs the command
-    may have run                        has lost its marker, or is down it waits for the node, and undrains it
-    may have run                        still has its marker            it waits: the machine may be shutting down
-    has failed, is another one now,     still has its marker            it runs the command again, with a warning
-      the run starts over, or a person
-      says so when asked
-    has failed, and is another one now  answers                         the same: others may have taken its marker
-    has failed, is another one now,     is back, but holds up an        the same: waiting would not upgrade it
-      or the run starts over              upgrade of its application
+- If the command was not started, the new run drains the node, and runs the command.
+- If the node has lost its marker, or is down, the run waits for the node, and undrains it.
+- If the node still has its marker, the run waits, because the machine may be shutting down.
+
+The run does not wait, but warns and runs the command again, in these cases:
+
+- The node still has its marker, and the command has failed, or the new run has a different command, or it starts over,
+  or the user asks for the repetition.
+- The node answers without a marker, the command has failed, and the new run has a different command. Somebody else may
+  have removed the marker.
+- The node answers, and the user has undrained it before it had restarted.
+- The node is back with the old release of an application that is being upgraded, and the command has failed, or is
+  different now, or the run starts over. Waiting would not upgrade the node.
 """
 
 from __future__ import annotations
@@ -42,7 +45,11 @@ _MAX_QUORUM_CHECK_AGE_SECONDS = 600.0  # seconds for which the earlier run's quo
 def resume(
     members: Members, named: Sequence[str], options: RollingOptions, listener: Listener, behind: Collection[str]
 ) -> RunState:
-    """The state to begin with, not saved yet. `behind`: the nodes that hold up an upgrade. Raises Refused."""
+    """The state to begin with, not saved yet. Raises Refused.
+
+    `named` has the addresses that the user has named, and is empty for all nodes. `behind` has those of the nodes that
+    still run the old release of an application that is being upgraded.
+    """
     state = states.new(members, named)
     command, start_over = options.command, options.start_over
     state.command = command
@@ -75,7 +82,7 @@ def resume(
         listener.notice(f"starting over, because the rolling restart that stopped {ago(age)} {obstacle}")
     state.leader = earlier.leader
     state.former_leaders = earlier.former_leaders
-    # `heard` has the results of quorum checks. A former leader on 1.18.2 cannot repeat one, so its result stays.
+    # `heard` has the results of quorum checks. A former leader on 1.18.2 must not lead again, so its result stays.
     state.heard = {
         one: heard
         for one, heard in earlier.heard.items()
@@ -84,7 +91,7 @@ def resume(
     if not goes_on and age >= _MAX_QUORUM_CHECK_AGE_SECONDS:
         state.leader = ""
         state.heard = {}
-        state.former_leaders = set()  # they may well have restarted since
+        state.former_leaders = set()  # the former leaders may well have restarted since
     if earlier.turn is not None:
         state.turn = _resume_turn(earlier.turn, members, state, options, goes_on, listener, behind)
     return state
@@ -103,20 +110,21 @@ def _report_going_on(state: RunState, command: str, age: float, listener: Listen
 
 
 def stopped_at(node: Member, members: Members) -> RunState | None:
-    """The state of the rolling restart that has stopped at this node, and that undraining it gives up."""
+    """The state of the rolling restart that has stopped at this node, or None. An undrain gives that run up."""
     state = states.readable(members)
     if state is None or state.is_given_up or states.is_running(members):
         return None
     if state.turn is not None:
         return state if state.turn.address == node.address else None
-    # It has stopped between two nodes. To undrain one that was drained by hand only removes an obstacle.
+    # The run stopped between two turns. If its next node was drained by hand, an undrain only lets the run go on.
     return state if node.address in state.order[:1] and not node.drained else None
 
 
 def give_up(state: RunState, is_early: bool) -> None:
-    """Let the next run start over. `is_early`: the node has not restarted, so it may be shutting down, and comes first.
+    """Let the next run start over. Raises ConfigurationError.
 
-    Raises ConfigurationError.
+    `is_early` means that the node was undrained before it had restarted. Its machine may then be shutting down, so its
+    turn stays in the state, and the next run deals with it first. The same holds while its command still runs.
     """
     state.is_given_up = True
     if state.turn is not None and not is_early and running_pid(state.turn.process) is None:
@@ -172,9 +180,10 @@ def _resume_turn(
 
 
 def _must_run_again(turn: Turn, node: Member, members: Members, options: RollingOptions, goes_on: bool) -> bool:
-    """Whether to repeat a command that may have run, as in the table above. It may ask the user.
+    """Whether to repeat a command that may have run, as the module's docstring lists. It may ask the user.
 
-    The command is never repeated while its process still runs. An early undrain is one before the node has restarted.
+    The command is never repeated while its process still runs. `early_undrain` is None unless the user has undrained
+    the node before it had restarted.
     """
     command = options.command
     if running_pid(turn.process) is not None:
@@ -189,13 +198,18 @@ def _must_run_again(turn: Turn, node: Member, members: Members, options: Rolling
 
 
 def _may_upgrade_now(turn: Turn, node: Member, options: RollingOptions, goes_on: bool) -> bool:
+    """Whether to run the command again for a node that has come back with the old release."""
     if not node.online or running_pid(turn.process) is not None:
         return False
     return turn.has_failed or turn.command != options.command or not goes_on
 
 
 def _is_wanted_again(turn: Turn, options: RollingOptions) -> bool:
-    """Only a person can tell a refused login from a slow shutdown, so --yes is no answer to this question."""
+    """Ask the user whether to run the command again; False if nobody can be asked.
+
+    The node still runs, either because the command never reached it, or because it shuts down slowly. Only a person can
+    tell which, so --yes is no answer to this question.
+    """
     if not (turn.command and options.may_ask):
         return False
     try:

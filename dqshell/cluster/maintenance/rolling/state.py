@@ -37,7 +37,7 @@ class TurnPhase(Enum):
 
     DRAINING = "draining"  # the command has not been started
     RESTARTING = "restarting"  # the command may have been started, or a person was asked
-    RETURNING = "returning"  # the node was seen to have restarted, and may have the marker again
+    RETURNING = "returning"  # the node was seen to have restarted, and may have got its drain marker again
 
 
 @dataclass
@@ -49,8 +49,9 @@ class Turn:
     started       when that was, in seconds since 1970; 0 if never
     process       identifies the command's process while it runs (see command.py); otherwise ""
     command_exit  the exit code of the command; None if it is unknown
-    has_failed    the command is taken to have failed, so the next run starts it again
-    counts        False if the turn belongs to an earlier rolling restart, and is only brought to its end
+    has_failed    dqshell has concluded that the command failed, so the next run starts it again
+    counts        False if this run only finishes the turn of a run that it does not resume, so the restart in
+                  that turn does not count for this run
     """
 
     address: str
@@ -71,7 +72,7 @@ class RunState:
     members         those of the cluster, by id
     named           the nodes that the user has named; empty for all
     command         the command with which the first node was restarted; None if that is unknown
-    has_ready       the run has a command that checks each node
+    has_ready       the run has --ready, a command that checks each node before it goes back into service
     words           the command-line options that a run needs to continue this one; None if they are unknown
     has_agent       the commands could use an ssh agent
     order           the nodes that are left, in their order
@@ -79,9 +80,10 @@ class RunState:
     turn            the node that is being drained, restarted or undrained; None between two nodes
     leader          the node that was last seen to lead
     heard           for each node that has led in a quorum check, the voters that named it as their leader
-    former_leaders  the nodes on dqlite 1.18.2 from which the run has taken the leadership
-    is_given_up     the user has undrained the node at which it stopped
-    updated         when it was saved, in seconds since 1970
+    former_leaders  the nodes on dqlite 1.18.2 from which the run has taken the leadership. They must not lead again
+                    until they have restarted
+    is_given_up     the user has undrained the node at which the run stopped
+    updated         when this state was saved, in seconds since 1970
     """
 
     path: Path
@@ -137,7 +139,10 @@ def new(members: Sequence[Member], named: Sequence[str]) -> RunState:
 
 
 def load(members: Sequence[Member]) -> RunState | None:
-    """The state that an earlier run has left for this cluster. Raises Refused if it cannot be read."""
+    """The state that an earlier run has left for this cluster, or None. Raises Refused if it cannot be read.
+
+    The user who has called sudo may have a copy of the file, too. `directories.newest` chooses the later of the two.
+    """
     _check_access()
     path = _folder(members) / _FILE
     if not os.path.exists(directories.newest(path)):
@@ -146,7 +151,7 @@ def load(members: Sequence[Member]) -> RunState | None:
     if state is None:
         try:
             os.close(os.open(directories.newest(path), os.O_RDONLY | os.O_NONBLOCK))
-        except OSError as error:  # then --start-over would throw a sound state away
+        except OSError as error:  # the file may be sound, so do not advise --start-over, which would throw it away
             raise Refused(f"not done: cannot read {path}: {reason_of(error)}") from None
         raise Refused(
             f"not done: {path} is damaged or from a newer dqshell, so it is unknown which nodes were restarted",
@@ -197,7 +202,10 @@ def _cannot_keep(error: Error, advice: str | None = None) -> ConfigurationError:
 
 
 def _check_access() -> None:
-    """Raise Refused if we may not read the state of some run. It may be this cluster's, with other members."""
+    """Raise Refused if we lack the permission to read the state of any run.
+
+    Only its content could tell that a state is not this cluster's, because the members may have changed since.
+    """
     base = Path(directories.state(), "rolling")
     try:
         for name in directories.names(base):
@@ -207,7 +215,7 @@ def _check_access() -> None:
         problem = state_file.unreadable(base, error)
         raise Refused(f"not done: {problem}", advice=problem.advice) from None
     except OSError:
-        pass  # it is reported if it is about this cluster's state
+        pass  # `load` reports any other error, if it concerns this cluster's state
 
 
 def _addresses(members: Sequence[Member]) -> dict[int, str]:
@@ -215,14 +223,17 @@ def _addresses(members: Sequence[Member]) -> dict[int, str]:
 
 
 def why_start_over(earlier: RunState, named: list[str], members: Sequence[Member]) -> str:
-    """Why a run for the `named` nodes would start over; "" if it would continue the `earlier` one."""
+    """Why a run for the `named` nodes would start over; "" if it would continue the `earlier` one.
+
+    `early_undrain` is the time at which the user undrained a node that had not restarted yet, or None.
+    """
     if abs(time() - earlier.updated) >= _MAX_STATE_AGE_SECONDS:
         return "is too old"
     if earlier.named != named:
         return "was for other nodes"
     if earlier.is_given_up:
         return "was given up"
-    # The `undrain` of earlier versions does not set `is_given_up`, but its time is recorded (see drain_records.py).
+    # An older dqshell's `undrain` does not set `is_given_up`, but its time is recorded (see drain_records.py).
     in_turn = [one for one in members if earlier.turn is not None and one.address == earlier.turn.address]
     if any((early_undrain(one, members) or 0.0) > earlier.updated + 1 for one in in_turn):  # `updated` is rounded down
         return "was given up"

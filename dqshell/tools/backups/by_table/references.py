@@ -7,8 +7,9 @@ A value dangles if the parent table has no row with it. That is tolerated if it 
 it comes from the file and dangles there. PRAGMA foreign_key_check would not do: it names rows and not values, it
 cannot compare two databases, and one key without a unique index makes it fail for the whole table.
 
-The plan looks up the values of one side on the other, which needs no lock. Since programs go on writing, the
-transaction that replaces the rows checks again.
+While the restore is planned, `would_dangle` reads the children's values from the file and looks them up in the
+database, or the reverse. That needs no lock. Since programs go on writing, `dangle_now` checks again, in the
+transaction that replaces the rows.
 """
 
 from __future__ import annotations
@@ -20,8 +21,8 @@ from ....sqltext.quoting import fold, quoted
 from ....sqltext.schema import Query, SchemaReader
 
 VALUES_PER_QUERY = 1000
-_MAX_PARENT_ROWS_PER_VALUE = 10
-# quote() ends a text at a NUL, and a text that is not valid UTF-8 cannot be a part of SQL.
+_MAX_PARENT_ROWS_PER_VALUE = 10  # rows of the parent that are read at once, for each value that is wanted
+# Writes a text in hexadecimal: quote() would end it at a NUL, and invalid UTF-8 cannot be a part of SQL.
 _EXACT_LITERAL = "CASE typeof({0}) WHEN 'text' THEN 'CAST(x''' || hex({0}) || ''' AS TEXT)' ELSE quote({0}) END"
 
 Values = set[tuple[str, ...]]
@@ -29,19 +30,20 @@ Values = set[tuple[str, ...]]
 
 
 class FoldedReference(NamedTuple):
-    """A foreign key. All names are folded, so that the same key of two databases is equal."""
+    """A foreign key. All names are folded to one case, so that the same key of two databases compares equal."""
 
     child: str
     columns: tuple[str, ...]
     parent: str
-    parent_columns: tuple[str, ...]  # none for its primary key
+    parent_columns: tuple[str, ...]  # empty if the key refers to the parent's primary key
 
 
 class ReferenceCheck:
     """The foreign keys from and to the `chosen` tables.
 
-    `saved` queries the file, and `live` the database. Methods raise what those raise. `is_all_utf8`: both store
-    their texts in UTF-8, so these can be compared as bytes.
+    `saved` queries the file, and `live` the database. A chosen table is *missing* if only the file has it, so that the
+    restore creates it. The methods raise what the queries raise. `is_all_utf8`: both store their texts in UTF-8, so
+    these can be compared as bytes.
     """
 
     def __init__(self, saved: Query, live: Query, chosen: Collection[str], is_all_utf8: bool) -> None:
@@ -72,7 +74,7 @@ class ReferenceCheck:
         return [key for key in keys if self._dangling(self._live, key) - self._tolerated.get(key, set())]
 
     def _keys(self, query: Query) -> list[FoldedReference]:
-        """The foreign keys from and to the chosen tables. A table is *missing* if only the file has it."""
+        """The foreign keys from and to the chosen tables."""
         keys = []
         for key in SchemaReader(query).foreign_keys():
             child, parent = fold(key.table), fold(key.parent)
@@ -111,11 +113,14 @@ class ReferenceCheck:
         return self._select(query, key, quoted(key.child), _parent_columns(query, key))
 
     def _select(self, query: Query, key: FoldedReference, rows: str, parent_columns: tuple[str, ...]) -> Values:
-        """The values of the key among these `rows` that the parent lacks. Without `parent_columns`, it lacks all."""
+        """The values of the key among these `rows` that the parent table lacks. `rows` is a table or a subquery.
+
+        If `parent_columns` is empty, nothing is looked up, and all values without a NULL are returned.
+        """
         columns = [f"child.{quoted(name)}" for name in key.columns]
         conditions = [f"{column} IS NOT NULL" for column in columns]
         if parent_columns:
-            # Only the parent's affinity and collation count for a foreign key, and a function drops those of the child.
+            # Only the parent's affinity and collation count for a foreign key. ifnull() just drops those of the child.
             values = ", ".join(f"ifnull({column}, 0)" for column in columns)
             parents = f"SELECT {', '.join(map(quoted, parent_columns))} FROM {quoted(key.parent)}"
             # IN always uses an index. NOT IN, and a join with outdated statistics, may read all parents for each row.

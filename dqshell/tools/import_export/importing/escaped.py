@@ -42,7 +42,7 @@ class EscapedRecords(RecordsInLines):
             while ended and _ends_with_escape(line):
                 following, ended = next(self._lines, (b"", False))
                 line += b"\n" + following.removesuffix(b"\r")
-            if _ends_with_escape(line):  # the file ends behind it
+            if _ends_with_escape(line):  # the file ends with a backslash, so double it to keep it as data
                 line += b"\\"
             if line == _END:
                 continue
@@ -69,9 +69,11 @@ class EscapedRecords(RecordsInLines):
         return self._escape.sub(_unescape, field)
 
     def take(self, most: int, width: int) -> Pack | None:
-        """Split up to `most` lines at once, each into `width` fields. Lines without escapes stay bytes (a JoinedPack).
+        """Split up to `most` lines at once, each into `width` fields. A Pack has the rows for one INSERT.
 
-        Returns None if one of them is not an ordinary record. The caller then reads them one by one.
+        If no line has an escape, the result is a JoinedPack, which keeps the lines as bytes. Returns None, and takes
+        nothing, if a line needs special treatment: it is blank or the end mark, has an escaped separator or line end,
+        has another number of fields, or has an invalid escape. The caller then reads the lines one by one.
         """
         lines = self._lines.peek(most)
         joined = self._column.join(lines)
@@ -102,6 +104,7 @@ class EscapedRecords(RecordsInLines):
 
 
 def _unescape(escape: re.Match[str]) -> str:
+    """The character for one escape. A backslash before 8, 9 or a letter that has no meaning raises DataError."""
     code = escape[1]
     if code in "89" or (code.isalpha() and code not in _ESCAPED):
         raise DataError(

@@ -42,17 +42,18 @@ class Records:
         raise NotImplementedError
 
     def fields(self, record: Record) -> Sequence[Any]:
-        """The fields of a record, if it has any without names. Raises DataError."""
+        """The fields of a record, in their order; () in a format that has no such fields. Raises DataError."""
         return ()
 
     def at_hand(self) -> int:
-        """The number of lines in memory. `take` does not read from the file for fewer."""
+        """The number of lines that are in memory already. Taking fewer than that never waits for the file."""
         raise NotImplementedError
 
     def take(self, most: int, width: int) -> Pack | None:
-        """Take several records together, with their texts as they are in the file.
+        """Take up to `most` records together, as one Pack. Their values are not converted to the types of the columns.
 
-        Returns None unless each has `width` fields and nothing unusual. Then they must be read one by one.
+        That works only if each record has `width` fields, and needs no special treatment. If not, this takes nothing
+        and returns None, and the caller must read the records one by one.
         """
         return None
 
@@ -72,7 +73,7 @@ class RecordsInLines(Records):
 
 
 class BehindMargin(Records):
-    """Reads the records of a table that does not begin in the first column, without the empty fields left of it."""
+    """Reads a table that does not begin in the first column. It drops the `margin` empty fields on the left."""
 
     def __init__(self, records: Records, margin: int) -> None:
         self._records = records
@@ -105,8 +106,8 @@ class LineReader:
         self._blocks = _blocks(file, separator)
         self._separator = separator
         self._lines: list[bytes] = []
-        self._next = 0  # position in them
-        self._ended = True  # whether a separator follows the last one
+        self._next = 0  # the index of the next line in `_lines`
+        self._ended = True  # whether a separator follows the last of `_lines`
 
     def __iter__(self) -> Iterator[tuple[bytes, bool]]:
         return self
@@ -125,7 +126,7 @@ class LineReader:
         return len(self._lines) - self._next - (not self._ended)
 
     def peek(self, most: int) -> list[bytes]:
-        """Look at the next complete lines. Empty only if there are no more."""
+        """Up to `most` of the next complete lines, without taking them. Empty only if there are no more."""
         if self.at_hand() < most and self._ended:
             self._fill()
         return self._lines[self._next : self._next + min(most, self.at_hand())]
@@ -135,7 +136,7 @@ class LineReader:
         return map(self._lines.__getitem__, range(self._next, self._next + self.at_hand()))
 
     def skip(self, number: int) -> int:
-        """Skip lines that were looked at, and return the number of the first."""
+        """Take this `number` of lines, which `peek` has shown. Returns the line number of the first of them."""
         first = self.number
         self._next += number
         self.number += number
