@@ -83,7 +83,7 @@ def test_a_dead_voter_is_a_problem_and_so_is_a_dead_spare() -> None:
     ]
     assert str(health) == (
         "degraded: 3 voters, 2 online, quorum 2: works, tolerates 0 more failures; "
-        "n2.invalid:1 does not answer: cannot connect: connection refused (and 1 more finding)"
+        "n2.invalid:1 does not answer: cannot connect: connection refused (and 1 more)"
     )
 
 

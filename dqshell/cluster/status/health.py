@@ -246,7 +246,7 @@ class Health:
 def first_of(texts: Sequence[str], may_wrap: bool) -> str:
     """The first text on one line, and how many others there are."""
     first = " ".join(on_one_line(texts[0], may_wrap).split())
-    return f"{first} (and {counted(len(texts) - 1, 'more finding')})" if len(texts) > 1 else first
+    return f"{first} (and {len(texts) - 1} more)" if len(texts) > 1 else first
 
 
 def _without_repeated_step(finding: Finding, findings: Sequence[Finding]) -> Finding:
