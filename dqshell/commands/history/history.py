@@ -139,15 +139,15 @@ def _list_changes(
 ) -> ExitCode:
     """Show the selected changes, and then what the list lacks. Raises Error.
 
-    `log.left_out()` returns caveats about files that were not read. `left_out` has the entries that were read but are
-    not shown; those in `left_out.near` are outside the span, but only by an estimated time.
+    `log.left_out()` returns caveats about files that were not read. `hidden` has the entries that were read but are
+    not shown; those in `hidden.near` are outside the span, but only by an estimated time.
     """
     console = call.console
     database, table = selection.database, selection.table
     progress = _Progress(console)
     selection = replace(selection, progress=progress.update)
     console.progress(f"reading {directory}")  # an archive is unpacked before its first entry is read
-    with closing(progress), find_data([directory]) as places, selection.open(places) as (log, selected, left_out):
+    with closing(progress), find_data([directory]) as places, selection.open(places) as (log, selected, hidden):
         for notice in log.left_out():
             console.caveat(notice)
         # Damage may be the reason why a database or a table is not found. It is reported at the end.
@@ -162,10 +162,10 @@ def _list_changes(
             _show_table(console, entries)
         else:
             _show_lines(console, entries, with_database=database is None)
-        was_table_seen = left_out.has_table or left_out.near or caveats.transactions
+        was_table_seen = hidden.has_table or hidden.near or caveats.transactions
         if table is not None and not was_table_seen and not is_damaged:
             _check_table(console, log, database, table)
-        _tell_left_out(console, left_out)
+        _tell_left_out(console, hidden)
         return caveats.tell(console, selection, directory)
 
 
@@ -205,18 +205,18 @@ def _check_table(console: Console, log: Log, database: str | None, table: str) -
         console.tell("hint", advice, shown=True)
 
 
-def _tell_left_out(console: Console, left_out: HiddenEntries) -> None:
+def _tell_left_out(console: Console, hidden: HiddenEntries) -> None:
     """Say which entries the list does not show, although they may matter."""
-    if left_out.noise:
-        entries = _name_entries(left_out.noise)
-        console.notice(f"{left_out.application}'s heartbeat updates in {entries} are hidden; --heartbeats shows them")
-    if left_out.unknown:
-        entries = _name_entries(left_out.unknown)
+    if hidden.noise:
+        entries = _name_entries(hidden.noise)
+        console.notice(f"{hidden.application}'s heartbeat updates in {entries} are hidden; --heartbeats shows them")
+    if hidden.unknown:
+        entries = _name_entries(hidden.unknown)
         console.notice(
             f"matching changes may be missing from this list. dqshell could not search {entries} completely, because "
             "the node no longer has the old values"
         )
-    if near := left_out.near:
+    if near := hidden.near:
         options = f"--since {near[0]} --until {near[-1]}"
         console.notice(
             f"times are estimates, so {_name_entries(near)} may be in this period, too. To see those changes, use "
