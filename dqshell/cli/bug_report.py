@@ -47,8 +47,9 @@ _ERRORS_WITHOUT_USER_DATA = (
 class BugReports:
     """The bugs of one run of `command`.
 
-    `tell` gets each report for the log, and whether it must also be shown. `with_values`: keep the text of every
-    exception, which may quote data, as that of a KeyError does.
+    `tell(report, must_be_shown)` is called once for each bug, to log its report. The second argument is true if the
+    report could not be stored in a file. With `with_values`, the text of every exception is kept, although it may quote
+    data, as that of a KeyError does.
     """
 
     def __init__(self, command: str, tell: Callable[[str, bool], None], with_values: bool) -> None:
@@ -72,7 +73,7 @@ class BugReports:
             self._tell(report, not self._files[text])
         what = f"unexpected {self._summary(error)}"
         recipient = _where_to_report()
-        # The file is named in the reason, because an unknown outcome replaces the advice by a more urgent one.
+        # The path is in the message, because the advice is replaced if the outcome of a statement is unknown.
         if path := self._files[text]:
             advice = f"Please report it to {recipient} and attach that file."
             return Error(f"a bug in dqshell, recorded in {path}: {what}", advice=advice)

@@ -36,7 +36,7 @@ _OPTIONAL_TESTS = {_NOT_PROVEN: "replication (--prove)", _NOT_WRITTEN: "writes (
 
 @dataclass
 class ExtraFindings:
-    """What was found beyond the answers of the nodes. `findings` has it all, including those about the `members`."""
+    """What was found beyond the answers of the nodes. `findings` also includes the findings in `members`."""
 
     scope: CheckScope
     findings: HealthFindings
@@ -44,7 +44,7 @@ class ExtraFindings:
 
 
 def gather(context: CommandContext, view: View, scope: CheckScope, network: Network | None = None) -> ExtraFindings:
-    """Run all checks. One that fails is listed as not checked.
+    """Run all checks that `scope` allows. A check that cannot be made is listed as not checked.
 
     If `network` still has its connection to the leader, a healthy application takes two round trips. Raises
     Interrupted, and ConfigurationError if the user has named a database that does not exist.
@@ -61,7 +61,7 @@ def gather(context: CommandContext, view: View, scope: CheckScope, network: Netw
     view.names = lambda: names  # otherwise, the view would ask the leader again
     members = judge(view, membership)
     members.names = names
-    members.named += names.values()
+    members.named += names.values()  # all names that an anonymous report must hide
 
     findings = HealthFindings()
     findings.extend(members)
@@ -77,7 +77,12 @@ def gather(context: CommandContext, view: View, scope: CheckScope, network: Netw
 class Examination:
     """The verdict on a cluster: its `health`, and what is `unchecked`.
 
-    `view` may be newer than what was `gathered`. See Health for the other arguments.
+    `view` has the answers of the nodes, and may be newer than what was `gathered`. The caller may add:
+
+        max_latency    the milliseconds that a voter may take to answer
+        leaderless     for how many seconds the cluster has had no leader
+        write_problem  why a test write has failed
+        proof          the result of a quorum check (--prove)
     """
 
     def __init__(
@@ -106,9 +111,11 @@ class Examination:
     def remarks(
         self, *, on_terminal: bool = False, with_minor: bool = True, in_short: bool = False
     ) -> Iterator[tuple[str, str]]:
-        """All that follows the summary, each with its label. See Health.remarks.
+        """The lines below the summary, each with its label: the problems, hints and warnings, and what was not checked.
 
-        The optional tests are minor. If they are left out, a green cluster gets a line with their options.
+        `on_terminal` changes only the layout. With `in_short`, nodes with the same problem are named together.
+        Without `with_minor`, the tests that need --prove or --write are not listed one by one as not checked. A cluster
+        without problems then gets a single line that names these options.
         """
         yield from self.health.remarks(on_terminal=on_terminal, with_minor=with_minor, in_short=in_short)
         left_out = [] if with_minor else [text for text in self.tests_not_made if text in _OPTIONAL_TESTS]
@@ -119,7 +126,7 @@ class Examination:
             yield "not checked", ", ".join(_OPTIONAL_TESTS[text] for text in left_out)
 
     def line(self, on_terminal: bool) -> str:
-        """The line of the `health`. If that has no problem, the first check that could not be made follows."""
+        """The verdict in one line. If there is no problem, it also names the first check that could not be made."""
         line = self.health.line(may_wrap=on_terminal)
         failed = [text for text in self._unchecked if text not in _OPTIONAL_TESTS]
         if failed and not self.health.problems:
@@ -132,7 +139,7 @@ def _tests_not_made(view: View, scope: CheckScope, proof: QuorumCheckResult | No
     if view.leader is None:
         return
     if proof is not None:
-        tried = [*proof.heard, *proof.failed]
+        tried = [*proof.heard, *proof.failed]  # the voters that have led in the check, or have failed to
         yield from (f"whether {node.address} can commit" for node in view.voters if node.address not in tried)
     elif len(view.voters) > 1:
         yield _NOT_PROVEN

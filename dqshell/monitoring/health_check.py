@@ -42,13 +42,14 @@ class HealthOptions:
     prove               move the leadership to each voter
     max_latency         the milliseconds that a voter may take to answer
     directory           the data of this machine's node; without it, that of the selected application
-    is_verdict_only     only the verdict is shown, so that directory is not searched for the causes of a failure
-    has_advice          the verdict has the next step. Without a leader, that depends on the directory after all
+    is_verdict_only     only the verdict is shown, so `directory` is not searched for the causes of a failure
+    has_advice          the verdict includes the next step. Without a leader, that step depends on the data, so
+                        `directory` is then searched even with `is_verdict_only`
     application_database
                         the database with an application's tables; see CheckScope
     write_to            the database for a test write
-    watches_log         see whether this machine's node stores that write
-    log_wait            the seconds for that, if the user has given them
+    watches_log         check that this machine's node stores the test write in its log
+    log_wait            how many seconds to wait for that, if the user has given a number
     until_green         wait for every problem to end, and not only for an election
     """
 
@@ -79,7 +80,10 @@ class HealthResult:
         return self.examination.health
 
     def exit_code(self, require_leader: bool) -> ExitCode:
-        """`require_leader`: a leader counts only if a majority of the voters names it."""
+        """The exit code of `health`. With `require_leader`, a leader counts only if a majority of the voters names it.
+
+        A green cluster gives REFUSED if the quorum check was withheld, because it might have harmed the leader.
+        """
         if self.health.leader is None or (require_leader and not self.health.is_confirmed):
             return ExitCode.NO_LEADER
         if self.health.state != GREEN:
@@ -157,7 +161,8 @@ def _probe_until_green(context: CommandContext, target: Target, options: HealthO
 def _probe_past_an_election(console: Console, target: Target, wait: float) -> tuple[View, float]:
     """The cluster, and how many seconds there has been no leader.
 
-    If a majority answers, wait for an election. Also wait if a leader is out of reach: it may just have failed.
+    If a majority answers, wait up to `wait` seconds for an election. Also wait if a leader is out of reach: it may just
+    have failed. `poller.settled` gives voters a moment to learn of a new leader, and new stand-bys to get their data.
     """
     poller = ClusterPoller(target, console, with_releases=True, wait=wait)
     view = poller.settled(probe_all_nodes(console, target, needs_members=False), with_stand_bys=True)
@@ -172,7 +177,7 @@ def _probe_past_an_election(console: Console, target: Target, wait: float) -> tu
 
 
 def in_words(checked: HealthResult, console: Console, verbose: bool) -> list[str]:
-    """A terminal gets the short form, unless it is `verbose`. Scripts rely on a line for each finding."""
+    """The result as lines. A terminal gets a short form, except with `verbose`. Scripts rely on a line per finding."""
     lines = list(_lines(checked, console.on_terminal, in_short=console.on_terminal and not verbose))
     if console.on_terminal:
         width, height = console.environment.size
@@ -196,7 +201,7 @@ def _lines(checked: HealthResult, on_terminal: bool, in_short: bool) -> Iterator
 
 
 def as_row(checked: HealthResult) -> dict[str, object]:
-    """Scripts depend on the keys and their order."""
+    """The result as one row, for -f. Scripts depend on the keys and their order."""
     health = checked.health
     numbers = health.quorum_state.numbers
     answering = [node for node in checked.examination.view.nodes if node.is_online and node.role is not None]

@@ -24,7 +24,7 @@ from ..wording import listed_by_role, rank_of_role
 
 Row = dict[str, Cell]
 
-# The columns for a person, and those that give way on a narrow terminal, in turn. Programs get all that a row has.
+# The columns for a person, and the groups of them that are dropped on a narrow terminal, in this order.
 _COLUMNS = ("name", "id", "address", "role", "state", "latency_ms", "failure_domain", "weight", "release")
 _DISPENSABLE = (("failure_domain", "weight"), ("release",), ("latency_ms",), ("id",))
 
@@ -34,7 +34,8 @@ _NEEDS_ATTENTION = r"(?<!\S)(DOWN|SILENT|UNUSABLE|REPLACED|CUT OFF|RESTART|DRAIN
 def show_nodes(console: Console, target: Target) -> None:
     """Show one row for each node, dead ones included, and contradictions between them.
 
-    Raises NoLeader after that if there is no leader.
+    Raises NoLeader after that if there is no leader. `view.authority` is the node whose list of members is shown, and
+    `target.listed` has the members according to the user's cluster.yaml, which may be outdated.
     """
     view = _probe_past_a_failover(console, target)
     is_delimited = console.settings.mode in ("csv", "list", "tabs", "tsv")
@@ -65,7 +66,10 @@ def show_nodes(console: Console, target: Target) -> None:
 
 
 def _probe_past_a_failover(console: Console, target: Target) -> View:
-    """Probe all nodes. An election is awaited only if a voter has died while it was asked, and nobody leads."""
+    """Probe all nodes. An election is awaited only if a voter has died while it was asked, and nobody leads.
+
+    Such a voter closes the connection at the first probe, and refuses the connection at a second one.
+    """
     view = probe_all_nodes(console, target, needs_members=False)
     cut = [node.address for node in view.voters if _has_closed_connection(node)]
     if view.leader is not None or not (cut and view.majority_answers):
@@ -73,7 +77,7 @@ def _probe_past_a_failover(console: Console, target: Target) -> View:
     target = target.reached_through(node.address for node in view.nodes)
     view = probe_all_nodes(console, target, needs_members=False)
     if not any(node.refuses_connections for node in view.voters if node.address in cut):
-        return view  # a tunnel, or a node that expects TLS, closes every connection
+        return view  # no voter has died: a tunnel, or a node that expects TLS, closes every connection
     with suppress(NoLeader):
         connect_to_leader(console, target).close()
     return probe_all_nodes(console, target, needs_members=False)
@@ -124,7 +128,7 @@ def _rows_for_a_person(view: View, is_delimited: bool) -> list[Row]:
             row["id"] = f"{node.id:x}"
         row["state"] = _state(node, view)
         if node.is_drained:
-            row["weight"] = None  # it holds the drain marker
+            row["weight"] = None  # a drained node's weight holds the drain marker instead
             if is_delimited and node.role is not None:
                 row["role"] = f"{node.role_name}, drained"
         rows.append(row)
@@ -132,7 +136,10 @@ def _rows_for_a_person(view: View, is_delimited: bool) -> list[Row]:
 
 
 def _delimited_columns(rows: Sequence[Row], width: int) -> list[str]:
-    """These never change, because a program may read CSV through a terminal, as with `ssh -t`."""
+    """The columns for CSV and similar formats on a terminal of this width.
+
+    Do not change this choice, because a program may read CSV through a terminal, as with `ssh -t`.
+    """
     name = ["name"] if any(row["name"] for row in rows) else []
     columns = [*name, "id", "address", "role", "leader", "latency_ms", "failure_domain", "weight", "error"]
     if _table_width(columns, rows) > width:
@@ -172,7 +179,10 @@ def _state(node: Node, view: View) -> str:
 
 
 def _absence(node: Node, view: View) -> str:
-    """A node that may be busy, or that answers anything, is not called down."""
+    """The state of a node that is not online.
+
+    It is not called DOWN if it may only be busy (SILENT), or if something answers at its address (UNUSABLE, REPLACED).
+    """
     absent = view.absent([node])
     if node.is_replaced:
         return "REPLACED"
@@ -204,7 +214,10 @@ def _below_the_table(view: View, columns: Sequence[str]) -> Iterator[str]:
 
 
 def _about_errors(view: View) -> Iterator[str]:
-    """A line for each error, with all nodes that have it. A mismatch is left to the error below the table."""
+    """A line for each error, with all nodes that have it.
+
+    A mismatch, which means that our certificate or transport does not fit, is left to the error below the table.
+    """
     mismatch = view.outage().mismatch()
     roles_by_error: dict[str, dict[str, str | None]] = {}
     for node in sorted(view.nodes, key=lambda one: rank_of_role(one.role_name)):

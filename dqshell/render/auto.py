@@ -27,7 +27,7 @@ from .settings import Settings
 from .table import Row, TableRenderer
 from .values import are_numbers
 
-# The first rows decide the form: so many, or those that arrive in this time.
+# The sample, which decides the form, ends after this many rows, or after this many seconds.
 _SAMPLE_ROWS = 1000
 _SAMPLE_SECONDS = 0.1
 
@@ -53,11 +53,11 @@ class FittedTable(TableRenderer):
         self._screen = screen
         self._vertical: Vertical | None = None
         self._pages: list[Page] = []  # until the form is chosen
-        self._first_rows: list[Row] = []  # the same as texts
+        self._first_rows: list[Row] = []  # the rows of `_pages`, with each value as text
 
     def _prepare(self) -> None:
         super()._prepare()
-        self._needed = self._widths  # for the longest line in each column so far; negative if aligned to the right
+        self._needed = self._widths  # the width of the longest line in each column so far; negative if right-aligned
         self._types: list[set[type]] = [set() for _ in self._names]
         self._measure_lines([self._names])
 
@@ -142,9 +142,13 @@ class FittedTable(TableRenderer):
         return sum(widths) + self._borders <= self._screen
 
     def _fit_to_screen(self, widths: list[int]) -> list[int]:
-        """Share the screen: the narrowest column that needs more room gets it first."""
+        """Divide the screen among the columns, which would like to have these `widths`.
+
+        Each begins with its least width. The rest goes, character by character, to the narrowest column that needs
+        more.
+        """
         shares = self._least_widths()
-        if not self._fits(shares):  # because of late rows, when it is too late for the vertical form
+        if not self._fits(shares):  # rows after the sample need more room, and it is too late for the vertical form
             shares = [min(share, _MIN_COLUMN_CHARACTERS) for share in shares]
         for _ in range(self._screen - self._borders - sum(shares)):
             cramped = [place for place, share in enumerate(shares) if share < abs(widths[place])]

@@ -70,8 +70,8 @@ class Settings:
         self.quote = False  # the cells are SQL literals
         self.exact_widths = False  # columns are as wide as all cells need, not only those of the first rows
         self.numbers = ""  # "right" or "left" for columns that have only numbers, or "" for the mode's own way
-        self.max_width: int | None = None  # the cells of the screen, into which the mode auto fits a result
-        self.cell_width: Callable[[str], int] = cell_width  # the cells that a text takes on a terminal
+        self.max_width: int | None = None  # the width of the screen, into which the mode auto fits a result
+        self.cell_width: Callable[[str], int] = cell_width  # how wide a text is on a terminal
         # For values that readers may misunderstand:
         self.blobs = ""  # "hex", "base64", "text", or "" for the mode's own way (see values.blob_text)
         self.big_integers_as_text = False  # quote integers that many readers round; csv and tsv put ' before them
@@ -86,7 +86,7 @@ class Settings:
 
     @property
     def headers(self) -> bool:
-        """Whether column names are shown. Once set explicitly, changing the mode does not affect it."""
+        """Whether column names are shown. Once this was assigned, a change of the mode leaves it alone."""
         return self._headers
 
     @headers.setter
@@ -96,12 +96,15 @@ class Settings:
 
     @property
     def is_table(self) -> bool:
-        """Whether the mode aligns columns, so that its lines must not be folded. auto fits the screen by itself."""
+        """Whether the mode aligns columns, so that its lines must not be folded.
+
+        The mode auto does not count, because it fits its output to the screen by itself.
+        """
         return self.mode != "auto" and (self.mode in _TABLES or self.mode in TABULATE_MODES)
 
     @property
     def numbers_right(self) -> bool:
-        """Whether columns that have only numbers are aligned to the right. The modes of sqlite3 must be told to."""
+        """Whether columns that have only numbers are aligned to the right. By default, only auto on a terminal does."""
         if self.numbers:
             return self.numbers == "right"
         return self.mode == "auto" and self.for_terminal
@@ -109,7 +112,8 @@ class Settings:
     def set_mode(self, name: str, table: str = "table", options: Mapping[str, Any] = {}) -> None:
         """Change the mode, and the settings that depend on it, as `.mode` does in sqlite3.
 
-        The name may be abbreviated. `options` has those of `.mode` by name, and the last one wins. Raises
+        The name may be abbreviated. `table` is the table's name for the mode insert. `options` has the options of
+        `.mode` by name, in the order in which they were typed; if two contradict each other, the later one wins. Raises
         InterfaceError without changing anything.
         """
         name = mode_named(name)
@@ -181,7 +185,7 @@ def mode_named(name: str) -> str:
     if name in MODES or name in TABULATE_MODES:
         return name
     for mode in MODES:
-        # sqlite3's table has "lines" and "columns", and qbox cannot be abbreviated.
+        # As in sqlite3, "lines" and "columns" are accepted, too, and qbox cannot be abbreviated.
         known = mode + "s" if mode in ("line", "column") else mode
         if name and known.startswith(name) and mode != "qbox":
             return mode

@@ -44,10 +44,14 @@ _CONTROLS = re.compile("[\x00-\x1f]")
 class ColumnRenderer(Renderer):
     """column: blanks between columns, dashes under the names; also the base of the other three formats.
 
-    `rows` with an empty page only checks the clock, so that a caller who waits for rows can have the sample written.
+    At first, rows are measured and wait in `_sample` for `_write_sample`. Later ones are written at once. With exact
+    widths, the sample is a temporary file, and takes all rows.
 
-    At first, rows are measured and wait in `_sample` for `_write_sample`. Later ones are written at once.
-    With exact widths, the sample is a temporary file, and takes all rows.
+    Calling `rows` with an empty page only checks the clock, so that a caller who waits for rows can have the sample
+    written. The base class provides the column `_names`, and turns values into texts (`_cells`).
+
+    A row with long cells takes several lines of the screen. After `_break_into_lines`, a `Row` is one such line, and
+    `ends` says for each line whether it is the last one of its row.
     """
 
     _nul = ""  # a cell ends at its first NUL
@@ -108,7 +112,7 @@ class ColumnRenderer(Renderer):
 
             self._sample = TemporaryFile()  # noqa: SIM115  # it disappears with this object
         data = marshal.dumps(self._measure(rows))  # type: ignore[arg-type]  # lists of tuples
-        marshal.dump(data, self._sample)  # as one value, because marshal reads a file value by value
+        marshal.dump(data, self._sample)  # a second time, as one bytes object, which is faster to read from a file
 
     def _has_sampled_enough(self, seconds: float) -> bool:
         if self._settings.exact_widths:
@@ -201,7 +205,7 @@ class ColumnRenderer(Renderer):
                     texts[place] = rule + texts[place]
                 self._rule_due = end
         else:
-            self._rule_due = True  # in case that later rows have several lines
+            self._rule_due = True  # if a later row has several lines, it needs a rule above it
         return "".join(texts)
 
     def _format_lines(self, rows: Sequence[Row]) -> list[str]:

@@ -51,7 +51,7 @@ VERBS = """
     SAVEPOINT RELEASE END VACUUM REINDEX
 """.split()
 
-# After these words, in any clause.
+# The keywords that can follow each of these words, in any clause.
 _AFTER_WORD = {
     "ALL": ("SELECT",),
     "ALTER": ("TABLE",),
@@ -92,7 +92,7 @@ _AFTER_WORD = {
 }
 _TAIL = ("GROUP BY", "ORDER BY", "LIMIT")
 _COMPARISONS = ("=", "IN", "LIKE", "IS", "BETWEEN", "NOT")
-# After a name, a value or a parenthesis, by clause.
+# The keywords that can follow a name, a value or a closing parenthesis, by the clause that it is in.
 _IN_CLAUSE = {
     "SELECT": ("FROM", "AS"),
     "FROM": ("WHERE", "JOIN", "LEFT JOIN", *_TAIL, "AS"),
@@ -113,12 +113,12 @@ _IN_CLAUSE = {
     "THEN": ("ELSE", "END", "WHEN"),
     "ELSE": ("END",),
 }
-_BEGIN_TESTS = frozenset(("WHERE", "HAVING", "ON", "AND", "OR", "NOT", "WHEN"))
+_BEGIN_TESTS = frozenset(("WHERE", "HAVING", "ON", "AND", "OR", "NOT", "WHEN"))  # a condition begins after these
 _CONSTRAINTS = ("PRIMARY KEY", "NOT NULL", "DEFAULT", "UNIQUE", "REFERENCES", "CHECK")
 _OPERATORS = frozenset("= < > <= >= <> != == || + - * / % , ( .".split())
 _WORDS = frozenset(KEYWORDS) - {"END", "NULL", "TRUE", "FALSE", "ROWID", "KEY", "ASC", "DESC"}
 
-# How a definition begins, and what can follow. `x` is a name in quotes, and `#` anything in parentheses.
+# Patterns for the outline of a CREATE or ALTER statement (see `_in_definition`), each with what can follow.
 _TABLE = r"CREATE (?:\w+ )?TABLE (?:IF NOT EXISTS )?\S+"
 _COLUMN = rf"(?:{_TABLE} \(|ALTER TABLE \S+ ADD(?: COLUMN)?)(?: [^(]*,)? "
 _DEFINITIONS = (
@@ -158,7 +158,10 @@ def followers(before: Sequence[str]) -> Sequence[str]:
 
 
 def _in_definition(before: Sequence[str]) -> Sequence[str] | None:
-    """What follows in a CREATE or ALTER statement, by the first of _DEFINITIONS that matches its outline."""
+    """What follows in a CREATE or ALTER statement, by the first of _DEFINITIONS that matches its outline.
+
+    In the outline, `x` replaces each quoted name or string, and `#` each closed pair of parentheses with its content.
+    """
     if before[0] not in ("CREATE", "ALTER"):
         return None
     text = " ".join(["x" if word[0] in "\"'`[" else word for word in before])
@@ -167,7 +170,7 @@ def _in_definition(before: Sequence[str]) -> Sequence[str] | None:
         text, replaced = re.subn(r"\([^()]*\)", "#", text)
     for pattern, keywords in _DEFINITIONS:
         if re.fullmatch(pattern, text):
-            if keywords is _CONSTRAINTS and before[-1] in _AFTER_WORD:  # one is unfinished, as after PRIMARY
+            if keywords is _CONSTRAINTS and before[-1] in _AFTER_WORD:  # inside a constraint, as after PRIMARY
                 return _AFTER_WORD[before[-1]]
             return keywords
     return None
@@ -189,6 +192,7 @@ def _after_keyword(before: Sequence[str]) -> Sequence[str] | None:
 
 
 def _after_sign(before: Sequence[str]) -> Sequence[str] | None:
+    """What follows a sign, or one of the _WORDS, which are the keywords that cannot be the end of an operand."""
     last = before[-1]
     previous = before[-2] if len(before) > 1 else ""
     if last == "(" and previous == "OVER":
@@ -196,7 +200,7 @@ def _after_sign(before: Sequence[str]) -> Sequence[str] | None:
     if last == "(":  # after a name, it begins arguments or columns
         may_be_subquery = previous != "VALUES" and (previous in _WORDS or previous in _OPERATORS)
         return ("SELECT",) if may_be_subquery else ()
-    if last == "*" and previous in ("SELECT", ",", "DISTINCT", "."):  # it is no multiplication
+    if last == "*" and previous in ("SELECT", ",", "DISTINCT", "."):  # this * means all columns
         return ("FROM",)
     if last in _OPERATORS or last in _WORDS:  # an operand must follow
         return ()
@@ -209,12 +213,12 @@ def _after_operand(before: Sequence[str]) -> Sequence[str]:
     is_qualified = before[-2:-1] == ["."]
     up_to_operand = before[:-3] if is_qualified else before[:-1]
     if clause in _BEGIN_TESTS and up_to_operand and up_to_operand[-1] in _BEGIN_TESTS:
-        return (*_COMPARISONS, *_IN_CLAUSE[clause])  # it is the left side of a test
+        return (*_COMPARISONS, *_IN_CLAUSE[clause])  # the operand is the left side of a condition
     return _IN_CLAUSE.get(clause, ())
 
 
 def _enclosing_clause(before: Sequence[str]) -> str:
-    """The keyword of the clause around the cursor."""
+    """The keyword of the clause around the cursor, or "". Closed parentheses and CASE ... END are skipped."""
     depth = 0
     for word in reversed(before):
         if word in (")", "END"):

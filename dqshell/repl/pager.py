@@ -21,11 +21,14 @@ if TYPE_CHECKING:
 class Pager:
     """The output of one statement or command. After one screenful, or after a moment, it goes to the pager `command`.
 
-    So does a table that is wider than the screen, to be scrolled sideways. Other long lines are folded.
+    So does a table that is wider than the screen, to be scrolled sideways; the console sets `has_table` for that. Other
+    long lines are folded.
 
-    `is_left` is called before the pager gets the terminal, and returns whether the user has already typed q.
-    Then no pager is started. The default, `bool`, returns False. The environment's `is_pressed` returns whether an open
-    read transaction endangers the node, so that the output must not wait for the pager.
+    `is_left()` is called before the pager gets the terminal, and returns whether the user has already typed q to leave
+    it. Then no pager is started. Its default, `bool`, always returns False.
+
+    Normally, writing waits until the pager reads on. But while `environment.is_pressed()` says that an open read
+    transaction endangers the node, the output goes into a temporary file instead of waiting.
 
     If the pager cannot be run, the output goes to the screen, and nothing is lost. Text takes one of three ways:
 
@@ -52,9 +55,9 @@ class Pager:
         self.has_table = False
         self._process: Popen[bytes] | None = None
         self._input: OutputStream | None = None  # of the process
-        self._sent = ""  # the first texts sent there, in case it does not read them
+        self._sent = ""  # the first texts that were sent to the process, in case it cannot be run
         self._is_missing = False  # whether the command could not be run
-        self._has_seen_enough = False  # whether it was left in advance
+        self._has_seen_enough = False  # whether the user typed q before the pager was started
 
     @property
     def is_open(self) -> bool:
@@ -86,7 +89,7 @@ class Pager:
             self._start()
 
     def flush(self) -> None:
-        """Show what there is, because more output may take a while."""
+        """More output may take a while, so start the pager if text has been held back for long enough."""
         if self._held and not self._has_seen_enough and clock.monotonic() - self._begun > self._HOLD_BACK_SECONDS:
             self._start()
 
@@ -97,7 +100,7 @@ class Pager:
             raise SeenEnough  # `finish` writes what is held
         variables = {"LESSCHARSET": "utf-8", **self._environment.variables}
         if directories.is_of_caller(directories.home()):
-            variables["LESSHISTFILE"] = "-"  # or less would leave a file of root's there
+            variables["LESSHISTFILE"] = "-"  # under sudo, less would leave a file of root's in the user's home
         if self.has_table:
             variables["LESS"] = f"-S {variables.get('LESS', '')}"  # for PAGER=less; the user's own options win
         elif self._has_long_lines and self._command == self.USUAL:
@@ -139,7 +142,7 @@ class Pager:
         is_incomplete = False
         if self._input is not None:
             try:
-                self._input.close()  # waits until the pager has taken what waits in a temporary file
+                self._input.close()  # waits until the pager has read any output from the temporary file
             except BrokenPipeError:
                 pass
             except Cancelled:

@@ -67,7 +67,7 @@ class NodeStatus:
 class Sandbox(SandboxRecord):
     """A throw-away cluster. As a context manager, it is removed at the end of the block."""
 
-    _janitor: processes.Janitor | None = None  # of a private one
+    _janitor: processes.Janitor | None = None  # only a private sandbox has a janitor
 
     @classmethod
     def create(
@@ -87,9 +87,10 @@ class Sandbox(SandboxRecord):
             nodes       number of voters
             spares      number of spares, which come after the voters
             port        the first of consecutive ports; by default, the first free ones from 9001 on
-            latency_ms  expected network latency; a heartbeat follows every 1.5 times, an election after 15 times that.
-                        0 keeps libdqlite's own timing, with elections after 3 s
-            launcher    words before each node's interpreter, as `ld.so --library-path DIRECTORY` for another libdqlite
+            latency_ms  the expected network latency. The heartbeat interval is 1.5 times this, and the election timeout
+                        15 times this. With 0, libdqlite keeps its own timing, with elections after 3 s
+            launcher    a command through which each node's Python is started, such as `ld.so --library-path DIRECTORY`
+                        to load another libdqlite
             tls         nodes speak TLS with each other and with clients; the certificate is in the directory
 
         Raises SandboxError, and then leaves nothing behind.
@@ -97,7 +98,7 @@ class Sandbox(SandboxRecord):
         if launcher is None:
             launcher = shlex.split(os.environ.get(LAUNCHER_VARIABLE, ""))
         home = os.path.realpath(directory)
-        if os.path.exists(os.path.join(home, STATE_FILE)):  # checked first, because its ports are taken, too
+        if os.path.exists(os.path.join(home, STATE_FILE)):  # first, or we would report its ports as taken
             raise _already_exists(home)
         count = nodes + spares
         last = 65536 - count
@@ -215,7 +216,7 @@ class Sandbox(SandboxRecord):
     def stop(self, number: int) -> None:
         """Ask a node to end with SIGTERM, and wait. It finishes its current statement first.
 
-        A paused node is resumed before.
+        SIGCONT follows, so that a paused node can end, too.
         """
         self._end(number, signal.SIGTERM, signal.SIGCONT)
 
@@ -334,7 +335,7 @@ class Sandbox(SandboxRecord):
 
 
 def _random_id() -> int:
-    """A new id for a node. Real ones are random, too; so they distinguish one sandbox from the next."""
+    """A new id for a node. It is random, as in real clusters, so the ids tell one sandbox from the next."""
     return secrets.randbits(64) | (1 << 60)  # always 16 hexadecimal digits, so that tables look the same each time
 
 

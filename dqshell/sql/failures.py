@@ -7,7 +7,7 @@ cluster or of Ctrl-C, the error names the item at which `--resume-from` continue
     was not applied                               7
     was in a transaction that began at item 4     4
     was applied before the error came             8
-    has an unknown outcome                        8 if the user finds that it was applied; otherwise as above
+    has an unknown outcome                        8 if the user finds that it was applied; otherwise 7 or 4, as above
 
 A number is offered only if the resumed run would have the same result as an uninterrupted one. A reason against that is
 called an obstacle, such as a temporary table that the rest of the script needs (see resuming/). The interpreter in
@@ -64,10 +64,10 @@ class ResumePoints(Protocol):
 class InputPosition:
     """How far the input has come. Statements and dot-commands are numbered from 1 on, through all nested scripts.
 
-    first           the items before this number were run earlier (--resume-from)
-    number          that of the current item
-    began           that of the item which began the open or lost transaction; without one, that of the current item
-    place           of the current item, until an error has named it
+    first           the number given with --resume-from, or 1; the items before it were run earlier
+    number          the number of the current item
+    began           the number of the item that began the open or lost transaction; without one, of the current item
+    place           where the current item stands in the input, until an error has named it
     if_interrupted  makes the error for an interrupt, if the current item is a dot-command that knows how far it is
     is_done         the current item has ended without an error
     outputs         the files and commands that were opened for results since the last place to resume at
@@ -112,7 +112,11 @@ class Failures:
         self._has_said_that_it_goes_on = False
 
     def add(self, error: Error, place: InputPlace | None, script: str) -> bool:
-        """Report an error with advice. Returns whether to go on. `script`: its beginning, or "" if the user types."""
+        """Report an error with advice. Returns whether to go on.
+
+        `script` is the text at the beginning of the script, from which the advice may recognize another database's
+        dialect. It is "" if the user types.
+        """
         from .advice import for_a_script, with_advice
 
         error = with_advice(error, self._executor.session, self._console, script)
@@ -187,7 +191,9 @@ class Failures:
     def _resume_advice(self, error: Error, place: InputPlace, is_done: bool) -> tuple[InputPlace, str]:
         """Return the place with the number for --resume-from if that is exact, and what else is to be said about it.
 
-        `is_done`: the item had ended before the error came.
+        `is_done`: the item had ended before the error came. No number is offered with --transaction
+        (`one_transaction`), where the whole input is one transaction. If the outcome is unknown and there is no
+        obstacle, the number is the one for the case that the statement was not applied.
         """
         position = self._position
         if not self._is_of_script(place) or self._executor.one_transaction is not None:

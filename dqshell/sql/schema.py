@@ -25,12 +25,15 @@ _IS_NOT_INTERNAL = "name NOT LIKE 'sqlite\\_%' ESCAPE '\\'"
 
 
 def schema_of(session: Session, schema: str = "main") -> SchemaReader:
-    """A reader that raises Error."""
+    """A reader for the schema of a session's database. Its methods raise Error if a query fails."""
     return SchemaReader(lambda sql, params: session.run(sql, params).fetchall(), schema)
 
 
 def schema_if_readable(session: Session) -> SchemaReader:
-    """A reader that finds nothing where the server refuses a query, as for a broken view. See `ask`."""
+    """A reader that finds nothing where the server refuses a query, as for a broken view.
+
+    It still raises Error if the connection is lost.
+    """
     return SchemaReader(lambda sql, params: ask(session, sql, params) or ())
 
 
@@ -62,8 +65,8 @@ def in_columns(names: Sequence[str]) -> Iterator[str]:
 def create_statements(session: Session, pattern: str | None = None, *, own: bool = True) -> Iterator[str]:
     """The CREATE statements of tables whose name is LIKE the pattern, and of everything that belongs to them.
 
-    A pattern with one of `*?[` is compared with GLOB. `own`: include SQLite's own tables. For views and virtual tables,
-    a comment lists the columns.
+    A pattern with one of `*?[` is compared with GLOB. Without `own`, SQLite's internal tables, whose names begin with
+    sqlite_, are left out. For views and virtual tables, a comment lists the columns.
     """
     conditions = ["sql IS NOT NULL"]
     params = []
@@ -99,7 +102,10 @@ def indented(sql: str) -> str:
 
 
 def _lay_out(words: Sequence[Token], breaks_lines: bool) -> str:
-    """The tokens without blanks next to parentheses. `breaks_lines`: each column gets a line."""
+    """The tokens without blanks next to parentheses. With `breaks_lines`, each column gets a line.
+
+    A token's `depth` is the number of parentheses around it, and it `is_apart` if a blank comes before it.
+    """
     text = ""
     for token in words:
         if breaks_lines and token == ")" and token.depth == 0:
@@ -123,7 +129,7 @@ def _signature(session: Session, entry: SchemaObject) -> str:
 
 
 def closed(sql: str) -> str:
-    """The statement in a form in which a final comment cannot swallow the semicolon.
+    """The statement with any open comment at its end closed, so that the comment cannot swallow a semicolon after it.
 
     As in sqlite3, a CREATE TABLE whose name is in quotes also gets IF NOT EXISTS.
     """

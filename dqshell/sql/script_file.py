@@ -34,7 +34,7 @@ _BYTE_ORDER_MARKS = (  # longer ones first, because one begins like another
     (BOM_UTF16_LE, "utf-16"),
     (BOM_UTF16_BE, "utf-16"),
 )
-# A carriage return, or what may contain one.
+# Matches a carriage return, or a whole string, quoted name or comment, which may contain one.
 _RETURN = rf"{OPEN_RUN}|--[^\r\n]*|{BLOCK_COMMENT}|\r\n?".encode()
 
 
@@ -61,7 +61,7 @@ def readable(lines: BinaryIO | Iterable[bytes], name: str) -> Iterator[bytes]:
     try:
         yield from pieces(lines)
     except OSError as error:
-        # These errors come from the output, which is flushed before each read, and not from the script.
+        # Our output is flushed before each read. A broken pipe, or an error that names a file, comes from there.
         if error.filename is not None or isinstance(error, BrokenPipeError):
             raise
         raise InterfaceError(f"cannot read {name or 'standard input'}: {reason_of(error)}") from None
@@ -137,7 +137,7 @@ def wide_encoding(head: bytes) -> str:
     """The encoding if it is UTF-16 or UTF-32, according to a byte order mark or a pattern of zeros; otherwise ""."""
     for mark, encoding in _BYTE_ORDER_MARKS:
         if head.startswith(mark):
-            return encoding  # this variant removes the mark
+            return encoding  # without "-le" or "-be" in its name, the decoder removes the mark
     # SQL is mostly ASCII, so in UTF-16 nearly each character has a zero byte, and always on the same side.
     even, odd = head[::2].count(0), head[1::2].count(0)
     for encoding, zeros, others in ("utf-16-le", odd, even), ("utf-16-be", even, odd):
@@ -160,8 +160,9 @@ def _recode_to_utf8(data: Iterable[bytes], encoding: str) -> Iterator[bytes]:
 def _with_newlines(data: Iterator[bytes]) -> Iterator[bytes]:
     """Replace the line ends of old Macs, if the first line end outside of strings is a carriage return alone.
 
-    The data is held back until its first newline shows which case it is. A file of an old Mac is then held whole,
-    and converted at once.
+    The data is held back until its first newline shows whether it comes from an old Mac. Other data is then passed on
+    as it arrives, but a file of an old Mac is held whole, and converted at once. At most PIECE_BYTES are held while no
+    carriage return was seen, and at most _MAX_CR_ONLY_FILE_BYTES afterwards.
     """
     held: list[bytes] = []
     size = 0

@@ -35,7 +35,10 @@ _TEXTS = (TEXT, ISO8601)
 _INTEGERS = (INTEGER, UNIXTIME, BOOLEAN)
 
 MAX_PARAMS = 255
-"""The most parameters of a request whose schema is 0: their number is a byte. Servers do not notice an overflow."""
+"""The most parameters of a request with schema 0, which is the version of its format that counts them in one byte.
+
+Servers do not notice an overflow. For more parameters, see `ManyParams`.
+"""
 
 _NONE = type(None)
 _NULL = bytes(8)
@@ -116,7 +119,8 @@ def encode_params(params: Params) -> bytes:
 
 
 def _encode_params(params: Sequence[Value], count_size: int) -> bytes:
-    # An import has only texts. To join them is the quickest way to find that out.
+    """`count_size` is the number of bytes in which the parameters are counted: 1 in schema 0, and 4 in schema 1."""
+    # Texts alone, as in an import, can be encoded faster. The quickest test for that case is to try to join them.
     try:
         joined = "".join(params) if not params or isinstance(params[0], str) else None  # type: ignore[arg-type]
     except TypeError:
@@ -138,8 +142,8 @@ def _header(codes: bytes, count_size: int = 1) -> bytes:
 
 
 def _encode_texts(values: Sequence[str], joined: str) -> bytes:
-    """Like `encode_text` for each value, but fast for many ordinary texts."""
-    if "\0" in joined:  # this raises the error
+    """Like `encode_text` for each value, but fast for many ordinary texts. `joined` is `"".join(values)`."""
+    if "\0" in joined:  # `encode_text` raises the error for a NUL
         return b"".join(map(encode_text, values))
     if joined.isascii():  # then the length of each text is its number of bytes
         parts = [""] * (2 * len(values))
@@ -182,7 +186,8 @@ class Encoded:
     def joined(cls, data: bytes, separator: bytes, codes: bytes, reals: Sequence[float] = ()) -> Encoded | None:
         """Encode texts joined by a one-byte separator, much faster than one by one. Returns None if that is impossible.
 
-        `codes`: the type of each. A NULL is an empty text, and a REAL a HOLE, whose number is in `reals`.
+        `codes` has the type code of each value. In `data`, an empty text stands for a NULL, and HOLE for a REAL. The
+        values of the REALs are in `reals`, in their order.
         """
         if not 0 < len(codes) <= MAX_PARAMS:
             return None
@@ -209,9 +214,10 @@ class ManyParams(Encoded):
 
 
 def _encode_joined(data: bytes, separator: bytes) -> bytes | None:
-    """Encode texts that are joined by separators. Returns None if the trick with tabs does not work.
+    """Encode texts that are joined by separators. Returns None if they contain a byte that this method cannot keep.
 
-    Python expands a tab to the next multiple of 8, with at least one space. A NUL pads a word in the same way.
+    Each separator is turned into a tab, which `expandtabs` replaces by 1 to 8 spaces, up to the next multiple of 8.
+    These spaces are turned into NULs, which is exactly the end and the padding that a text needs.
     """
     # After the end of a line, Python counts columns anew. 0xff stands in for the spaces that the texts have.
     if any(byte in data for byte in (b"\0", b"\n", b"\r", b"\xff")):
@@ -223,7 +229,7 @@ def _encode_joined(data: bytes, separator: bytes) -> bytes | None:
 
 
 def _with_reals(texts: bytes, reals: Sequence[float]) -> bytes | None:
-    """Put these into the holes between encoded texts. Returns None if other bytes look like holes."""
+    """Replace each HOLE in the encoded texts by the next REAL. Returns None if other bytes look like holes."""
     between = texts.split(HOLE + b"\0")
     if len(between) != len(reals) + 1:
         return None

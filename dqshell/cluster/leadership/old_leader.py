@@ -9,10 +9,10 @@ What happens to a leader that hands over while clients use it depends on its rel
                   (releases.KEEPS_TRANSACTIONS and MIXES_PAGES). Neither can happen while we hold the write lock
     from 1.18.3   it answers nothing until its running statements have ended (releases.WAITS_FOR_STATEMENTS)
 
-On 1.18.2, our lock is a write transaction, too. If we release it before the request, a waiting writer gets it. If we
-release it after the answer, the next leader may have committed already. So the node releases it: the connection with
-the lock asks for the transfer, and sends along a request that makes the node close it. Only one connection can do that,
-so all other databases must be quiet.
+On 1.18.2, our lock is a write transaction, too, so it must end at the right moment. If we release it before we request
+the transfer, a waiting writer gets it. If we release it after the answer, the next leader may have committed already.
+So we make the node release it: the connection with the lock asks for the transfer, and sends along a request that makes
+the node close that connection (`_HangUp`). Only one connection can do that, so no other database may be getting writes.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ _AFTER_QUERY = "To get the check, run the command when that query has ended."
 
 
 class TransferWithheld(Refused):
-    """A transfer that nobody needs was not requested, because it might harm the leader."""
+    """An optional transfer was not requested, because it might harm the leader."""
 
 
 class _HangUp(messages.Open):
@@ -64,7 +64,7 @@ class HandoverRisk:
 
     risk             why that might harm it; "" if nothing is known
     remedy           what would end the risk, as advice
-    has_transaction  a write transaction would stay open on it
+    has_transaction  another client's write transaction would stay open on the leader
     lock             on 1.18.2, the connection that holds the write lock
     """
 
@@ -74,7 +74,10 @@ class HandoverRisk:
     lock: Connection | None = None
 
     def transfer(self, connection: Connection, server_id: int, timeout: float) -> None:
-        """As `connection.transfer`."""
+        """Ask the leader to hand over to `server_id`. If we hold a `lock`, its connection is used instead.
+
+        `foresee` then sends the request and the _HangUp together, and `transfer` only reads the answer.
+        """
         if self.lock is not None:
             connection = self.lock
             connection.foresee((messages.Transfer(server_id), 0), (_HangUp(""), 0))
@@ -93,10 +96,12 @@ def without_database(leaders: Sequence[str], view: View, network: Network, polic
 def preparing(
     view: View, release: Releases, network: Network, listener: Listener, policy: Policy
 ) -> Iterator[HandoverRisk]:
-    """Let the writes on the leader, which runs this `release`, end. Raises NotLeader.
+    """Wait for the writes on the leader to end, and yield the risk of a handover inside the block. Raises NotLeader.
 
-    `blocked` is the name of a database whose writer has not ended. With `policy.needs_proof`, a skipped quorum check
-    makes the command refuse, so a mere guess does not count as a risk then.
+    `release` is the leader's release of dqlite. `is_discarding()` is true while a query that the user has interrupted
+    is still running. `blocked` is the name of a database whose write transaction has not ended. That is only a possible
+    risk, because the transaction may be idle. So it is ignored with `policy.needs_proof`, under which a withheld quorum
+    check would make the whole command refuse.
     """
     assert view.leader is not None
     leader = view.leader.address
@@ -106,7 +111,6 @@ def preparing(
         return
     with between_writes(leader, databases_to_await(view, network, policy), network, listener) as blocked:
         danger = f"a handover could make {leader} stop answering"
-        # The transaction may only be idle, and a guess must not make a command refuse.
         if release.may(WAITS_FOR_STATEMENTS) and blocked and not policy.needs_proof:
             yield HandoverRisk(f"{danger} while a long write transaction is open in {blocked!r}", _AFTER_TRANSACTION)
         elif release.may(WAITS_FOR_STATEMENTS) and is_discarding():
@@ -116,9 +120,10 @@ def preparing(
 
 
 def _shut_writers_out(view: View, network: Network, policy: Policy, connections: ExitStack) -> HandoverRisk:
+    """On 1.18.2, take the write lock for the handover, or say why that is impossible. `connections` keeps it open."""
     assert view.leader is not None
     leader = view.leader.address
-    # A new connection may be what ends a leader that has an old reader (see releases.DIES_OF_READERS).
+    # Do not connect to a marked leader: if it has an old reader, that may crash it (see releases.DIES_OF_READERS).
     if view.leader.restart_reason:
         return HandoverRisk(
             _risk_of_handover(leader, "that node is marked for a restart"), f"Restart {leader} to allow the check."
@@ -134,7 +139,7 @@ def _shut_writers_out(view: View, network: Network, policy: Policy, connections:
             connection.open(database)
         return _lock_all(leader, opened)
     except DatabaseError as error:
-        connections.close()  # or a lock of ours would be the transaction that stays
+        connections.close()  # release our locks, or they would be open transactions during the handover
         if isinstance(error, NotLeader):
             raise
         return HandoverRisk(
@@ -144,7 +149,11 @@ def _shut_writers_out(view: View, network: Network, policy: Policy, connections:
 
 
 def _lock_all(leader: str, opened: dict[str, Connection]) -> HandoverRisk:
-    """Wait for the writers of each database, and keep the lock of the one that is in use. Raises DatabaseError."""
+    """Wait for the writers of each database, and keep only one lock. Raises DatabaseError.
+
+    A database is `in_use` if its `data_version` changes while we pause, which means that somebody has committed. The
+    lock of the first such database is kept, or else that of the first database.
+    """
     versions = {}
     if len(opened) > 1:
         versions = {database: data_version(connection) for database, connection in opened.items()}

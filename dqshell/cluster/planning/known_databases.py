@@ -25,8 +25,9 @@ from .policy import Policy
 def known_databases(view: View, network: Network, policy: Policy) -> list[str]:
     """The databases that may be opened unasked, because they are known to exist. Never fails.
 
-    That is the one in the settings, if there is one. Otherwise they are those that this user has used in this cluster,
-    the one that was found last first.
+    If the settings name a database, the result is that database, or empty if it is not found. Otherwise the result has
+    the databases that this user has used in this cluster, the most recently found first. It is looked up only once,
+    and kept in `policy.existing`.
     """
     if policy.existing is None:
         policy.existing = _look_up(view, network, policy)
@@ -45,7 +46,10 @@ def _look_up(view: View, network: Network, policy: Policy) -> list[str]:
 
 
 def _used_while_single_node(view: View, network: Network, policy: Policy) -> list[str]:
-    """The databases that were used when the first node was alone, if they are still there."""
+    """The databases that were used when the first node was alone, if they are still there.
+
+    They must be checked again, because this may be a new cluster whose first node has the same address.
+    """
     assert view.leader is not None
     names = [] if policy.databases is None else policy.databases.perhaps_there(view.leader.members)
     return [name for name in names if _is_found(name, view, network, policy)]
@@ -61,6 +65,7 @@ def _is_found(database: str, view: View, network: Network, policy: Policy) -> bo
 
 
 def _surely_existing(view: View, network: Network, policy: Policy) -> list[str]:
+    """The databases that need no check: those found in this cluster before, and that of the connected application."""
     assert view.leader is not None
     names = [] if policy.databases is None else policy.databases.surely_there(view.leader.members)
     application = network.application
@@ -80,7 +85,7 @@ def needs_copy(database: str, view: View, network: Network, policy: Policy) -> b
 def _is_known(database: str, view: View, network: Network, policy: Policy) -> bool:
     application = network.application
     if application is not None and application.home and database == application.database:
-        return True  # it is installed on this machine, and the servers come from its own files
+        return True  # the application is installed on this machine, and the addresses come from its files
     return database in (policy.existing or ()) or database in _surely_existing(view, network, policy)
 
 
@@ -101,8 +106,9 @@ def has_database(database: str, view: View, network: Network, is_asked_for: bool
 
     Up to dqlite 1.18.2, a node answers by copying the database, so the followers are asked first. From 1.18.3 on, such
     a copy may crash a node, and only the leader can tell, by opening the database. That puts a missing database into
-    its snapshots, which may crash a member with an older release. So the leader opens it only if no member is at risk,
-    or if no follower could tell and the user has asked for work in this database (`is_asked_for`).
+    its snapshots, which may crash a member with an older release (MIXES_DATABASES). If a member may run such a release,
+    the database is therefore reported as missing without asking that leader. The exception is when no follower could
+    tell, and the user has asked for work in this database (`is_asked_for`).
     """
     check_database(database)
     has_one_denied = False
@@ -132,5 +138,6 @@ def has_database(database: str, view: View, network: Network, is_asked_for: bool
 
 
 def _tells_without_opening(address: str, network: Network) -> bool:
+    """Whether the node can safely be asked for a copy, which shows whether a database exists without creating it."""
     with borrow(network, address, Connection.leader) as (connection, _):
         return not identify(connection).may(CRASHES_ON_DUMP)

@@ -42,9 +42,13 @@ class ClusterEvent:
         LOST, BACK          the reason why the node does not answer, or does not count as a voter
         LEADER              addresses; None while there is no leader
 
-    `node` is an address, or None for LEADER. `seconds`: how long there was no leader before, if known.
-    `unreached`: the sentence for a leader that is gone only for this machine. `is_cut_off`: the node that is lost or
-    back has answered all the time, but did not follow the leader. `absence`: the words for how the node is lost.
+    The other fields:
+
+        node        an address; None for LEADER
+        seconds     for LEADER: how long there was no leader before, if known
+        unreached   for LEADER: the text to show if the nodes name a leader that this machine cannot reach
+        is_cut_off  for LOST and BACK: the node has answered all the time, but did not follow the leader
+        absence     for LOST: the words for how the node is lost
     """
 
     kind: str
@@ -89,7 +93,7 @@ class ClusterWatch:
     def __init__(self) -> None:
         self.roles: dict[str, str] = {}  # of members, by address
         self.leader: str | None = None
-        self._lost: dict[str, _Loss] = {}  # the nodes that did not count the last time, by address
+        self._lost: dict[str, _Loss] = {}  # the nodes that counted as lost in the last view, by address
         self._cut_off: dict[str, float] = {}  # since when voters have not named the leader
         self._leaderless: float | None = None  # since when there has been no leader
 
@@ -126,7 +130,11 @@ class ClusterWatch:
         return now - self._leaderless
 
     def _members(self, view: View) -> list[ClusterEvent]:
-        """Only a leader changes the membership. Without one, the lists of other nodes may be old."""
+        """The events for members that have joined or left, or have another role.
+
+        Only a leader changes the membership, and the lists of other nodes may be old. So a view without a leader is
+        ignored, unless no members are known yet.
+        """
         roles = {node.address: node.role_name for node in view.nodes if node.role_name is not None}
         if not roles or (view.leader is None and self.roles):
             return []
@@ -143,6 +151,7 @@ class ClusterWatch:
         return events
 
     def _answers(self, view: View, now: float) -> list[ClusterEvent]:
+        """The events for nodes that are newly lost, or back."""
         lost = {node.address: _Loss(node.error.message) for node in view.nodes if node.error is not None}
         lost.update(self._not_following(view, now))
         before, self._lost = self._lost, lost
@@ -154,12 +163,16 @@ class ClusterWatch:
                 event.absence = asked[address].absence
                 events.append(event)
         for address, loss in before.items():
-            if address not in lost and address in asked:  # one that was removed is not back
+            if address not in lost and address in asked:  # a node that was removed is not back
                 events.append(ClusterEvent(BACK, address, loss.reason, None, is_cut_off=loss.is_cut_off))
         return events
 
     def _not_following(self, view: View, now: float) -> dict[str, _Loss]:
-        """The voters that answer, and count as lost all the same, because they do not name the leader."""
+        """The voters that answer, and count as lost all the same, because they do not name the leader.
+
+        A voter that already counts as lost stays so until it names the leader. The exception is a voter that had not
+        answered: while there is no leader to name, it is back as soon as it answers.
+        """
         cut_off = view.cut_off
         # Without a leader, no voter can name one, so that time does not count.
         self._cut_off = {node.address: self._cut_off.get(node.address, now) for node in cut_off if view.leader}
@@ -167,7 +180,7 @@ class ClusterWatch:
         for node in cut_off:
             earlier = self._lost.get(node.address)
             if earlier is not None and (earlier.is_cut_off or view.leader):
-                found[node.address] = earlier  # it is back only when it follows
+                found[node.address] = earlier
             elif now - self._cut_off.get(node.address, now) >= _LEARN_LEADER_SECONDS:
                 found[node.address] = _Loss(f"{_CUT_OFF}{node.said}", is_cut_off=True)
         return found

@@ -8,11 +8,11 @@ Only `borrow` returns a connection that was used before; `Network.connect` alway
 must give the same result as a new one would. These are the ways in which it could differ, and what prevents each:
 
     it may have died unnoticed      each use begins with a question that changes nothing. If that gets no answer, it is
-                                    asked again on a new connection, and only that one's failure counts
-    an answer may come late         one thread has it at a time, and it is closed if any answer is missing
+                                    asked again on a new connection, and only a failure there counts
+    an answer may come late         only one thread uses it at a time, and it is closed if any answer is missing
     it may have opened a database   then it is closed: it can open no other, and may hold a lock
-    a new one might fail, or reach  it is used for a few seconds only, and `forget_connections` ends that early. For
-      another machine               example, a new rule of a firewall often spares established connections
+    a new one might fail, or reach  it is used for a few seconds only, and `forget_connections` ends that early. (A new
+      another machine               one may fail because a firewall's new rule spares established connections.)
 """
 
 from __future__ import annotations
@@ -31,13 +31,16 @@ from .target import Target
 Answer = TypeVar("Answer")
 
 _LIFETIME_SECONDS = 5.0
-# For another thread to give a connection back; a probe may end just before the last node has answered.
+# How long to wait for a connection that another thread uses. A probe may end just before the last node has answered.
 _RETURN_WAIT_SECONDS = 0.1
 
 
 @contextmanager
 def reusing_connections(target: Target, lifetime: float = _LIFETIME_SECONDS) -> Iterator[Target]:
-    """Yield a target on which `borrow` reuses connections for `lifetime` seconds; `target` if it does so already."""
+    """Yield a target on which `borrow` reuses connections for `lifetime` seconds.
+
+    If `target` does so already, it is yielded unchanged.
+    """
     if isinstance(target.network, _KeepingNetwork):
         yield target
         return
@@ -62,7 +65,7 @@ def borrow(
     step = network.timeout if timeout is None else timeout
     if kept := network.take(address):
         try:
-            kept.set_timeout(step / 2)  # a frozen node will keep the new connection waiting, too
+            kept.set_timeout(step / 2)  # half, because a frozen node will also keep the new connection waiting
             answer = question(kept)
         except (NodeUnreachable, NotSent, ConnectionLost):
             kept.close()
@@ -86,22 +89,25 @@ def forget_connections(network: Network, but: Collection[str] = ()) -> None:
 
 
 class _KeepingNetwork(Network):
-    """The same way to the nodes as another network, and the connections for `borrow`. Threads may share it."""
+    """A Network that connects like the given one, and also keeps connections for `borrow`. Threads may share it."""
 
     def __init__(self, network: Network, lifetime: float) -> None:
         for setting in Network.__slots__:
             setattr(self, setting, getattr(network, setting))
         self._network = network
         self._lifetime = lifetime
-        self._expiry: dict[Connection, Deadline] = {}  # of all that may be used again, also those in use
-        self._idle: dict[str, Inbox] = {}  # by address
+        self._expiry: dict[Connection, Deadline] = {}  # for each connection that may be used again, idle or in use
+        self._idle: dict[str, Inbox] = {}  # a queue of the connections that were given back, by address
         self._is_closed = False
 
     def connect(self, address: str, timeout: float | None = None) -> Connection:
         return self._network.connect(address, timeout)
 
     def take(self, address: str) -> Connection | None:
-        """A connection that was given back, if there is one. It may be dead."""
+        """A connection that was given back, if there is one. It may be dead.
+
+        As long as the address has a connection, idle or in use, this waits a moment for one to be given back.
+        """
         while any(one.address == address for one in self._expiry.copy()):
             connection: Connection | None = self._idle[address].take(_RETURN_WAIT_SECONDS)
             if connection is None or self._is_reusable(connection):
@@ -120,7 +126,7 @@ class _KeepingNetwork(Network):
         if not self._is_reusable(connection):
             connection.close()
         self._idle[connection.address].put(connection)  # even a closed one, because somebody may wait for it
-        if self._is_closed:  # its answer came after the command had ended
+        if self._is_closed:  # the connection came back after the command had ended
             self.forget()
 
     def _is_reusable(self, connection: Connection) -> bool:

@@ -6,8 +6,11 @@ keeps the state from which an interrupted run continues. This module turns the o
 schedule, asks once for the whole run, and reports what became of each node.
 
 Two checks appear in the schedule. Before a restart, a quorum check moves the leadership through the other voters, to
-prove that they can commit without the node. After it, a test write, which changes no row, shows that the node has
-caught up.
+prove that they can commit without the node. After the restart, a test write, which changes no row, shows that the node
+has caught up. The nodes for which that could not be checked are `untested`.
+
+`schedule.drains` has the plan for each node that is still to be restarted, by address. `admin.tell` shows a line in
+every run, and `admin.explain` only in a dry run or with -v.
 """
 
 from __future__ import annotations
@@ -132,7 +135,11 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> CommandResult:
 
 
 def _run(call: Call, admin: InteractiveAdmin, rolling: RollingRestart, before: Members) -> None:
-    # An application moves roles at any time, and --yes approves whatever steps the nodes' turns will need.
+    """Ask for approval, and run. If the run stops, show the state of each node.
+
+    If the schedule `is_binding`, a change of roles while the user is being asked voids the approval. It is not binding
+    for an application's cluster, where roles move at any time, nor with --yes, which approves whatever steps it takes.
+    """
     is_binding = admin.console.will_ask and admin.target.network.application is None
     admin.approve(Plan(before, []), _question(rolling), _short_schedule(admin, rolling), rolling.scope(is_binding))
     try:
@@ -144,14 +151,14 @@ def _run(call: Call, admin: InteractiveAdmin, rolling: RollingRestart, before: M
 
 
 def _question(rolling: RollingRestart) -> str:
-    """A node whose restart an earlier run has asked for is not counted, because it is not restarted again."""
+    """The question for the user. It does not count a node whose restart an earlier run has already requested."""
     if count := len(rolling.schedule.drains):
         return f"Restart {counted(count, 'node')}"
     return "Finish the rolling restart, without another restart"
 
 
 def _database(call: Call, admin: InteractiveAdmin) -> str:
-    """The application's database; "" if none is known to exist. Raises Error if that of --database does not."""
+    """The application's database; "" if none is known to exist. Raises Error if --database names a missing one."""
     policy, network = admin.policy, admin.target.network
     database: str = call.values["database"] or policy.database
     if not database:
@@ -167,7 +174,11 @@ def _database(call: Call, admin: InteractiveAdmin) -> str:
 
 
 def _allows_checks(admin: InteractiveAdmin, members: Members, named: list[str]) -> bool:
-    """False, with a notice, if quorum checks are needed, and the leader could not hand over safely for them."""
+    """Whether quorum checks may be made. If not, the user is told why.
+
+    A check makes the leader hand over. On dqlite 1.18.2, that is safe only while we hold the write lock of a database.
+    So the checks are skipped if one is needed, the leader runs that release, and no database is known.
+    """
     nodes = [one for one in members if not named or one.address in named]
     if not any(quorum_check.is_needed(drain(members, one), one) for one in nodes):
         return True
@@ -185,7 +196,7 @@ def _options(call: Call, admin: InteractiveAdmin, checks: bool) -> RollingOption
     values = call.values
     wait = values["wait"]
     if not wait:  # --wait 0 can only be meant for elections, because every restart takes some time
-        wait = max(call.target.wait, _REBOOT_WAIT_SECONDS)  # the usual one is meant for an election
+        wait = max(call.target.wait, _REBOOT_WAIT_SECONDS)  # the default --wait is too short for a reboot
     return RollingOptions(
         command=values["exec"] or "",
         ready=values["ready"] or "",
@@ -322,7 +333,7 @@ def _show_the_limits(admin: InteractiveAdmin, rolling: RollingRestart, no_proof:
 
 
 def _about_untested(admin: InteractiveAdmin, nodes: Members) -> str:
-    """Mention --database only if it would help."""
+    """Say that it is not checked whether these nodes have caught up. Mention --database only if it would help."""
     database = admin.policy.database
     if not database and all(
         needs_only_database(node.address, admin.running_directory(node.address), admin.target) for node in nodes
@@ -351,7 +362,11 @@ def _node_rows(
     after: Members | None,
     text: list[str] | None = None,
 ) -> CommandResult:
-    """A row for each node. Its states before and after are those of the whole run."""
+    """A result with a row for each node.
+
+    `before` and `after` are the members at the start and at the end of the whole run; `after` is None if it has
+    stopped. Without -f, the lines of `text` are shown instead of the rows, so an empty list shows nothing.
+    """
     columns = ["node", "name", "role", "state", "exit_code", "seconds", "steps"]
     untouched = (NodeState.PENDING, NodeState.LEFT_OUT, NodeState.DONE_EARLIER)
     rows = []

@@ -56,9 +56,13 @@ def dot_option(usage: str) -> click.Option:
 
 
 def _setting_option(usage: str, read: Callable[[str], object] | None = None) -> Decorator:
-    """The option of a setting in config/schema.py. It has no default, because its value may come from elsewhere."""
+    """The option of a setting in config/schema.py. It has no default, because its value may come from elsewhere.
+
+    `usage` has its flags and the name of its value, as in "-c --cert FILE". The last flag selects the setting. `read`
+    replaces the setting's own parser.
+    """
     flags = usage.split()
-    value = flags.pop() if len(flags) > 1 else ""  # the name of the value, as in "-c --cert FILE"
+    value = flags.pop() if len(flags) > 1 else ""  # the name of the value; "" for a switch
     key = _KEYS[flags[-1][2:].replace("-", "_")]
     help = key.help
     if key.variable:
@@ -75,7 +79,7 @@ def _setting_option(usage: str, read: Callable[[str], object] | None = None) -> 
 def _sqlite3_option(flag: str, name: str = "ignored", **more: Any) -> Decorator:
     """A hidden option of sqlite3, which is a whole word after one dash. It sets our option `name`.
 
-    A command that lacks our option refuses it. Without a `name`, it is accepted and has no effect.
+    A command that lacks our option refuses the hidden one, too. Without a `name`, it is accepted and has no effect.
     """
 
     def check(ctx: click.Context, _: click.Parameter, is_given: object) -> None:
@@ -122,7 +126,10 @@ def _check_parameter_name(name: str) -> None:
 
 
 def is_to_be_run(word: str) -> bool:
-    """Whether this is SQL or a dot-command rather than the name of a database."""
+    """Whether this is SQL or a dot-command rather than the name of a database.
+
+    A single word such as "commit" may be a name, so of single words, only _ONE_WORD_STATEMENTS count as SQL.
+    """
     if word.startswith("."):
         return word[1:2].isalpha()
     verb, *more = word.upper().replace(";", " ").replace("(", " ").split() or [""]
@@ -204,7 +211,7 @@ sqlite3_options = together(
     *(_sqlite3_option(f"-{mode}", "format", flag_value=mode) for mode in _MODES),
     _sqlite3_option("-header", "headers"),
     _sqlite3_option("-readonly", "readonly"),
-    *map(_sqlite3_option, ("-noheader", "-batch", "-bail", "-nofollow")),  # the default here
+    *map(_sqlite3_option, ("-noheader", "-batch", "-bail", "-nofollow")),  # ignored: dqshell's default anyway
     _sqlite3_option("-1", "transaction"),  # of psql
 )
 message_options = together(

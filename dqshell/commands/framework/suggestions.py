@@ -7,7 +7,10 @@ commands accepts the words. cli/program.py then shows them in the error message,
     --host 10.0.0.1 --port 9001 -d shop     ->  shop -s 10.0.0.1:9001
 
 People may run the suggestion without reading it. So it never turns a file to write into one to run, a file to read into
-one to replace, or a node into a server. The commands of other tools are listed in other_tools.py.
+one to replace, or the node that a command acts on into an address for -s.
+
+`split` divides a line into the name of its command, which is "sql" if none was typed, and the other words.
+`is_to_be_run` tells whether a word is SQL or a dot-command. The commands of other tools are listed in other_tools.py.
 """
 
 from __future__ import annotations
@@ -47,7 +50,7 @@ _ALIASES = {
     "timeout": ("command-timeout", "connect-timeout", "dial-timeout", "request-timeout"),
     "expect_leader": ("leader", "master", "primary"),
 }
-_DATABASE = ("d", "D", "db", "dbname", "database")
+_DATABASE = ("d", "D", "db", "dbname", "database")  # these five tuples have names of other tools' options, too
 _LOGIN = ("u", "U", "user", "username", "password")  # dqlite has no users
 _FORMAT = ("fmt", "mode", "o", "out", "output", "output-format", "to", "w", "write-out")
 _NODE = ("address", "id", "member", "node")
@@ -73,7 +76,7 @@ def probable_words(typed: Sequence[str]) -> list[str] | None:
 
 
 def _may_mean_something_else(typed: Sequence[str], mended: Sequence[str]) -> bool:
-    """Whether a word may have got another role than the user gave it."""
+    """Whether the mended line may use a word for something else than the user meant, so that it is not suggested."""
     name, rest = split(mended)
     added = set(mended) - set(typed)
     if name == "sql":
@@ -91,8 +94,9 @@ def mistaken_words(
 ) -> ConfigurationError | None:
     """The error for words that are not a database and SQL, if they probably mean something else.
 
-    `typed` is the whole command line, whose options stay in the line that is suggested. `databases` looks up
-    those that the user may mean.
+    `words` are the arguments, and `typed` is the whole command line, whose options stay in the line that is suggested.
+    `databases` looks up the names of the databases that the user may mean. Returns None if the words are to be run as
+    a database and SQL all the same.
     """
     better = our_command(words, databases)
     first, second = words[:2]
@@ -107,7 +111,7 @@ def mistaken_words(
         names_command = first in FOREIGN_COMMANDS or probable_command(first) or second in COMMANDS
         is_meant_as_sql = not names_command and len(words) == 2  # the server explains one mistyped word better
         return None if is_meant_as_sql else ConfigurationError(message, advice=_NO_GUESS)
-    if first in better and first.upper() in (*VERBS, "SCHEMA"):  # `rollback migration.sql` names no database
+    if first in better and first.upper() in (*VERBS, "SCHEMA"):  # in `rollback x.sql`, rollback is no database
         return ConfigurationError(message, advice=_NO_GUESS)
     options = list(reversed(typed))  # from the end, because an option before a word may have the same value
     for word in words:
@@ -123,7 +127,7 @@ def nothing_to_do(word: str, which_databases: str) -> ConfigurationError:
     """The error for a word that is neither a command nor a database, and came without SQL."""
     advice = f"{which_databases} {_NO_GUESS}"
     if ours := our_phrase([word]):
-        writer().choices.settings = None  # a guess must not get --no-readonly
+        writer().choices.settings = None  # so that `shell_command` adds no --no-readonly to a mere guess
         advice = f"Type:\n  {shell_command('dqshell', *ours)}"
     return ConfigurationError(f"{word!r} is neither a command nor a database, and no SQL was given", advice=advice)
 
@@ -154,7 +158,7 @@ def _repaired(words: list[str], mistakes: int = _MAX_REPAIRED_MISTAKES) -> list[
 
 
 def _with_query_option(words: list[str]) -> list[str]:
-    """The words of an export with --query before SQL, which would be taken for the name of a table."""
+    """Put --query before the SQL in the words of an export. Without it, the SQL would be taken for a table's name."""
     place = next((place for place, word in enumerate(words) if is_to_be_run(word)), None)
     if place is None or any(word.startswith("--query") for word in words):
         return words
@@ -162,7 +166,7 @@ def _with_query_option(words: list[str]) -> list[str]:
 
 
 def _repaired_or_help(words: list[str], mistakes: int) -> list[str] | None:
-    """Like `_repaired`, for words whose command is a guess already. Its help is better than nothing."""
+    """Like `_repaired`, for words whose command is a guess already. If they cannot be mended, suggest its --help."""
     name, _ = split(words)
     if name == "sql":
         return words if "--help" in words else _repaired(words, mistakes)
@@ -181,7 +185,7 @@ def _with_our_command(words: list[str]) -> list[str]:
     """The words with our command in place of another tool's, such as `member list`; empty if there is none."""
     first, others = take_word(words, options_of(sql_options))
     begin = next((place for place, word in enumerate(others) if word != words[place]), len(others))
-    follows_unknown_option = bool(peek(options_of(sql_options), words[:begin]).args)  # it may be its value
+    follows_unknown_option = bool(peek(options_of(sql_options), words[:begin]).args)  # `first` may be its value
     if not first or follows_unknown_option or any(map(is_to_be_run, words)) or "--read" in words:
         return []
     phrase = list(takewhile(lambda word: not word.startswith("-"), words[begin:]))
@@ -206,13 +210,13 @@ def _guesses(command: Command, words: list[str]) -> Iterator[list[str]]:
 def _option_replaced(command: Command, words: list[str], wrong: str, has_room: bool) -> Iterator[list[str]]:
     """The words with something else for the unknown option `wrong`.
 
-    `has_room` says whether the command would take one more argument.
+    `has_room` says whether the command can take all arguments of the line, counting a value that follows `wrong`.
     """
     index = _last_index(words, wrong)
     before, behind = words[:index], words[index + 1 :]
     name, equals, value = wrong.lstrip("-").partition("=")
     if name == "table" and command.name != "sql" and (equals or (behind and not behind[0].startswith("-"))):
-        return  # it names a table, not the format
+        return  # with a value, --table names a table, and does not ask for the format "table"
     if name in MODE_NAMES:  # --json
         yield from ([*before, flag, name, *behind] for flag in _flags_named(command, ["format"]))
         return
@@ -227,7 +231,7 @@ def _option_replaced(command: Command, words: list[str], wrong: str, has_room: b
 
 
 def _is_foreign_flag(command: Command, flag: str, behind: Sequence[str]) -> bool:
-    """Whether this is another tool's option without a value, and ours for it means the same to the command."""
+    """Whether this is another tool's option without a value, and its translation in FLAGS is right for this command."""
     if flag not in FLAGS or (behind and behind[0] in MODE_NAMES):  # etcdctl's -w is followed by a format
         return False
     if len(flag) == 2 and FLAGS[flag] != "--watch":  # outside psql and mysql, -A and -t mean something else
@@ -247,7 +251,10 @@ def _our_flag(flag: str, words: Sequence[str]) -> list[str]:
 def _value_placed(
     command: Command, name: str, value: str, around: tuple[list[str], list[str]], has_room: bool
 ) -> Iterator[list[str]]:
-    """The words before and behind the unknown option `name`, with its value where the command takes it."""
+    """Yield lines without the unknown option `name`, in which its value is an argument or follows one of our options.
+
+    `around` has the words before the option, and those behind its value.
+    """
     before, behind = around
     if name in _LOGIN:
         if not is_to_be_run(value):

@@ -139,8 +139,10 @@ def _list_changes(
 ) -> ExitCode:
     """Show the selected changes, and then what the list lacks. Raises Error.
 
-    `log.left_out()` returns caveats about files that were not read. `hidden` has the entries that were read but are
-    not shown; those in `hidden.near` are outside the span, but only by an estimated time.
+    `log.left_out()` returns caveats about files that were not read. `hidden` has the entries that were read but are not
+    shown. Those in `hidden.near` are outside --since and --until, but only by an estimated time.
+
+    `log.loss` is set if damage has cut off the end of the log, and `log.follows_damage` if it has cut off the start.
     """
     console = call.console
     database, table = selection.database, selection.table
@@ -231,7 +233,7 @@ def _name_entries(indexes: Sequence[int]) -> str:
 
 
 class _Progress:
-    """While entries are read, passes on what was found so far, and shows on a terminal how far the reading is."""
+    """While entries are read, flushes the output now and then, and shows on a terminal how far the reading is."""
 
     def __init__(self, console: Console) -> None:
         self._console = console
@@ -241,7 +243,7 @@ class _Progress:
         if not self._throttle.is_due():
             return
         console = self._console
-        console.pausing()  # the next match may be far away
+        console.pausing()  # flushes the rows found so far, because the next match may be far away
         # JSON ends the line of a row only when the next one comes, so the progress would overwrite that row.
         has_open_line = console.on_terminal and console.settings.mode == "json"
         if self._throttle.elapsed >= _PROGRESS_AFTER_SECONDS and not has_open_line:
@@ -255,12 +257,13 @@ class _Progress:
 class _Caveats:
     """Notes what the entries lack as they pass to the output, and afterwards tells the user.
 
-    It also masks secrets, if `hides_secrets` is true.
+    It also masks secrets, if `hides_secrets` is true. Which values are secret depends on the application, which is
+    recognized by the names of its tables. Before the first snapshot, these may be unknown, so `application` is used.
     """
 
     def __init__(self, log: Log, hides_secrets: bool, application: Application | None) -> None:
         self._log = log
-        self._application = application  # the one that the user has named; before a snapshot, the tables may not tell
+        self._application = application  # the one that the user has named
         self._hides_secrets = hides_secrets
         self._is_empty = True
         self._has_unknown = self._has_masked = False
@@ -332,7 +335,7 @@ class _Caveats:
         if self._has_unknown:
             try:
                 self._log.check_snapshots("some rows are unknown")
-            except InterfaceError as error:  # the exit code is that for other damage
+            except InterfaceError as error:  # a plain Error has the same exit code as other damage
                 raise error.converted(Error, advice=error.advice) from None
 
     def _tell_unreadable(self, console: Console) -> None:

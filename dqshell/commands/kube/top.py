@@ -6,8 +6,10 @@
     read_contents  `contents`: which current values are damaged, encrypted, or of an unknown kind
     judge          `verdict`: the problems that were found, each with its cure
 
-The table gets a new row for each write, whose id is the revision. So one object can have many rows, until compaction
-removes the old ones. A gap row has no object: old releases fill missing revisions with such rows.
+The table gets a new row for each write, and the id of that row is called its revision. So one object can have many
+rows, until compaction removes the old ones. A gap row has no object: old releases fill missing revisions with such
+rows. A "share" is the `SpaceUsed` by one resource or namespace. A "head" is the `NewestRow` of a key, which also
+carries the number and the size of all rows of that key.
 """
 
 from __future__ import annotations
@@ -37,7 +39,7 @@ from ..framework.parsing import Command, ValueKind
 from . import options
 from .watch import aligned, watch_writes
 
-_LINES_PER_LIST = 5  # in each list for people
+_LINES_PER_LIST = 5  # rows of each ranking, if the output is for a person
 
 
 @click.command(cls=Command)
@@ -177,6 +179,7 @@ def _summary(usage: Usage) -> list[str]:
 
 
 def _unreadable(usage: Usage, contents: ValueFindings) -> list[str]:
+    """The lines that count, by resource, the values that are encrypted or could be decoded only in part."""
     lines = []
     for title, counts in (
         ("encrypted", contents.encrypted),
@@ -195,10 +198,14 @@ def _show_usage(console: Console, usage: Usage) -> None:
         width, most = console.environment.width, _LINES_PER_LIST
     for line in [*_summary(usage), *aligned(_tables(usage, most), width), ""]:
         console.line(line)
-    console.flush()  # the values take longer
+    console.flush()  # `read_contents` follows, which takes longer
 
 
 def _show_verdict(console: Console, usage: Usage, contents: ValueFindings, verdict: KubeVerdict) -> None:
+    """Show what was checked, and the problems, which are the `verdict.causes`.
+
+    `verdict.findings` is the same list, except that without problems, it has one sentence that names the checks.
+    """
     for line in _unreadable(usage, contents):
         console.paragraph(line)
     if len(contents.undecodable) > MAX_SINGLE_FINDINGS:  # the verdict names only so many
@@ -222,7 +229,7 @@ def _tables(usage: Usage, most: int) -> list[list[tuple[str, str, str, str]]]:
     tables = []
     for title, shares in (("resource", usage.resources), ("namespace", usage.namespaces)):
         shown = dict(_largest(shares)[:most])
-        if shares:  # the one with the most rows is of interest even if they are small
+        if shares:  # also show the resource or namespace with the most rows, even if it takes little space
             busiest = max(shares, key=lambda name: shares[name].rows)
             shown[busiest] = shares[busiest]
         rows = [

@@ -1,4 +1,11 @@
-"""Dot-commands about the session: its connection, its settings, and its statements."""
+"""Dot-commands about the session: its connection, its settings, and its statements.
+
+Each decorator gives a command's usage, and the function's docstring is its help. `short` is the shortest abbreviation
+of its name, and an `offline` command runs without connecting first.
+
+`.set` covers two kinds of settings. Those in SHELL are preferences of the console. exactly_once and idle_timeout belong
+to the session. A time limit is also stored in `shell.chosen.typed`, so that it still holds after `.connect`.
+"""
 
 from __future__ import annotations
 
@@ -91,7 +98,7 @@ def _use(shell: Shell, database: str | None = None) -> None:
     session = shell.session.elsewhere(juju_models.for_session(database, shell.session, shell.console))
     shell.use(session)
     is_model = session.database != database
-    if not (shell.reads_script or is_model or is_known(session)):  # in a script, the next statement tells
+    if not (shell.reads_script or is_model or is_known(session)):  # a script's next statement shows a wrong name
         shell.console.notice(f"{database!r} is not known to exist. {which_databases(known_names(session), database)}")
 
 

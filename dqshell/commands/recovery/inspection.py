@@ -191,7 +191,8 @@ def _report(inspection: Inspection, reach: LogReach | None) -> Iterator[str]:
 def _damage_and_losses(inspection: Inspection) -> Iterator[str]:
     """Yield the lines about damaged files, the entries that are lost, and how to save the rest.
 
-    `choose` keeps only the advice that is to be followed next. If the logs have parted, it keeps none for the files.
+    Each damaged file has its own advice, of which `choose` keeps only what is to be done next. If the logs have parted,
+    it keeps none, because the user must first choose a side.
     """
     directory = inspection.directory
     by_file: dict[str, list[Diagnosis]] = {}
@@ -202,7 +203,7 @@ def _damage_and_losses(inspection: Inspection) -> Iterator[str]:
         Finding(first.finding.what, first.advice, inspection.place.shown, first.fact) for first, *_ in described
     ]
     if inspection.parting:
-        findings.append(Finding(str(inspection.parting), fact=Fact.CONFLICT))  # advised on in the comparison
+        findings.append(Finding(str(inspection.parting), fact=Fact.CONFLICT))  # see `_describe_differences`
     for (first, *more), chosen in zip(described, choose(findings), strict=False):
         yield ""
         yield from _describe_damage(first, len(more), chosen.step)

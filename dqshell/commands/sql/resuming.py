@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     from .resumable import CommandUse
 
 _MAX_WITHHELD_NUMBERS = 20  # numbers that are remembered for a script
-_ERROR_SWITCHES = ("bail", "\\set", "\\unset")
+_ERROR_SWITCHES = ("bail", "\\set", "\\unset")  # commands that can decide whether the script stops at an error
 
 Fingerprint = tuple[int, int, int] | None
 
@@ -53,14 +53,19 @@ class ResumeTracker:
     """Follows the items that `shell` runs. It does nothing unless it `is_on`.
 
     later  the inputs of the command line that have not begun
-    use    the command of the current item, if that was described; it need not be parsed again
+    use    the current item's dot-command with its parsed words, or None. Its `nested` is set if the command runs
+           further items, as .read does
+
+    `skips_transactions` is true with --transaction, which skips the script's own BEGIN and COMMIT. `_sources` are the
+    scripts that are being read. A resumed run has *caught up* once it has reached item N and repeated the settings of
+    the skipped items, which the ledger keeps as `repeats`.
 
     `_first` is the N of --resume-from, or 1. The ledger and `shell.position` know items by their numbers:
 
         ledger.number      the current item
         ledger.began       the item that has begun the open transaction; 0 if there is none
-        position.began     the same, but the current item if there is none: a run can be resumed only at such an item
-        ledger.set_at      the last item that has only set something
+        position.began     like `ledger.began`, but the current item outside a transaction. Only such an item can be N
+        ledger.set_at      the last item that has only changed a setting
         ledger.changed_at  the last item that may have changed a database
         ledger.rows_at     the last item whose statement returns rows
     """
@@ -92,7 +97,10 @@ class ResumeTracker:
     # The course of the input.
 
     def enter(self, source: ScriptPieces) -> None:
-        """A script begins, perhaps inside another one."""
+        """A script begins, perhaps inside another one.
+
+        If the current item was not known to run other items, a resumed run could not skip those, which is an obstacle.
+        """
         ledger = self._ledger
         if self._is_on and self._sources and not self._is_translating and self._entered_at != ledger.number:
             ledger.obstruct(
@@ -143,7 +151,7 @@ class ResumeTracker:
         shell, ledger, repeats = self._shell, self._ledger, self._ledger.repeats
         if ledger.obstacle:
             return self._refuse(ledger.obstacle)
-        if use is not None and use.nested is not None:  # the first item to be run may be in there
+        if use is not None and use.nested is not None:  # run it all the same: item N may be among its nested items
             if use.runs_shell_command:
                 shell.console.warning(
                     f"the command at {ledger.where()} is run again, to find the statement to resume at. The wrong "
@@ -151,7 +159,7 @@ class ResumeTracker:
                 )
             return use.command.run(shell, use.words)
         if use is not None and use.command.name in _ERROR_SWITCHES and place.number in repeats:
-            return self._repeat(repeats.pop(place.number))  # now, because a .read among the skipped may fail
+            return self._repeat(repeats.pop(place.number))  # at once, because a skipped .read may still fail
         return True
 
     def _begin_input(self, item: Item) -> bool:
@@ -209,7 +217,7 @@ class ResumeTracker:
                 self._gone_past.setdefault(first, reason)
 
     def failed(self) -> None:
-        """An item has failed. From now on, --resume-from is about this run, and not about an earlier one."""
+        """An item has failed. Clear the numbers that an earlier run has withheld, because this run replaces it."""
         if self._identity is not None and self._has_caught_up and not self._has_failed:
             self._has_failed = True
             self._record().replace({})
@@ -229,7 +237,11 @@ class ResumeTracker:
     # The run that is resumed.
 
     def _catch_up(self, item: Item) -> bool:
-        """Set what the skipped items have set, or refuse. `item` is the first to be run. Returns whether to go on."""
+        """Set what the skipped items have set, or refuse. `item` is the first to be run. Returns whether to go on.
+
+        This also opens the output of a skipped .output or .once again, unless it has results and cannot be appended
+        to. The script gets this far with such an output only if the remaining items do not use it.
+        """
         ledger, shell = self._ledger, self._shell
         if ledger.began:
             advice = f"A transaction can only be run whole, from statement {ledger.began} on."
@@ -242,7 +254,7 @@ class ResumeTracker:
             shell.parameters.unset(name)
         shell.session.counters.skipped(ledger.lost_counters)
         output = ledger.output
-        if output is not None and (output.can_be_continued or not output.has_results):  # otherwise it is not used
+        if output is not None and (output.can_be_continued or not output.has_results):
             if not self._repeat(Replay(output.place, lambda: output.open(output.has_results))):
                 return False
             shell.console.done()  # for .once, the item that opens the file counts, too
@@ -272,7 +284,7 @@ class ResumeTracker:
         if not (self._is_on and self._has_caught_up):
             return ""
         if ledger.obstacle and ledger.obstacle_at < first:
-            # With a changed file, another run may count up to `first` before it meets the obstacle.
+            # Withhold the number: if a file changes, another run may reach `first` without meeting this obstacle.
             return self._withhold(first, ledger.obstacle)
         if first in self._withheld:
             return self._withheld[first]
@@ -322,11 +334,15 @@ class ResumeTracker:
 
 
 class _ResumePoint:
-    """The last item at which the script could be resumed, and what has happened since then that would happen again."""
+    """The last item at which the script could be resumed, and what has happened since then that would happen again.
+
+    `outputs` is the shell's own list of the outputs that were opened. It is cut down here to the output that is still
+    open, so that it then has only those that were used since this point.
+    """
 
     def __init__(self, ledger: Ledger, outputs: list[OutputFile]) -> None:
-        self.shell_command = ""  # the place of the first one
-        self.imported: dict[str, Fingerprint] = {}  # as the files were then
+        self.shell_command = ""  # the place in the script of the first shell command since this point
+        self.imported: dict[str, Fingerprint] = {}  # each imported file, as it was at its import
         self.sent_twice = ""  # a command that has got a result from \g or \copy
         self._outputs = outputs  # the commands add those that they open
         outputs[:] = outputs[-1:] if ledger.output is not None else []
@@ -375,7 +391,7 @@ def _describe(shell: Shell, ledger: Ledger, item: Item, script: str) -> CommandU
         from .resumable import describe_line  # plain SQL needs none of the dot-commands' modules
 
         return describe_line(shell, ledger, text, script)
-    except Error:  # the item meets the same mistake, and so does nothing
+    except Error:  # running the item will raise the same error, so it leaves nothing behind
         return None
 
 
@@ -391,7 +407,7 @@ def _may_begin_rebuild(statement: Statement) -> bool:
 
 
 def _missing_file(output: OutputTarget) -> str:
-    """Its path, if the file has got results and is no longer there; otherwise ""."""
+    """The output's path, if the file has got results and is no longer there; otherwise ""."""
     is_file = output.path and not output.path.startswith("|")
     return output.path if is_file and output.has_results and not os.path.exists(output.path) else ""
 

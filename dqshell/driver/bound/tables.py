@@ -32,12 +32,12 @@ Counting the rows of a table stops there."""
 SLOW_PRAGMAS = frozenset("foreign_key_check incremental_vacuum integrity_check optimize quick_check".split())
 """The PRAGMAs that read all tables."""
 
-_MAX_QUESTIONS = 2000
-_MAX_MEASURED_BYTES = 100 << 20  # of a database in which the values of a table are measured
-_MAX_PRAGMA_ROWS = 2000  # for the columns of one table
+_MAX_QUESTIONS = 2000  # different queries that `ask` may send
+_MAX_MEASURED_BYTES = 100 << 20  # in a larger database, `widest_value` does not measure the values
+_MAX_PRAGMA_ROWS = 2000  # the rows of a pragma_ function, such as one for each column of a table
 _SCHEMA_TABLE = SchemaObject("table", "sqlite_master", "sqlite_master", 1, "")
 _JSON_TABLES = frozenset(("json_each", "json_tree", "jsonb_each", "jsonb_tree"))
-_TABLES_OF_PAGES = ("_data", "_segments", "_segdir")  # of a full-text index
+_TABLES_OF_PAGES = ("_data", "_segments", "_segdir")  # suffixes of a full-text index's tables with many entries a row
 _ENTRIES_PER_PAGE = 2000
 _SEARCH_MODULES = frozenset(("fts3", "fts4", "fts5", "rtree", "rtree_i32"))
 
@@ -51,9 +51,9 @@ class Tables:
         inserted   the most rows that were added to each table
         rewritten  the tables with updated or deleted rows, each with the columns that were set
         altered    the tables and views whose definition, or whose indexes, may be different
-        is_known   false if anything may have happened to the rows
+        is_known   false after a write whose effects are unknown
 
-    `scanned` has the names of the tables whose size has counted.
+    `scanned` has the names of the tables whose size has gone into the bound.
     """
 
     def __init__(self, query: Query) -> None:
@@ -114,7 +114,7 @@ class Tables:
     # For one query at a time. See `Sizes` in program.py.
 
     def begin_query(self, sql: str) -> str:
-        """Find the tables of a query, also through views. Returns its text, with the definitions of all these."""
+        """Find the tables of a query, also through views. Returns its SQL, joined with their definitions."""
         texts, names = [sql], {}
         for text in texts:  # it grows with each view
             for _, name in tables_read(tokens(text)):
@@ -139,7 +139,10 @@ class Tables:
         return min(rows, self._most_duplicates(stored, equal_columns) + self.inserted[table])
 
     def _most_duplicates(self, stored: SchemaObject, equal_columns: int) -> float:
-        """The most rows that are the same in the first columns of an index, or of a table without a rowid."""
+        """The most rows that are the same in the first columns of an index, or of a table without a rowid.
+
+        Returns infinity if such a column is an expression, is generated, or was set by the transaction.
+        """
         table = fold(stored.table)
         for index in self.schema.indexes(table):
             if index.name != stored.name and not (stored.kind == "table" and index.origin == "pk"):
@@ -169,7 +172,7 @@ class Tables:
     def virtual_rows(self, argument_bytes: float) -> float:
         """The most rounds of a loop over a virtual table. `argument_bytes`: the size of its first argument.
 
-        The bytecode does not name a virtual table, so each counts as the largest one of its query.
+        The bytecode does not name a virtual table, so we assume the largest virtual table of the query.
         """
         names = [name for name in self._virtual if self._exists(name)]
         if not names:
@@ -199,7 +202,11 @@ class Tables:
         return rows
 
     def _rows_of_search_index(self, virtual: SchemaObject) -> float:
-        """Its own tables have a row for each of its rows, or pages with many of them. It may also read other tables."""
+        """The most rows of a full-text table or an R-tree, judged by the ordinary tables behind it.
+
+        These are its shadow tables, whose names begin with its own, and any table that its definition names. A row of
+        one of the _TABLES_OF_PAGES counts as many entries.
+        """
         prefix, named = f"{fold(virtual.name)}_", set(map(folded_name, tokens(virtual.sql)))
         rows = 0.0
         for name, table in self._by_name.items():
@@ -208,7 +215,7 @@ class Tables:
         return rows
 
     def is_search_index(self, virtual: SchemaObject) -> bool:
-        """Whether it is a full-text table or an R-tree, and all that it can read is stored."""
+        """Whether it is a full-text table or an R-tree whose definition names no view, and no other virtual table."""
         words = [folded_name(word) for word in tokens(virtual.sql)]
         module, *arguments = words[words.index("using") + 1 :]
         sources = [found for name in arguments if (found := self.find(name)) and found.kind != "index"]

@@ -4,8 +4,9 @@ A statement whose leader has hung is retried only if this bound is small (see ve
 and a written row counts as five. `DELETE FROM authors WHERE born < 1900` costs the scan of `authors`, and then for each
 of its rows the deletion, the DELETE triggers, the search for its children in `books`, and any cascade from there.
 
-A server explains a write only with the write lock, or not at all. So each write is bounded as the query that finds its
-rows, and so are the steps of its triggers, and the searches for the children of its foreign keys.
+The bounds come from EXPLAIN, but a server explains a write only with the write lock, or not at all. So each write is
+bounded as the query that finds its rows, and so are the steps of its triggers, and the searches for the children of its
+foreign keys. Each method whose name begins with `_of_` returns work in examined rows; `_Change.rows` are changed rows.
 """
 
 from __future__ import annotations
@@ -33,8 +34,8 @@ from .program import Program, QueryBound, Unbounded
 from .rewriting import children_query, outside_trigger, rows_in_values, stand_in
 from .tables import SLOW_PRAGMAS, Tables
 
-_ROWS_PER_WRITE = 5  # that can be examined in the time for writing one
-_BYTES_PER_ROW = 10  # of a database that is checked or rewritten as a whole
+_ROWS_PER_WRITE = 5  # writing one row takes as long as examining this many
+_BYTES_PER_ROW = 10  # when a whole database is checked or rewritten, this many bytes count as one row
 _MAX_PASSES = 4  # for triggers that fill the tables which other triggers read
 _MAX_CHANGES = 2000  # that one statement sets off, counting each trigger's step and each foreign key's action once
 
@@ -59,8 +60,8 @@ class Work:
     """Bounds the statements of one transaction, in their order. Raises DatabaseError if the connection is lost.
 
     `query` asks the next leader, which lacks the effects of this transaction. So `_tables` records them: the rows that
-    were `inserted`, and the tables that were `rewritten` or `altered`. Its `is_known` is false if anything may have
-    happened to the rows. `weight_of_row` says how many ordinary rows one row with large values counts as.
+    were `inserted`, and the tables that were `rewritten` or `altered`. `_tables.is_known` becomes false after a write
+    whose effects are unknown. `weight_of_row` says how many ordinary rows one row with large values counts as.
     """
 
     def __init__(self, query: Query) -> None:
@@ -68,10 +69,10 @@ class Work:
         self._has_foreign_keys = bool(tables.ask("PRAGMA foreign_keys")[0][0])
         self._triggers_recurse = bool(tables.ask("PRAGMA recursive_triggers")[0][0])
         self._defers_keys = False  # whether PRAGMA defer_foreign_keys has run
-        self._has_new_triggers: set[str] = set()  # tables that may have got one in this transaction
+        self._has_new_triggers: set[str] = set()  # tables that may have got a trigger in this transaction
         self._has_new_children: set[str] = set()  # tables to which a foreign key from this transaction refers
         self._may_break_keys = False  # whether the present statement may violate a foreign key, even for a moment
-        self._inserted: Counter[str] = Counter()  # by the present statement
+        self._inserted: Counter[str] = Counter()  # the rows that the present statement inserts, by table
         self._changes = 0  # counted up to _MAX_CHANGES
 
     @property
@@ -103,7 +104,10 @@ class Work:
                 self._note_definition(statement)
 
     def _with_growth(self, statement: Statement, times: int) -> float:
-        """Repeat the calculation until the tables are as large as the statement itself can make them."""
+        """Bound the statement, allowing for the rows that it adds to the tables which its triggers read.
+
+        Each pass assumes the effects that the previous pass has found. The bound holds once a pass finds no new ones.
+        """
         tables = self._tables
         reading = self._reading(statement)  # a write finds its rows before it changes any
         before = tables.inserted
@@ -144,6 +148,7 @@ class Work:
     # What a statement does with its rows.
 
     def _effects(self, statement: Statement, rows: float) -> float:
+        """The work that the statement does with the `rows` that it has found, beyond finding them."""
         if statement.changes_rows:
             return self._of_write(statement, _Change("", "", rows))
         if statement.verb in DEFINING_VERBS:
@@ -173,6 +178,7 @@ class Work:
         return rows + change.rows * (weight_of_row(statement.sql) - 1)
 
     def _check_virtual_table(self, statement: Statement, name: str) -> None:
+        """Raise Unbounded for a write to a virtual table, unless it changes single rows of a search index."""
         table = self._tables.find(name)
         if table is None or not table.is_virtual:
             return
@@ -185,6 +191,7 @@ class Work:
             raise Unbounded(f"nothing limits the work of {name!r}")
 
     def _of_definition(self, statement: Statement, rows: float) -> float:
+        """The work of a CREATE, ALTER or DROP."""
         target = statement.target
         if statement.verb == "CREATE":
             return rows * _ROWS_PER_WRITE  # those of an index, or of a table that is made from a query
@@ -202,7 +209,10 @@ class Work:
         return rows
 
     def _note_definition(self, statement: Statement) -> None:
-        """Record what a CREATE, ALTER or DROP changes, because the leader has the schema from before it."""
+        """Record what a CREATE, ALTER or DROP changes, because the leader has the schema from before it.
+
+        For ALTER and CREATE TRIGGER, every word of the statement is treated as the name of an affected table.
+        """
         target, words = statement.target, list(tokens(statement.sql))
         if target is None:
             return
@@ -221,6 +231,10 @@ class Work:
     # What a change sets off.
 
     def _of_change(self, change: _Change) -> float:
+        """The work of a change with its triggers and foreign keys. Also records its effect on the table.
+
+        With REPLACE, each row may first delete one other row for its rowid, and one for each unique index.
+        """
         tables = self._tables
         self._changes += 1
         if self._changes > _MAX_CHANGES:
@@ -283,9 +297,9 @@ class Work:
     def _searches_children(self, change: _Change, key: ForeignKey) -> bool:
         """Whether SQLite may search the child table of this key for each changed parent row.
 
-        A DELETE always does, and an UPDATE does if it may change the key. An INSERT does only while some row lacks its
-        parent. With an immediate key, only the present statement can have caused that. With a deferred key, any earlier
-        statement of the transaction can.
+        For a DELETE it always does, and for an UPDATE if that may change the key. For an INSERT, it searches only while
+        some child row lacks its parent. With an immediate key, only the present statement can have left such a row.
+        With a deferred key, any earlier statement of the transaction can have.
         """
         tables = self._tables
         if change.event == "INSERT":
@@ -302,6 +316,7 @@ class Work:
         return True
 
     def _of_action(self, change: _Change, key: ForeignKey, children_of_one: float) -> float:
+        """The work of a key's ON DELETE or ON UPDATE action, if each parent has at most `children_of_one` children."""
         action = {"DELETE": key.on_delete, "UPDATE": key.on_update}.get(change.event)
         if action not in ("CASCADE", "SET NULL", "SET DEFAULT"):
             return 0
@@ -321,6 +336,7 @@ class Work:
 
 @contextmanager
 def _understood() -> Iterator[None]:
+    """Turn a failure to analyze the statement into Unbounded. An error that ends the connection passes unchanged."""
     try:
         yield
     except RecursionError:

@@ -3,19 +3,20 @@
 Servers convert the values of "typed columns", those declared as DATETIME, DATE, TIMESTAMP or BOOLEAN, and crash on a
 value that does not fit. So declared_types.py sends a statement that may return one in the form that is made here.
 
-A compound query takes the declared types of its first part. So a query gets a first part that has no rows:
+A compound query (one with UNION, EXCEPT or INTERSECT) takes the declared types of its first part, and a unary + makes
+any value an expression. So a query gets a first part that has no rows:
 
     SELECT a, b FROM t
     SELECT +NULL, +NULL WHERE 0 UNION ALL SELECT a, b FROM t
 
-That leaves the values alone. A subquery would not: its column has the affinity of the first part of a compound, and
-turns the integers of the other parts into floats. But a compound can be ordered only by its own columns, so a simple
-query with ORDER BY does become a subquery:
+That leaves the values alone. Wrapping each query in a subquery would not: if the query is a compound, the subquery's
+column has the affinity of the first part, and may turn the integers of the other parts into floats. But a compound can
+be ordered only by its own columns, so a query with ORDER BY that is no compound does become a subquery:
 
     SELECT a, b FROM t ORDER BY c
     WITH dqshell_rows(c0, c1) AS (SELECT a, b FROM t ORDER BY c LIMIT -1) SELECT +c0, +c1 FROM dqshell_rows WHERE 1
 
-Rows, their order and parameters stay the same. The names of a query's columns are lost; `names_of` returns them.
+Rows, their order and parameters stay the same. The names of the columns are lost; `names_of` makes a query for them.
 
 After RETURNING, the items are rewritten one by one, and keep their names. Here, only `day` is a typed column:
 
@@ -54,10 +55,11 @@ class _Query:
         return self.offset_of(*keywords) is not None
 
     def as_sqlite_runs_it(self) -> _Query:
-        """SQLite makes a subquery of a compound that removes duplicates and is ordered with COLLATE.
+        """This query, or for one special kind of compound, the form into which SQLite itself would rewrite it.
 
-        That changes its names, its types, and which rows are equal (select.c, convertCompoundSelectToSubquery). SQLite
-        would not do it inside our WITH clause, so we do.
+        SQLite makes a subquery of a compound that removes duplicates and is ordered with COLLATE. That changes its
+        names, its types, and which rows are equal (select.c, convertCompoundSelectToSubquery). SQLite would not do it
+        inside our WITH clause, so we do.
         """
         order = self.offset_of("ORDER")
         if order is None or not any(word.begin > order and word.upper() == "COLLATE" for word in self._words):
@@ -88,7 +90,7 @@ def _in_subquery(sql: str, count: int, has_limit: bool) -> str:
     LIMIT in the inner query and a WHERE in the outer one prevent this.
     """
     name = _SUBQUERY
-    while name in sql.lower():  # it would hide a table of the same name
+    while name in sql.lower():  # our name would hide a table of the same name
         name += "_"
     columns = [f"c{number}" for number in range(count)]
     limit = "" if has_limit else " LIMIT -1"
@@ -110,7 +112,7 @@ def names_of(sql: str) -> str:
 def returning_expressions(sql: str, columns: Mapping[str, str]) -> str:
     """Rewrite a statement with RETURNING so that it returns expressions in place of typed columns.
 
-    `columns`: the declared type of each column of the table that it changes; or nothing if none of them is typed.
+    `columns` has the declared type of each column of the changed table, by name. It is empty if no column is typed.
     """
     # Other columns must stay as they are: here, +price would return the REAL 2.0 as the integer that is stored for it.
     typed = {fold(name): name for name, kind in columns.items() if needs_fitting(kind.upper())}
@@ -130,7 +132,10 @@ def returning_expressions(sql: str, columns: Mapping[str, str]) -> str:
 
 
 def returning_short_names(sql: str, columns: Sequence[str]) -> tuple[str, list[str]]:
-    """A statement with RETURNING whose result has short names, and the original names. `*` stands for `columns`."""
+    """Rewrite a statement so that each item after RETURNING is named `_`. Returns it, and the original names.
+
+    `columns` are the columns of the table, to which `*` is expanded.
+    """
     words = read_tokens(sql)
     returning = next(place for place, word in enumerate(words) if word.depth == 0 and word.upper() == "RETURNING")
     values: list[str] = []

@@ -6,7 +6,7 @@ with 7, 8, ... is sent as `WHERE id IN ((7), (8), ...)`. The statement must keep
     a literal could become                      what prevents that
     the name of a table                         the server first compiles the statement with its parameters
     a part of the next word or number           it has parentheses
-    the number of a column, in ORDER BY 1       an integer there is a sum
+    the number of a column, in ORDER BY 1       an integer there is written as a sum, such as 1+0
     another number, as servers round decimals   the server reads each back; if it differs, it is computed
     the name of a column of the result          the column is given the name that it had
 """

@@ -13,8 +13,9 @@ stay only if both of these hold:
    first deletes the rows that are in the way.
 2. This very error may have been raised under FAIL, by something that the statement can reach.
 
-Then the outcome is unknown. For example, a trigger that only guards its table with RAISE(FAIL) leaves no doubt. One
-that writes to a log first does, but only if the error has the message of that RAISE.
+If both hold, the outcome is unknown. For example, a BEFORE trigger that only guards its table with RAISE(FAIL) leaves
+no doubt. If the trigger first writes to another table, there is doubt, but only if the error has the message of that
+RAISE.
 
 sessions/settling.py calls `with_remains` to add the answer to the error.
 """
@@ -51,7 +52,7 @@ _SQLITE_CONSTRAINT_TRIGGER = 1811  # the code of every RAISE
 
 
 def may_be_under_fail(error: DatabaseError) -> bool:
-    """Whether the error is of a kind that FAIL applies to. After any other, no row may be committed."""
+    """Whether FAIL applies to this kind of error. After any other kind, the statement's rows must not be committed."""
     if error.code == _SQLITE_CONSTRAINT_FOREIGNKEY or is_wrong_type(error):
         return False
     return isinstance(error, IntegrityError)
@@ -67,8 +68,11 @@ def with_remains(
 ) -> DatabaseError:
     """The error with what remains of `statement`, which must be the last one that was run on the connection.
 
-    Temporary objects are read only if the connection `has_temporary` ones. Otherwise that would create their schema,
-    after which a transaction cannot set temp_store, as CREATE TEMP needs on old servers.
+    A wrong type for a column of a STRICT table is a case of its own, which wrong_types.py handles.
+
+    Temporary objects are read only if the connection has some (`has_temporary`). On any other connection, the read
+    would create the temporary schema. After that, a transaction cannot set temp_store, which CREATE TEMP needs on old
+    servers.
 
     `counted_before`: what changes() returned right after the statement, if a COMMIT may have overwritten it since.
     """
@@ -92,7 +96,7 @@ def with_remains(
         return error.amended(Effect.PART_IN_DOUBT)
     # Inside a transaction, nothing is applied before its end, so the outcome stays "not applied".
     if changed:
-        # This is a detail, because a Partial would be replaced by that of a larger work, such as executemany.
+        # The count goes into `detail`, because a caller such as executemany replaces `partial` by its own progress.
         count = int(changed)
         stays = f"the statement had changed {counted(count, 'row')} before the error, and that change is kept"
         if in_transaction:
@@ -126,7 +130,11 @@ def is_open(connection: Connection) -> bool:
 def _may_keep_uncounted_writes(
     error: DatabaseError, statement: Statement, connection: Connection, has_temporary: bool
 ) -> bool:
-    """Whether something may stay although changes() is 0. This is the rule at the top of this file."""
+    """Whether something may stay although changes() is 0. This is the rule at the top of this file.
+
+    `direct` has the changes that the statement makes by itself. `reached` has the changes during which a failure could
+    come after an uncounted write, including all that their triggers and foreign keys set off.
+    """
     from ...sqltext.side_effects import RowChange, SideEffects, direct_changes
 
     def ask(sql: str) -> Page:
@@ -152,7 +160,10 @@ def _may_keep_uncounted_writes(
 
 
 def _may_come_from_fail(error: DatabaseError, triggers: Collection[Trigger], actions: Collection[str]) -> bool:
-    """Whether the error may be one under FAIL, given these triggers, and the conflict actions outside of them."""
+    """Whether the error may have been raised under FAIL, by one of these triggers or by a constraint.
+
+    `actions` are the conflict actions, such as "FAIL", of the statement and of the tables that it reaches.
+    """
     steps = [step for trigger in triggers for step in trigger.steps]
     if error.code == _SQLITE_CONSTRAINT_TRIGGER:
         texts = [trigger.condition for trigger in triggers] + [step.sql for step in steps]
@@ -161,7 +172,7 @@ def _may_come_from_fail(error: DatabaseError, triggers: Collection[Trigger], act
 
 
 def _messages_under_fail(sql: str) -> Iterator[str]:
-    """The message of each RAISE(FAIL, ...). It is "" if an expression computes it."""
+    """The message of each RAISE(FAIL, ...). A computed message is "", which matches any error."""
     words = list(tokens(sql))
     for place in range(len(words)):
         if words[place : place + 4] == ["RAISE", "(", "FAIL", ","]:

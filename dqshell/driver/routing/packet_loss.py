@@ -31,7 +31,7 @@ from ..transport.dial import Dial
 _log = Logger(__name__)
 
 _SMALL_QUERY = QuerySql(0, "SELECT 1")
-_LARGE_QUERY = QuerySql(0, "SELECT zeroblob(3000)")  # two full packets, but one frame, which no node minds losing
+_LARGE_QUERY = QuerySql(0, "SELECT zeroblob(3000)")  # two full packets, but one frame, which is safe to leave unread
 _MIN_WATCH_SECONDS = 2.0  # seconds to watch; TCP repairs a few lost packets in less
 _GRACE_SECONDS = 1.0  # seconds for the large answer after a later small one has arrived
 
@@ -40,7 +40,10 @@ _LOST = "the node is idle, so the network has lost the answer"
 
 
 def find_loss(dial: Dial, step: float, address: str, awaited: Awaited) -> str:
-    """What the network has lost; "" if the node may still be working. Takes `step` seconds, or a few times that."""
+    """What the network has lost; "" if the node may still be working. `awaited` describes the missing answer.
+
+    `step` is the time limit for one step, such as connecting. The test takes that long, or a few times that.
+    """
     seconds = max(step, _MIN_WATCH_SECONDS)
     loss = _NetworkTest(partial(Connection.connect, address, seconds, dial), awaited, seconds).find_loss()
     _log.info("tested the network to %s on new connections: %s", address, loss or "no loss was found")
@@ -82,7 +85,7 @@ class _NetworkTest:
         return self._conclusion_if_idle(kind)
 
     def _ask_small(self, connection: Connection) -> None:
-        """Ask for a short answer that takes the same way through the node as rows do. A refusal counts, too."""
+        """Send the small query, in the database of the waiting connection. Even an error from the node is an answer."""
         if self.awaited.database is not None:
             connection.ask(Open(self.awaited.database))
         connection.ask(_SMALL_QUERY)
@@ -90,8 +93,10 @@ class _NetworkTest:
     def _conclusion_if_idle(self, kind: Releases) -> str:
         """What was lost, given that the node has answered our test queries; "" if it may still be working.
 
-        An answer `is_made` if it is a dump or the rest of a frame, which any node finishes before it answers others.
-        For a query, the same holds only on releases that answer nothing else while they run one (RUNS_ALONE).
+        `kind` has the releases that the node may run. `awaited.is_made` is true for a copy of a database, and for the
+        rest of a frame (a message of the protocol). Any node finishes these before it answers others, so they were
+        lost. For a query, the same holds only on releases that answer nothing else while they run one (RUNS_ALONE).
+        `awaited.has_begun` says that the first rows of that query have arrived.
         """
         if self.awaited.is_made:
             return _LOST

@@ -27,11 +27,11 @@ from .network import Listener
 
 _log = Logger(__name__)
 
-_PAUSE_SECONDS = 0.05  # seconds of silence; the listener is told after each of the first ones
-_MAX_REPORTED_PAUSES = 22  # a little longer than a table holds its first rows back
+_PAUSE_SECONDS = 0.05  # at the start of a silence, the listener is told of a pause at this interval
+_MAX_REPORTED_PAUSES = 22  # together a little longer than the second for which a table holds its first rows back
 _STUCK_AFTER_SECONDS = 10.0  # seconds of silence after which the listener is told that the node is stuck
 _CHECK_INTERVAL_SECONDS = 1.0  # seconds between two checks of the other nodes
-# Seconds between two pieces of an answer; then the leadership may have moved in the meantime.
+# If we pause for longer than this between two pieces of an answer, the leadership may have moved in the meantime.
 _MAX_ANSWER_GAP_SECONDS = 0.1
 
 
@@ -43,10 +43,12 @@ def are_compiled() -> bool:
 class ReplyTimeout:
     """Limits the wait for the replies to one statement on the connection of `link`.
 
-    The wait ends when another node leads, or at the hard limit: the limit for statements, or `limit` seconds from now.
-    Messages go to `listener`, or else to that of the link.
+    The wait ends when another node leads, or when a time limit is reached. That is `limit` seconds from now, or else
+    the link's limit for a whole statement. Without either, `limits.silence` limits the time without any data.
+    `limits.step` is the silence after which the other nodes are asked. Messages go to `listener`, or else to that of
+    the link.
 
-    If a node loses the leadership while a part of a result is on its way, some crash as soon as we have read that part.
+    On some releases, a node that loses the leadership while a part of a result is on its way crashes when we read it.
     So after a pause in our reading, we first check that the node still leads.
 
     The connection itself notices if the network has lost the request or the answer (see silence.py).
@@ -56,7 +58,7 @@ class ReplyTimeout:
         self, link: Link, limit: float | None = None, moment: float = 0.0, listener: Listener | None = None
     ) -> None:
         self.moment = moment  # seconds by which an interrupt is delayed
-        self.has_rows = False  # whether the answer is a result
+        self.has_rows = False  # whether the answer is expected to have rows; the caller sets this
         self._link = link
         self._listener = listener or link.listener
         self._limit = link.limits.statement if limit is None else limit
@@ -129,7 +131,7 @@ class ReplyTimeout:
         if silent >= max(_STUCK_AFTER_SECONDS, 3 * link.limits.step) and not self._has_told_stuck:
             self._has_told_stuck = True
             self._listener.stuck(f"{node} has not answered for {silent:.0f} s, and no other node leads")
-        # It takes longer only if this process was stopped.
+        # Asking takes longer than this only if our process was suspended, and that time must not count as silence.
         self._time_asking_others += min(clock.monotonic() - begun, _CHECK_INTERVAL_SECONDS)
 
 
@@ -137,7 +139,8 @@ class Result:
     """The result of a statement that was applied.
 
     `columns` is None if the statement has no rows. `rows_affected` and `last_insert_id` are None unless it changes
-    rows. `pages` can be iterated once. The result is complete if that ends without an exception.
+    rows. `pages` yields the rows in lists, and can be iterated once. The result is complete if that ends without an
+    exception.
     """
 
     __slots__ = (
@@ -170,7 +173,10 @@ class Result:
         return result
 
     def pages_made_by(self, form: Callable[[], Form | None]) -> Iterator[Page | str]:
-        """Like `pages`, but pages after the first may be text if `form` returns a Form (see `wire.rows`)."""
+        """Like `pages`, but pages after the first may be text that is already in the output format.
+
+        That happens only while `form` returns a Form, which describes this format (see `wire.rows`).
+        """
         if self._rows is not None:
             self._rows.made_by(form)
         pages: Iterator[Any] = self.pages

@@ -65,7 +65,9 @@ class Counters:
     """Knows which counters of a session are wrong. Call `prepare` before each attempt to send a statement, and then
     `succeeded` or `failed`.
 
-    `reply_timeout` creates a timeout for our own queries.
+    `reply_timeout` creates a timeout for our own queries. A statement can also read a counter through the schema, as in
+    a trigger. `_uses` finds those reads. It is read anew when `declared.generation` changes, which means that the
+    schema may have changed, and it includes the temporary schema if there are `temporary` objects.
     """
 
     def __init__(
@@ -83,11 +85,11 @@ class Counters:
         """Accept the values that the connection has."""
         self._nonzero: set[str] = set()  # counters that the connection may have set
         self._last_changes: int | None = 0  # what changes() should return; None if the server has not told us
-        self._overwritten_changes: int | None = None  # the same, only while the server has another value
-        self._lost: dict[str, str] = {}  # with the reason for each
-        self._disturbed: dict[str, str] = {}  # the same for those that our own statements have changed
-        # Those that the running statement may have set when its connection ended. They are lost unless it turns out
-        # that it was not applied.
+        self._overwritten_changes: int | None = None  # the right changes(), while a virtual table has overwritten it
+        self._lost: dict[str, str] = {}  # the lost counters, each with the reason
+        self._disturbed: dict[str, str] = {}  # the disturbed counters, each with the reason
+        # The counters that the running statement may have set when its connection ended. They are lost unless it turns
+        # out that the statement was not applied.
         self._in_doubt: Collection[str] = ()
 
     # The course of a statement.
@@ -95,8 +97,8 @@ class Counters:
     def prepare(self, connection: Connection, statement: Statement, behind: Sequence[str]) -> Sequence[str]:
         """Raise Refused if the statement would read a wrong value. Raises DatabaseError if the connection fails.
 
-        `behind` has the queries that will be run next, and that the caller wants to send in advance. Returns those
-        before the first one that would read a wrong value.
+        `behind` has the queries that will be run next, and that the caller wants to send in advance. The result
+        is that list, cut off before the first query that would read a wrong value.
         """
         if self._in_doubt:
             # A statement is sent again only if it was not applied.
@@ -112,7 +114,10 @@ class Counters:
         return behind
 
     def before_token(self, statement: Statement) -> None:
-        """exactly_once writes one row before this statement, which the counters count. Raises Refused."""
+        """Note that exactly_once writes a row before this statement, which disturbs the counters.
+
+        Raises Refused if the statement reads a disturbed counter.
+        """
         if statement.control in (BEGIN, SAVEPOINT) and TOTAL_CHANGES in self._disturbed:
             return  # only the first transaction begins with a write, which adds the session's row
         self._disturbed[TOTAL_CHANGES] = _BY_TOKEN
@@ -123,7 +128,7 @@ class Counters:
 
     def succeeded(self, statement: Statement, result: Result) -> None:
         self._running = None
-        if self._in_doubt:  # exactly_once has found out that it was applied, on the old connection
+        if self._in_doubt:  # exactly_once has found out that the statement was applied on the old connection
             self._end_doubt(may_be_applied=True)
         elif statement.changes_rows:
             self._count(result.rows_affected)
@@ -150,7 +155,7 @@ class Counters:
         may_be_applied = error.outcome is not Outcome.NOT_APPLIED or error.stays
         if self._in_doubt:
             self._end_doubt(may_be_applied)
-        elif may_be_applied:  # under FAIL, the rows before the bad one stay
+        elif may_be_applied:  # as with OR FAIL, which keeps the rows before the bad one
             self._count(None)
             self._nonzero.update(set_by(statement))
         elif isinstance(error, IntegrityError):
@@ -188,7 +193,7 @@ class Counters:
     def batch_failed(self, error: Error) -> None:
         """Statements that were sent together were rolled back, and are run again. A rollback restores no counter."""
         self._disturbed[TOTAL_CHANGES] = _BY_BATCH
-        # A joined INSERT adds all its rows before it checks foreign keys, where a single one may stop before its row.
+        # INSERTs that we have joined into one add all their rows, and so set the rowid, before a foreign key fails.
         if error.code == _SQLITE_CONSTRAINT_FOREIGNKEY:
             self._disturbed[LAST_INSERT_ROWID] = _BY_BATCH
 
@@ -225,10 +230,11 @@ class Counters:
         return None
 
     def _read_by(self, connection: Connection, statement: Statement) -> dict[str, str]:
+        """The counters that the statement reads, each with the object that calls it; "" if the statement does."""
         from ...sqltext.schema import MAIN_AND_TEMP, SchemaReader
         from .counter_uses import CounterUses, evaluates_expressions
 
-        # Read the schema before a transaction begins: one that has read first may be unable to write.
+        # The schema is read even for a BEGIN, because a read inside the transaction could make its first write fail.
         if statement.control not in (BEGIN, SAVEPOINT) and not evaluates_expressions(statement):
             return {}
         uses = self._uses
@@ -262,7 +268,8 @@ def set_by(statement: Statement) -> Collection[str]:
 def _refusal(counter: str, reason: str, caller: str) -> Refused:
     """The error for a statement that would read a wrong counter.
 
-    It is no NotApplied, which says that running it again is safe: a new process would read 0 without an error.
+    It is not a NotApplied, because that class says that the statement can safely be run again. Here, a new process
+    would read 0 without an error.
     """
     _log.info("%s() would be wrong, so the statement is not sent: %s", counter, reason)
     function = f"{counter}(), which {caller} calls," if caller else f"{counter}()"

@@ -3,9 +3,9 @@
 If a leader stops answering during a statement, retry_rule.py must decide whether that statement may have hung it. This
 module keeps two records for that decision.
 
-`QuickRuns` can clear a statement. If `SELECT count(*) FROM jobs` took 3 ms a moment ago, it does not count as the cause
-now. A run counts if it had the same SQL and values, took less than a second, and ended within the last minute, and if
-the session has changed at most 200 rows since.
+`QuickRuns` can clear a statement of that suspicion. If `SELECT count(*) FROM jobs` took 3 ms a moment ago, it does not
+count as the cause now. A run counts if it had the same SQL and values, took less than a second, and ended within the
+last minute, and if the session has changed at most 200 rows since.
 
 `Changes` lists the writes of the open transaction. The next leader does not have them, so an estimate of the
 statement's work (see bound/) must add them to what that leader has.
@@ -35,12 +35,13 @@ _MAX_KEPT_STATEMENTS = 2000
 class QuickRuns:
     """The statements that have just finished quickly, and the last batch of a bulk insert if that was quick.
 
-    All runs are forgotten after a write whose effect is unknown, because it may have made them slow. A quick write
-    counts as known if its SQL has run before, as in a loop. Only its own rows are counted, not those of its triggers.
+    All runs are forgotten after a write whose effect is unknown, because it may have made them slow. The effect of a
+    write counts as known if the write was quick, and its SQL has run before, as in a loop. The rows that it has changed
+    are then added to `_rows_changed`, without those that its triggers have changed.
     """
 
     def __init__(self) -> None:
-        self._runs: dict[int, tuple[float, int]] = {}  # when each has ended, and `_rows_changed` before it
+        self._runs: dict[int, tuple[float, int]] = {}  # by `_key`: when the run ended, and `_rows_changed` before it
         self._writes: dict[int, None] = {}  # the hashes of the SQL of recent writes, as an ordered set
         self._rows_changed = 0
         self._batch: BulkWork | None = None
@@ -79,6 +80,7 @@ class QuickRuns:
         )
 
     def has_batch_before(self, batch: BulkWork) -> bool:
+        """Whether the last batch was quick, and did the same as this one with other rows."""
         return self._batch is not None and batch.continues(self._batch)
 
 
@@ -90,7 +92,7 @@ def _keep_recent(recent: dict[int, _Value], key: int, value: _Value) -> None:
 
 
 def _key(sql: str, values: Sequence[object]) -> int:
-    """A hash, so that large values are not kept. Python gives -1 and -2 the same one, which does no harm here."""
+    """A hash, so that large values are not kept. Python gives -1 and -2 the same hash, which does no harm here."""
     try:
         return hash((sql, *values))
     except TypeError:  # a bytearray
@@ -101,17 +103,21 @@ class Changes:
     """The writes of the open transaction, whose effects the next leader does not have.
 
     statements   the SQL of each, with how often it has run
-    is_complete  false if there were too many; changes of the schema are kept all the same
+    is_complete  false once there are too many to keep. Later changes of rows are then left out, but other writes,
+                 such as changes of the schema, are still recorded
     """
 
     def __init__(self) -> None:
         self.statements: list[tuple[str, int]] = []
         self.is_complete = True
         self._characters = 0
-        self._inserts: dict[str, int] = {}  # the place of each INSERT of plain values, whose runs are added up
+        self._inserts: dict[str, int] = {}  # for each INSERT without SELECT, its index in `statements`
 
     def add(self, statement: Statement, parts: Sequence[tuple[str, int]]) -> None:
-        """Record a write. `parts` has the SQL that was sent for the statement, and how often each text has run."""
+        """Record a write. `parts` has the SQL that was sent for the statement, and how often each text has run.
+
+        The runs of an INSERT without SELECT are added up in one item, if its SQL was sent unchanged.
+        """
         if not self.is_complete and statement.changes_rows:
             return
         for sql, times in parts:

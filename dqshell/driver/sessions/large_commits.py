@@ -13,9 +13,10 @@ same request as each COMMIT:
 For a small commit, the check returns nothing, and the COMMIT runs. For a large one, its row makes the server end the
 request with an error. We then know that it is large, and send the COMMIT by itself.
 
-That check compares with the size at the beginning of the transaction. Asking for it would cost a round trip each time.
-So a first check travels with the beginning, and fails only if the size that we know is out of date. It may share a
-request only once we have the write lock: any second statement of a request waits for another writer, without a limit.
+That check compares with two numbers from the beginning of the transaction: total_changes(), and the pages in use.
+Asking for them would cost a round trip each time. So a "first check" is sent with the BEGIN. It fails only if the
+numbers that we know are out of date, and its error then quotes the present ones. It may share a request with BEGIN only
+if that takes the write lock, because any second statement of a request waits for another writer, without a limit.
 
 A reader on a second connection would prevent the flaw. But it also prevents the checkpoint, and the readers of several
 clients together make the node crash (DIES_OF_READERS).
@@ -61,8 +62,8 @@ _log = Logger(__name__)
 
 _T = TypeVar("_T")
 
-# A commit is large if it changes this many rows, changes the pages in use by this many, or sends as much data. In a
-# database of fewer pages, none is.
+# A commit is large if it changes the pages in use by LARGE_COMMIT_PAGES. In a database of at least that many pages, it
+# is also large if it changes LARGE_COMMIT_ROWS rows, or sends as much data as would fill that many pages.
 LARGE_COMMIT_ROWS, LARGE_COMMIT_PAGES = 500, 100
 _PAGE_BYTES = 4096
 REWRITING = ("ALTER", "REINDEX")  # these may write pages anew, and change neither rows nor the size
@@ -74,7 +75,7 @@ _MEASURE = f"SELECT total_changes(), {_IN_USE} {_COUNTS}"
 # the first one fails instead. It names a schema that does not exist, and the error quotes that name, with both numbers.
 _FAIL = f"SELECT 1 FROM pragma_table_info('t', printf('dqshell_measured_%d_%d', total_changes(), {_IN_USE}))"
 _FAILED = r"unknown database '?dqshell_measured_(\d+)_(\d+)'?"
-_TOLERATED_ROWS, _TOLERATED_PAGES = LARGE_COMMIT_ROWS // 4, LARGE_COMMIT_PAGES // 4
+_TOLERATED_ROWS, _TOLERATED_PAGES = LARGE_COMMIT_ROWS // 4, LARGE_COMMIT_PAGES // 4  # the first check's limits
 _STEP_TIMEOUT_SECONDS = 1.0  # seconds for each step with a node that may have failed
 
 
@@ -88,7 +89,9 @@ def _size_of(sql: str, params: Params) -> int:
 
 
 class LargeCommits:
-    """Sends a session's BEGINs and COMMITs with the checks of their size. `is_off`: send everything as it is.
+    """Sends a session's BEGINs and COMMITs with the checks of their size. With `is_off`, no checks are sent.
+
+    The session (sending.py) reads and updates these attributes:
 
     are_dangerous  the connected node can keep a lost commit
     rows           how many rows the statements of the present transaction have reported as changed
@@ -102,7 +105,7 @@ class LargeCommits:
         self._damaged = ""  # a node that may have kept a commit of ours which the cluster does not have
         self._link = link
         self._is_off = is_off
-        # What the check compares with.
+        # total_changes(), the bytes sent and the pages in use at the beginning of the transaction, as far as we know.
         self._rows_before = self._bytes_before = self._pages_before = 0
         self._was_measured = False  # whether `_rows_before` includes the present transaction
         self._unanswered: tuple[str, Error] | None = None  # the node and the error of a commit that is not settled
@@ -117,7 +120,7 @@ class LargeCommits:
         return (_MEASURE,) if self._is_exposed(members, KEEPS_LOST_COMMITS) else ()
 
     def connected(self, connection: Connection) -> None:
-        """Learn the size of the database. If that fails, it counts as empty."""
+        """Learn the size of the database. It counts as empty if that fails, or if none is open (`is_bare`)."""
         self.are_dangerous = self._is_exposed(self._link.members, KEEPS_LOST_COMMITS)
         self.rows = self._rows_before = self._pages_before = 0
         if self.questions(self._link.members) and not self._link.is_bare:
@@ -139,9 +142,10 @@ class LargeCommits:
         self.rewrites = self._was_measured = False
 
     def begin(self, connection: Connection, before: str, send: Callable[[str], _T]) -> _T:
-        """Send a statement in a transaction of its own, for which earlier work, also that of others, must not count.
+        """Send a statement that gets a transaction of its own, with the first check in front of it.
 
-        `send` gets the SQL that goes before the statement. Both `before` and the statement run only once.
+        `before` is the SQL that begins the transaction. `send(prefix)` sends the statement with `prefix` in front. If
+        the check fails, `before` has run but the statement has not, so the statement is sent again by itself.
         """
         self._bytes_before = connection.bytes_sent
         try:
@@ -161,7 +165,7 @@ class LargeCommits:
             if self._take_numbers(error):
                 return Result(0, 0)
             if not connection.closed and not isinstance(error, Busy):
-                with suppress(ProgrammingError):  # there is a transaction only if it was the check that failed
+                with suppress(ProgrammingError):  # ROLLBACK fails if it was the BEGIN that had failed
                     connection.exec(ROLLBACK)
             raise
 
@@ -220,14 +224,18 @@ class LargeCommits:
         meanwhile: Meanwhile | None,
         limit: ReplyTimeout,
     ) -> Result:
-        """Run the statements `first`, which have these `params`, and then `commit`. Raises as Connection.exec does."""
+        """Run the statements `first`, which have these `params`, and then `commit`. Raises as Connection.exec does.
+
+        If the check finds the transaction large, `first` has run, and `commit` is sent by itself. `meanwhile` is passed
+        on to `exec`. `Unsent` reports a failure of our own query as one before the commit was sent.
+        """
         if not self.are_dangerous:
             return connection.exec(first + commit, params, meanwhile, limit)
         check = self._check(connection.bytes_sent - self._bytes_before + _size_of(first, params))
         try:
             return connection.exec(first + check + commit, params, meanwhile, limit)
         except RowsYielded as stop:  # the row of the check ends the request
-            stop.with_traceback(None)  # which would keep the caller's rows in memory
+            stop.with_traceback(None)  # the traceback would keep the caller's rows in memory
         except ProgrammingError as error:
             # A text without its closing quote swallows the check, and the server then quotes it.
             raise error.amended(reason=error.reason.replace(check, "")) from None
@@ -237,7 +245,7 @@ class LargeCommits:
         except BaseException:
             connection.close()  # so that the transaction ends
             raise
-        # An interrupt cannot stop the commit, and only its answer shows that the node is sound.
+        # Even after Ctrl-C, wait a while: the commit goes on, and only its answer shows that the node is sound.
         patience = ReplyTimeout(self._link, moment=self._link.limits.step)
         return self._send(connection, partial(connection.exec, commit, (), meanwhile, patience))
 
@@ -295,7 +303,7 @@ class LargeCommits:
             return
         node, error = unanswered
         if outcome is Outcome.NOT_APPLIED:
-            if self._link.address != node:  # otherwise the node itself has shown that it lacks the commit
+            if self._link.address != node:  # if we are still connected to it, it has shown that it lacks the commit
                 self._damaged = node
                 self._mark(node)
         elif isinstance(error, LeadershipLost) or not self._still_leads(node):

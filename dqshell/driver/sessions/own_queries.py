@@ -34,7 +34,10 @@ _MAX_CHARACTERS_AHEAD = 30_000
 class OwnQueries:
     """Runs queries on a session. They bypass its guards, so they must be short, and return no typed column.
 
-    `connect` is the session's method, and `query` runs a query in its usual way.
+    A typed column is one whose declared type, such as DATETIME, makes the server convert its values.
+
+    `connect` connects the session, and `query` runs a query in the session's usual way, with guards and retries.
+    `with keeper` locks the connection, which the session also uses in the background.
     """
 
     def __init__(self, state: State, keeper: Keeper, connect: Callable[[], None], query: Callable[[str], Rows]) -> None:
@@ -52,7 +55,7 @@ class OwnQueries:
         return [self._query(sql) for sql in queries]
 
     def schemas(self) -> Sequence[str]:
-        """The schemas in which the user may have tables. It adds no request to those that a query needs anyway."""
+        """The schemas in which the user may have tables. Any request for this is one that a query needs anyway."""
         if self._state.temporary.are_there:
             with self._connection() as connection:
                 if connection is not None:
@@ -61,9 +64,11 @@ class OwnQueries:
 
     @contextmanager
     def _connection(self) -> Iterator[Connection | None]:
-        """The session's connection, if it is ready for queries. Errors that `run` can deal with end only the block.
+        """The session's connection, if it is ready for queries. Otherwise None.
 
-        It is None if no database is open on it (`is_bare`), or if the transaction or temporary objects were lost.
+        It is not ready if no database is open on it (`is_bare`), or if the transaction or temporary objects were lost.
+        If the leadership or the transaction is lost inside the block, the error is suppressed, and the caller goes on
+        after the block.
         """
         state, keeper = self._state, self._keeper
         with keeper:
@@ -94,7 +99,11 @@ class OwnQueries:
                 raise
 
     def _run_together(self, connection: Connection, queries: Sequence[str]) -> list[Rows]:
-        """Send the queries at once, and then read their answers. Raises the first error only when all are read."""
+        """Send the queries at once, and then read their answers. Raises the first error only when all are read.
+
+        `foresee` sends all requests ahead, so the later calls of `query` and `exec` only read their answers. If a query
+        `spills`, it may make the server write a temporary file and crash, so a PRAGMA first prevents such files.
+        """
         link, transaction = self._state.link, self._state.transaction
         # If there are temporary objects, the statement that made the first one has set this PRAGMA already.
         if not self._state.temporary.are_there and any(spills(Statement(sql), link.kind) for sql in queries):
@@ -129,13 +138,17 @@ class OwnQueries:
 
 
 def _begin_again(connection: Connection, openers: Sequence[str], requests: int) -> None:
-    """Read the answers to ROLLBACK and the `openers`. `requests`: the connection's count after they were sent."""
+    """Read the answers to ROLLBACK and the `openers`. If in doubt, run them all again, one by one.
+
+    `requests` is the number of requests that the connection had sent once these were on their way. If it has grown,
+    the connection has repeated a request that the server had refused because of a checkpoint.
+    """
     with suppress(ProgrammingError):
         for sql in ROLLBACK, *openers:
             connection.exec(sql)
         if connection.requests == requests:
             return
-    # A request was repeated after a checkpoint, so nobody knows which of those behind it were refused.
+    # A request has failed or was repeated, so it is unknown which of the requests behind it took effect.
     with suppress(ProgrammingError):
         connection.exec(ROLLBACK)
     for sql in openers:
@@ -143,7 +156,7 @@ def _begin_again(connection: Connection, openers: Sequence[str], requests: int) 
 
 
 def _parts(queries: Sequence[str]) -> Iterator[list[str]]:
-    """Divide the queries into lists that can be sent at once. The first of each may have any length."""
+    """Divide the queries into lists that can be sent at once. The first query of a list may have any length."""
     part: list[str] = []
     for sql in queries:
         if part and sum(map(len, part[1:])) + len(sql) > _MAX_CHARACTERS_AHEAD:

@@ -33,7 +33,7 @@ R = TypeVar("R")
 # first one after a request: an answer in one piece then costs no extra packet.
 _QUICKACK = getattr(socket, "TCP_QUICKACK", None)
 
-MAX_SEND_BYTES = 1 << 16  # for one system call. If a signal hides its count, we know that it has sent no more than this
+MAX_SEND_BYTES = 1 << 16  # per system call. This bounds what was sent if a signal hides the result of the call
 
 _PERHAPS_TLS = (
     "If the node expects TLS, name your certificate with --cert and --key (for LXD or Incus, add "
@@ -53,7 +53,7 @@ def is_from_network(error: OSError, stream: Stream) -> bool:
     if isinstance(error, (WaitExpired, Stalled)):
         return True
     # The kernel has not timed out a socket that still has its peer, so such a TimeoutError is the program's.
-    if isinstance(error, TimeoutError) and getattr(stream, "has_peer", False):  # a `dial` may have its own streams
+    if isinstance(error, TimeoutError) and getattr(stream, "has_peer", False):  # a custom stream may lack `has_peer`
         return False
     return error.errno is not None
 
@@ -70,11 +70,11 @@ class Stream:
 
     tcp: Tcp | None = None  # None for a unix socket, and after `close`
     is_relayed = False  # it goes through a tunnel, which may still deliver what we have sent after it has ended
-    is_orphaned = False  # it is closed, and the peer may not learn of that
+    is_orphaned = False  # we have closed the stream, but the peer may not learn of that
     has_asked = False  # the last attempt to send may have succeeded, and nothing was received since
-    last_wait = 0.0  # when we were last faster than the peer, and had waited for it
+    last_wait = 0.0  # the monotonic time at which we last finished waiting for the peer
 
-    # Whether the answer to the last request cannot have arrived yet, so that waiting before reading is faster.
+    # If true, the first read after a request waits before it tries, because the answer cannot have arrived yet.
     _answers_later = True
 
     def __init__(self, sock: socket.socket) -> None:
@@ -115,6 +115,7 @@ class Stream:
         return self._when_ready(self._try_to_send, data[:MAX_SEND_BYTES], POLLOUT, timeout)
 
     def _try_to_send(self, data: memoryview) -> int:
+        """Send once. `has_asked` is set before, and taken back only if the error proves that nothing was sent."""
         try:
             self.has_asked = True
             return self._socket.send(data)
@@ -127,7 +128,7 @@ class Stream:
     def receive_into(self, buffer: memoryview, timeout: float, moment: float = 0.0) -> int:
         """Receive into `buffer` within `timeout` seconds. Returns the number of bytes, 0 at the end of the stream.
 
-        An interrupt is delayed by `moment` seconds.
+        After Ctrl-C, the wait goes on for `moment` more seconds, in which the answer to a COMMIT may still arrive.
         """
         if self.has_asked:
             self.has_asked = False
@@ -165,7 +166,7 @@ class Stream:
         return not self.has_news()
 
     def has_news(self) -> bool:
-        """Whether the kernel has data. Reads nothing."""
+        """Whether the kernel has data, an end or an error for us. Reads nothing."""
         if self._poll is None:
             self._poll = poll()
             self._poll.register(self._socket, POLLIN)

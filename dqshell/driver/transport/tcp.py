@@ -21,12 +21,12 @@ from typing import NamedTuple
 from ...system import clock
 from ...system.interrupts import wait
 
-# The kernel's reasons when it gives a silent peer up.
+# The errors with which the kernel gives up on a silent peer.
 GIVEN_UP = frozenset((errno.ETIMEDOUT, errno.EHOSTUNREACH, errno.ENETUNREACH, errno.EHOSTDOWN))
 
 # Keepalive: seconds of silence before the first probe, seconds between probes, and how many may be lost.
 _IDLE_KEEPALIVE = (10, 5, 3)  # a machine that loses power does not close its connections
-_MAX_KEEPALIVE_PROBES = 127  # that the kernel allows; while an answer is awaited, `Tcp.watch` decides
+_MAX_KEEPALIVE_PROBES = 127  # the most that the kernel allows, so that `Tcp.watch` gives up before the kernel does
 
 _RESET, _ORDERLY = struct.pack("ii", 1, 0), struct.pack("ii", 0, 0)  # struct linger
 
@@ -35,20 +35,20 @@ _INFO = struct.Struct("=2x B B 20x I 28x I 8x I 48x Q 16x I 4x I")
 
 
 class Stalled(TimeoutError):
-    """We have given a silent peer up, before the kernel would."""
+    """We have given up on a silent peer, earlier than the kernel would."""
 
 
 class TcpCounters(NamedTuple):
     """What the kernel has counted for one connection."""
 
     retransmits: int  # of the oldest packet that is not acknowledged
-    probes: int  # in a row that had no answer
+    probes: int  # probes in a row that had no answer
     unacknowledged: int  # packets
     since_acknowledgement: int  # milliseconds
     round_trip: int  # microseconds
     acknowledged: int  # bytes
     unsent: int  # bytes
-    arrived: int  # packets with data, also those behind a gap
+    arrived: int  # packets with data that we have received, also those behind a lost one
 
     @property
     def is_stuck(self) -> bool:
@@ -69,7 +69,7 @@ class Tcp:
         self._socket = sock
         self._process = os.getpid()
         self._discards = False
-        self._seen: TcpCounters | None = None  # at the last `watch` of this silence
+        self._seen: TcpCounters | None = None  # the counters at the last `watch`; None unless a watch is going on
         self._silent_since = self._acknowledged_at = 0.0
         self._is_probing = False
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -100,7 +100,7 @@ class Tcp:
         return TcpCounters(*_INFO.unpack(info.ljust(_INFO.size, b"\0")))
 
     def discard_at_end(self, on: bool) -> None:
-        """Choose whether the end of the socket discards what was not delivered.
+        """Choose whether closing the socket discards the data that was not delivered yet.
 
         Discarding resets the connection with a single packet, which may be lost, too. An orderly end is repeated until
         it arrives, so a node that holds a lock for us learns of it when the network has healed.
@@ -110,8 +110,11 @@ class Tcp:
             self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _RESET if on else _ORDERLY)
 
     def prepare_end(self) -> bool:
-        """Choose an orderly end if there is nothing to discard. Returns whether the peer may not learn of the end."""
-        if self._process != os.getpid():  # the parent of a fork goes on with the connection
+        """Choose an orderly end if there is nothing to discard. Call this before closing the socket.
+
+        Returns True if the peer's machine is not acknowledging our packets, so that it may not learn of the end.
+        """
+        if self._process != os.getpid():  # this is the child of a fork, whose parent still uses the connection
             return False
         now = self.counters()
         if not (now.unacknowledged or now.unsent):

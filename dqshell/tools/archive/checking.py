@@ -36,8 +36,8 @@ class ArchiveProblems:
 
     texts: list[str] = field(default_factory=list)
     has_damaged_file: bool = False  # whether one of its own files cannot be unpacked
-    unchecked: list[str] = field(default_factory=list)  # what this machine could not check, which is no problem
-    # The application and its members' addresses in the newest rebuilt state. The saved files are judged by these.
+    unchecked: list[str] = field(default_factory=list)  # what this machine could not check; it does not count as damage
+    # The application and its members' addresses in the newest rebuilt state. The caller checks member.tar.gz by them.
     application: Application = PLAIN
     addresses: Sequence[str] = ()
 
@@ -45,10 +45,10 @@ class ArchiveProblems:
 def check_archive(
     files: PackedFolder, problems: ArchiveProblems, progress: ReportProgress
 ) -> Iterator[tuple[int, int, float, float]]:
-    """Read everything, and let SQLite check the databases at the end of each part.
+    """Read everything, and let SQLite check the databases at each base, and at the end of each run.
 
-    Yields the first and the last entry of each part that is sound, and their times in seconds since 1970. Adds damage,
-    and gaps that were not accepted, to `problems`. Raises OSError.
+    For each run that is sound, yields the first and the last entry that can be restored, and their times in seconds
+    since 1970. Adds damage to `problems`, and also gaps, unless the user has accepted them. Raises OSError.
     """
     previous_last = 0
     for run in files.runs():
@@ -94,7 +94,7 @@ def _check_run(
                 subject = f"{note.file} was not checked completely: " if note.file else ""
                 problems.unchecked.append(subject + note.what)
         for finding in directory.damage:
-            if finding.kind != "behind":  # that kind means that the metadata file has an older term than the log
+            if finding.kind != "behind":  # "behind" only says that the metadata file has an older term than the log
                 verdict = " is damaged" if finding.kind in ("corrupt", "cut-off", "format") else ""
                 problems.texts.append(f"{_name_in_archive(files, finding.file)}{verdict}: {finding.what}")
             if finding.kind == "unreadable":
@@ -111,7 +111,7 @@ def _check_files(files: PackedFolder, run: Sequence[ClosedSegment], base: int) -
             if segment.last <= base:
                 files.open(segment.file).close()  # this unpacks it
         except OSError as error:
-            if error.errno:  # an error of the system; those for damage have no number
+            if error.errno:  # a real error of the system; an OSError for a damaged file has no errno
                 raise
             if segment.last <= base:  # damage in later segments is reported when they are replayed
                 yield f"{segment.file}{SUFFIX}: {str(error).rpartition(f'{SUFFIX}: ')[2]}"

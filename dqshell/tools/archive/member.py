@@ -56,7 +56,11 @@ class MemberNotes:
 
 
 class LiveMember:
-    """The member that a data directory belongs to. `named`: the user's choice with -C."""
+    """The member that a data directory belongs to. `named`: the user's choice with -C.
+
+    Its application is PLAIN if it is unknown, or if the directory is not at its usual place below a root. A PLAIN
+    member has files to save only if it uses go-dqlite's package `app` (APP).
+    """
 
     def __init__(self, directory: str, named: str | None) -> None:
         self._directory = directory
@@ -71,7 +75,7 @@ class LiveMember:
         return self._application.files.root_of(self._directory)
 
     def _paths(self) -> list[str]:
-        """The member's files, relative to its root. A folder that we may not read stands for its files."""
+        """The member's files, relative to its root. A folder that we may not read is listed with a final "/"."""
         files = self._application.files
         patterns = files.public + files.secret if self._has_files else ()
         return sorted({path for pattern in patterns for path in _matching(self._root, pattern, self._directory)})
@@ -84,6 +88,8 @@ class LiveMember:
         """Bring the archive's copy up to date.
 
         Raises FlawedMember after it has saved what is usable. With any other Error, the whole old copy stays.
+
+        `old` has the files in the archive, `present` those on the member, and `new` those that are to be saved.
         """
         old = None
         with explained("read", archive), suppress(UnusableMember):
@@ -109,12 +115,12 @@ class LiveMember:
             return self._notes(old, new, with_keys, path)
 
     def _recognise(self, old: SavedMember) -> None:
-        """Take the application from the archive if it is not recognised here, since the telling files may be lost."""
+        """Take the application from the archive if it is not recognised here, as when its files are lost."""
         if self._application is PLAIN and old.application.files.root_of(self._directory) == old.root:
             self._application, self._has_files = old.application, True
 
     def _read(self, old: SavedMember | None, with_keys: bool) -> SavedMember:
-        """Read the files. Secret ones are read only if they may be saved. Raises Error."""
+        """Read the files. A secret one is read only with `with_keys`, or if the archive has it. Raises Error."""
         earlier = old.files if old else {}
         paths = self._paths()
         self._demand_access(path for path in earlier if path not in paths)
@@ -129,14 +135,14 @@ class LiveMember:
         return SavedMember(self._application.name, self._address, self._root, owner, files, withheld)
 
     def _is_forbidden(self, name: str) -> bool:
-        """Whether this is in a folder that may contain anything, and may not be read."""
+        """Whether this is a folder that we may not read, or such a file in a free folder."""
         if name.endswith("/"):  # a folder that may not be read
             return True
         is_free = self._application.files.is_in_free_folder(name)
         return is_free and not os.access(os.path.join(self._root, name), os.R_OK, effective_ids=True)
 
     def _is_too_large(self, name: str) -> bool:
-        """Whether this is in a folder that may contain anything, and is too large to be saved. Raises Error."""
+        """Whether this file is in a free folder, and is too large to be saved. Raises Error."""
         if not self._application.files.is_in_free_folder(name):
             return False
         path = os.path.join(self._root, name)
@@ -144,7 +150,7 @@ class LiveMember:
             return os.path.getsize(path) > _MAX_FILE_BYTES
 
     def _demand_access(self, names: Iterable[str]) -> None:
-        """A file in a folder that we may not read must not pass for a removed one. Raises Error."""
+        """Raise Error if we may not read the folder of one of these files. The file would seem to have been removed."""
         for name in names:
             folder = os.path.dirname(os.path.join(self._root, name))
             with explained("read", folder, sudo=True), suppress(FileNotFoundError, NotADirectoryError):
@@ -231,7 +237,7 @@ def _matching(root: str, pattern: str, data: str) -> Iterator[str]:
 
 
 def _leads_back(folder: str, root: str) -> bool:
-    """Whether a folder is a link to one on the way from `root` to it, or above these, so that a walk would not end."""
+    """Whether a folder is a link to one of its own ancestors, so that a walk through it would never end."""
     target = os.path.join(os.path.realpath(folder), "")
     while len(folder := os.path.dirname(folder)) > len(root):
         if os.path.join(os.path.realpath(folder), "").startswith(target):
@@ -240,7 +246,7 @@ def _leads_back(folder: str, root: str) -> bool:
 
 
 def _compare(old: SavedMember, present: SavedMember, path: str) -> dict[str, Flaw]:
-    """The flaws of the present files that are worse than the old ones, by path. The old ones then stay.
+    """The flaw of each present file that is worse than its saved version, by path. The saved version then stays.
 
     If there are any, the result depends on where the present files are from:
 
@@ -264,7 +270,7 @@ def _compare(old: SavedMember, present: SavedMember, path: str) -> dict[str, Fla
 
 
 def _without_new_keys(present: SavedMember, old: SavedMember | None) -> SavedMember:
-    """Withhold the secret files. One that was once asked for stays in the archive for as long as it is in use."""
+    """Withhold the secret files. One that --with-keys has saved earlier stays as long as it is unchanged."""
     asked_for = old.contents if old and _was_given_keys(old) else {}
     files = {
         path: file

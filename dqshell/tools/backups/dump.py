@@ -8,13 +8,14 @@ history of the database, its Shape, from the leader, and then chooses:
     node      database                            how
     leader    below 4 MB                          its pages by SQL, in a short read transaction
     leader    never vacuumed, or above 33 MB      DUMP
-    leader    between, and perhaps vacuumed       its pages by SQL; but DUMP once somebody commits, because that makes
-                                                  up for a checkpoint which a reader has prevented
+    leader    between, and perhaps vacuumed       its pages by SQL; but DUMP once somebody commits, because that commit
+                                                  runs any checkpoint that a reader had prevented
     leader    above 4 MB, with auto_vacuum        its pages by SQL; once somebody commits, under the write lock
     follower  safe, as its leader tells           DUMP; if it may have been vacuumed, after time to catch up
     follower  not known to be safe                refused
 
-A leader that cannot send pages gets DUMP where that is known to be safe. Otherwise a backup takes its rows.
+A checkpoint moves the changes from the write-ahead log (WAL) into the main file. Some leaders cannot send pages by SQL.
+Such a leader gets DUMP where that is known to be safe. Where it is not, a backup copies the rows of each table instead.
 """
 
 from __future__ import annotations
@@ -82,8 +83,8 @@ class CopyOptions:
 
     listener   is told what was not checked, and that the write lock will be taken
     readonly   the write lock must not be taken
-    databases  the names that need no check, for which some nodes would make a second copy
-    preparing  the seconds that a node has for its first byte, if not the usual ones
+    databases  the databases that are known to exist. To check any other name, some nodes must make a second copy
+    preparing  the seconds that a node may take to send its first byte; None for the default
     may_lock   False if a copy of only the leader is of no use, and so is not worth the write lock
     """
 
@@ -142,11 +143,16 @@ def fetch(
     has_it: bool = False,
     options: CopyOptions | None = None,
 ) -> tuple[int, int]:
-    """Write the node's copy of the database into two files. Returns their sizes. Memory use does not depend on them.
+    """Write the node's copy of the database into two files. Returns their sizes. Raises as `dump` does.
 
-    `begun`: called as soon as possible after the moment of the copy. `rows_to`: the path of `main`, if a new file
-    with the same rows will do where nothing else is safe. `has_it`: the node has sent this database before, so
-    the name need not be checked again. Raises as `dump` does.
+    The data is streamed, so a large database needs no more memory than a small one.
+
+        leader_of  the cluster that the node must lead when the copy begins; None if any node will do
+        begun      is called as soon as the content of the copy is fixed, which may be before it has arrived. The
+                   default, `bool`, does nothing
+        unsafe     send DUMP even if that may crash the node
+        rows_to    the path of `main`, if a new file with the same rows will do where nothing else is safe
+        has_it     the node has sent this database before, so the name need not be checked again
     """
     check_database(database)
     if leader_of is not None:
@@ -213,17 +219,17 @@ def _not_leading(connection: Connection, reason: str) -> NotLeader:
 class DumpUnsafe(EndangersServer):
     """DUMP may crash the node, so it was not sent."""
 
-    is_temporary = False  # whether the danger is temporary, and limited to this node
+    is_temporary = False  # True if the danger will pass, and other nodes may be safe
 
 
 class DumpUnsafeNow(DumpUnsafe):
-    """Another node may be safe to ask, or this one later."""
+    """DUMP is unsafe on this node now. Another node may be safe to ask, or this one later."""
 
     is_temporary = True
 
 
 class FollowerMayLag(DumpUnsafeNow):
-    """A follower has lost its leader, and may lack what makes DUMP safe."""
+    """A follower may be behind its leader, and so may lack the changes that have made DUMP safe."""
 
 
 class _Copy:
@@ -252,8 +258,9 @@ class _Copy:
     def run(self, must_lead: bool, unsafe: bool, rows_to: str, has_it: bool) -> tuple[int, int]:
         """Make the copy, and return the sizes of both files.
 
-        With `must_lead`, a node that runs no query is refused: a complete log is not enough, because the node must also
-        have applied it. For the other arguments, see `fetch`.
+        With `must_lead`, a node that runs no query is refused. Only a query shows that a leader has applied its whole
+        log, which `apply_log` makes it do. `unsafe` skips the choice of a safe way, `rows_to` allows a copy of the rows
+        to that path, and `has_it` skips the check that the node does not confuse the name with another.
         """
         connection = self._connection
         database = self._database
@@ -345,7 +352,7 @@ class _Copy:
             if address := leader_for(follower):
                 with self._network.connect(address) as leader:
                     spares = [member.address for member in leader.cluster() if member.role not in (VOTER, STANDBY)]
-                    if follower.address not in spares:  # a spare gets no entries, so it may be at any moment
+                    if follower.address not in spares:  # a spare gets no entries, so its data may be of any age
                         leader.open(self._database)
                         self._check_with(leader)
                         return
@@ -380,6 +387,8 @@ class _Copy:
         `shape.is_large` means at least CHECKPOINT_PAGES (4 MB), and also no auto_vacuum. `may_await_checkpoint`: the
         database was perhaps vacuumed, and is so small that a reader may have kept that VACUUM in the WAL.
         `shape.danger` says why DUMP may crash the node, or is "".
+
+        `copy_pages_if_idle` takes no lock, and gives up as soon as somebody commits. The way is then chosen anew.
         """
         leader = self._connection
         main = self._files[0]
@@ -478,6 +487,7 @@ class _Copy:
 
 
 def _before_the_copy() -> AbstractContextManager[None]:
+    """A block for our preparatory requests, so that a crash of the node in it is not blamed on the copy itself."""
     return suspecting("a request that dqshell sends before it copies the database", is_routine=True)
 
 

@@ -27,13 +27,16 @@ _log = Logger(__name__)
 
 
 class BackupLoader:
-    """Loads `source` into a database with this `encoding`. Each method needs a transaction, and raises Error."""
+    """Loads `source` into a database with this `encoding`. Each method needs a transaction, and raises Error.
+
+    `contents` has what was found out about the file's values, and `filling` copies its rows.
+    """
 
     def __init__(self, session: RestoringSession, source: SqliteFile, contents: FileValues, encoding: str) -> None:
         self.session = session
         self.source = source
         self.filling = TableFiller(session, contents, encoding, sum(table.count for table in source.tables))
-        self.changed: list[str] = []  # afterwards: the columns in which the server has stored texts as numbers
+        self.changed: list[str] = []  # set by `finish`: the columns in which the server has stored texts as numbers
         self.contents = contents
         self.encoding = encoding
 
@@ -58,7 +61,7 @@ class BackupLoader:
     def replace_at_once(self) -> None:
         """Drop the old content, and load the new one."""
         self.session.drop(self.session.objects())
-        self.filling.read = 0
+        self.filling.read = 0  # the count of copied rows, for the progress
         self.make_all(self.source.definitions)
         for table in self.source.stored_tables:
             if table.is_shadow:  # it stores the data of a virtual table, which creates it now or on first use
@@ -79,7 +82,7 @@ class BackupLoader:
             self.make(sql)
 
     def make(self, sql: str, staged: str = "") -> None:
-        """Run a CREATE statement of the file, or its `staged` form."""
+        """Run a CREATE statement of the file, or else `staged`, which is that statement with temporary names."""
         self.session.progress(f"creating {' '.join(sql.split())[:60]}")
         try:
             self.session.run(staged or sql)
@@ -115,12 +118,12 @@ class BackupLoader:
         """Restore the statistics in sqlite_stat1, and the counters of AUTOINCREMENT in sqlite_sequence."""
         run = self.session.run
         if self.source.has_statistics:
-            run("ANALYZE sqlite_schema")  # creates the table
+            run("ANALYZE sqlite_schema")  # creates sqlite_stat1
             self.filling.replace("sqlite_stat1", ["rowid", "tbl", "idx", "stat"])
         if not self.source.has_sequence:
             return
         if self.session.schema.find("sqlite_sequence", "table") is None:
-            # The file's tables with AUTOINCREMENT were all dropped, but only such a table creates sqlite_sequence.
+            # Only a table with AUTOINCREMENT creates sqlite_sequence, and the file no longer has such a table.
             run("CREATE TABLE dqshell_sequence (id INTEGER PRIMARY KEY AUTOINCREMENT)")
             run("DROP TABLE dqshell_sequence")
         self.filling.replace("sqlite_sequence", ["rowid", "name", "seq"])

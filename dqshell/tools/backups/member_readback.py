@@ -30,14 +30,17 @@ from .sqlite_file import EditRejected, SqliteFile
 def edit_and_check(
     source: SqliteFile, edits: Sequence[Edit], application: Application, saved: Roster, live: Roster
 ) -> str:
-    """Returns a sentence on why the `live` members could not run with the edited `source`; or "". Raises Error."""
+    """Apply the edits to `source`, and check the result. Raises Error.
+
+    Returns a sentence on why the `live` members could not run with the edited file, or "" if they could.
+    """
     if fault := _uncopyable_certificates(source, saved, live):
         return fault
     if not edits:
         return _lacking_identity(saved, saved, live)
     dangled = {}
     for table in source.stored_tables:
-        with suppress(Error):  # SQLite cannot check a key whose parent has no unique index, so that one never worked
+        with suppress(Error):  # SQLite cannot check a key whose parent has no unique index; such a key never worked
             dangled[table.name] = _dangling_rows(source, table.name)
     try:
         source.amend(edits)
@@ -62,18 +65,25 @@ def edit_and_check(
 def _uncopyable_certificates(source: SqliteFile, saved: Roster, live: Roster) -> str:
     """Say which of the members' certificates the backup lacks, and dqshell cannot copy into it; or return "".
 
-    `live.strays` are rows that seem to hold a member's certificate, but in a place that dqshell does not know. Such a
-    row is an obstacle if the backup has neither the same row nor that certificate. `pem` is the text of a certificate,
-    and is empty if none was found.
+    `roster.certificates` has the entries by which the application trusts its members, by fingerprint. `entry.pem` is
+    the text of an entry's certificate, and `roster.pem(fingerprint)` looks that text up. Both are "" if none was found.
+    There are two obstacles:
+
+    1. The backup lacks an entry, and we have no text to copy. That is harmless if each member has its certificate in
+       its own row (`member.certificate`), because no member depends on these entries then.
+    2. `live.strays` are rows that seem to hold a member's certificate, in a table that dqshell does not know. Such a
+       row is harmless if the backup has the same row, or if one of its values is a fingerprint whose certificate the
+       backup has. All are harmless if certificates were found in the known place, too, and the backup has them all,
+       because it was then made with the present members' certificates.
     """
     missing = missing_certificates(saved, live)
     without_pem = [str(entry.name) for entry in missing.values() if not entry.pem]
-    if without_pem and not all(member.certificate for member in live.members):  # else, no member uses them
+    if without_pem and not all(member.certificate for member in live.members):
         return (
             f"The backup lacks the present certificate of {listed(without_pem)}, and dqshell did not find it in the "
             "running database either"
         )
-    if live.has_certificates and not missing:  # the backup is of these members
+    if live.has_certificates and not missing:
         return ""
     tables = {
         repr(stray.table)
@@ -89,12 +99,15 @@ def _uncopyable_certificates(source: SqliteFile, saved: Roster, live: Roster) ->
 
 
 def _lacking_identity(restored: Roster, saved: Roster, live: Roster) -> str:
-    """Say which `live` members lack their row or their certificate in the `restored` roster; or return ""."""
+    """Say which `live` members lack their row or their certificate in the `restored` roster; or return "".
+
+    `member.row` is a member's id in the application's table.
+    """
     found = {(member.row, member.name, member.address) for member in restored.members}
     if names := [member.name for member in live.members if (member.row, member.name, member.address) not in found]:
         return f"dqshell could not put the present id, name and address of {listed(names)} into the restored data"
-    # The application goes by the fingerprint. If the backup has that, its certificate is kept, because the live one may
-    # be the damage that is to be undone.
+    # The application finds a certificate by its fingerprint. If the backup has a certificate for it, we expect that
+    # text, because the live text may be the very damage that the restore is to undo.
     locked_out = [
         str(entry.name)
         for key, entry in live.certificates.items()
@@ -106,5 +119,8 @@ def _lacking_identity(restored: Roster, saved: Roster, live: Roster) -> str:
 
 
 def _dangling_rows(source: SqliteFile, table: str) -> Counter[tuple[Value, Value]]:
-    """How many rows break each foreign key of a table, by its parent and number. The edits may change their rowids."""
+    """How many rows break each foreign key of a table, by the key's parent table and number.
+
+    The rows are only counted, because the edits may change their rowids.
+    """
     return Counter((parent, key) for _, _, parent, key in source.query(f"PRAGMA foreign_key_check({quoted(table)})"))

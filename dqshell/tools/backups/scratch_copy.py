@@ -43,7 +43,10 @@ class UnreadableCopy(Error):
 
 
 class ScratchWriter(FileIO):
-    """An open temporary file that writes all bytes, or raises MachineError. A disk that fills up takes only a part."""
+    """An open temporary file whose `write` writes all bytes, or raises MachineError.
+
+    A plain FileIO may write only a part without an error, as when the disk fills up.
+    """
 
     def __init__(self, descriptor: int) -> None:
         super().__init__(descriptor, "r+", closefd=False)
@@ -62,7 +65,8 @@ def scratch_copy(
 ) -> Iterator[CopyReader]:
     """Copy the database, and yield a reader for the copy. Closes `node`, which makes the node free its own copy.
 
-    Raises UnreadableCopy, MachineError, and as `fetch` does.
+    The node sends a main file and a write-ahead log (WAL), which are merged into one file. `skip_unknown` lets an older
+    SQLite pass over definitions that it cannot read. Raises UnreadableCopy, MachineError, and the errors of `fetch`.
     """
     file, connection = scratch_database()
     with file, closing(connection):
@@ -87,6 +91,7 @@ def _merge(wal: ByteSource, main: PageFile) -> None:
 
 
 def _as_a_server_sends_it(text: bytes) -> str:
+    """Decode a text only up to its first NUL, because that is where a text ends in dqlite's protocol."""
     return text.partition(b"\0")[0].decode("utf-8", "surrogateescape")
 
 
@@ -111,7 +116,11 @@ class CopyReader:
 
 
 class _CompiledResult(Result):
-    """The compiled module encodes the rows as a server would, and then decodes or writes them as it does a server's."""
+    """A result whose rows go through the compiled module, which understands only the format that servers send.
+
+    So the module first encodes some rows of the cursor as the "body" of a server's answer. It then decodes that body
+    into a `Page`, which here is a list of rows, or writes it straight as text in an output format.
+    """
 
     def __init__(self, cursor: sqlite3.Cursor, module: Any) -> None:
         super().__init__(None)
@@ -121,7 +130,8 @@ class _CompiledResult(Result):
         self.pages = map(self._decode, iter(self._next_body, None))
 
     def pages_made_by(self, form: Callable[[], Form | None]) -> Iterator[Page | str]:
-        yield from islice(self.pages, 1)  # the first row of a file has rules of its own
+        """Yield the first page as rows. Each later one is finished text if `form` returns a format that fits it."""
+        yield from islice(self.pages, 1)  # the first row of an output file has rules of its own
         while body := self._next_body():
             shape = form()
             text = self._module.write(body, 0, self._width, shape) if shape else None

@@ -26,7 +26,7 @@ _MAX_TREE_DEPTH = 64  # pages from a root to a leaf; a damaged tree may have no 
 
 
 class TableTracker:
-    """Finds the changes of the table `name`, or of its row with this `key`. It may return others, too.
+    """Finds the changes of the table `name`, or of its row with this `key`. Other changes may be among them.
 
     It begins with the state in `rows`, all of whose pages must be known.
 
@@ -72,6 +72,7 @@ class TableTracker:
     def take(self, event: LogEvent) -> list[Change]:
         """Return the changes of the next transaction. Its pages are read only if they may matter.
 
+        `event.version` is the version of the schema, or None if the transaction has not written the page that has it.
         A table is *swapped* if a large restore has put another one in its place (see swapped.py).
         """
         assert event.frames
@@ -80,7 +81,7 @@ class TableTracker:
             schema = self._rows.read_schema(lambda number: written.get(number) or self._pages.read(number))
             is_swapped = self._name in map(fold, self.schema.swapped(schema, written))
             if is_swapped or self._definitions_in(schema) != self._definitions_in(self.schema):
-                # Our table has changed. The trees of the old RowChanges were not kept up to date, so begin anew.
+                # Our table was redefined. The old RowChanges has missed the skipped entries, so it is replaced.
                 self._rows.close()
                 self._rows = RowChanges(self._pages)
                 changes = self._rows.take(written)
@@ -108,7 +109,7 @@ class _WatchedTable:
             self._watch(number)
 
     def _watch(self, number: int, offsets: Iterable[int] | None = None) -> None:
-        """Watch a page of the tree. With `offsets`, only these cells may have overflow pages."""
+        """Watch a page of the tree. Also watch the overflow pages of its cells, or only of those at `offsets`."""
         read = self._rows.pages.read
         page_cells = cells(read(number) or b"", number, offsets)
         self._chains[number] = [overflow for cell in page_cells if cell.overflow for overflow in chain(cell, read)]
@@ -117,15 +118,16 @@ class _WatchedTable:
     def take(self, written: dict[int, bytes]) -> list[Change]:
         """Return the changes that these written pages make to the table, and update which pages are watched.
 
-        The rows on `old_pages` are compared with those on `new_pages`. For some pages, `differing` narrows that to the
-        offsets of the cells that may have changed, before and after.
+        `old_pages` are the pages of the tree that the transaction has touched or removed, and `new_pages` the touched
+        pages that are in the tree afterwards. Their rows are compared. For a page without overflow pages, `differing`
+        narrows that to the cells whose bytes differ: it has their offsets in the old page, and in the new one.
         """
         pages = self._rows.pages
         roots = {self._table.root}
         old_pages = {self.watched[number] for number in written if number in self.watched}
         old_pages.update(self._trees.change(written, roots, roots, pages.read))
         new_pages = [number for number in {*old_pages, *written} if self._trees.root_of(number)]
-        # On a page without long values, a row that keeps its bytes has not changed.
+        # On a page without overflow pages, a row that keeps its bytes has not changed.
         differing = {
             number: differing_offsets(pages.read(number), written[number], number)
             for number in new_pages
@@ -180,4 +182,4 @@ class _WatchedRow:
             changes = self._rows.compare(self._table, [self._leaf], [leaf], written)
         self._rows.pages.keep(written)
         self._leaf, self._cell, self.watched = leaf, cell, watched
-        return [change for change in changes if change.rowid == self._rowid or change.why]  # `why`: it is unreadable
+        return [change for change in changes if change.rowid == self._rowid or change.why]  # `why` is set if unreadable

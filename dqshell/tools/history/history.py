@@ -39,12 +39,12 @@ from .sieve import TIMES, Sieve
 ELECTION, MEMBERS = "election", "members"
 
 ReportEntry = Callable[[int, int, int], None]
-"""Is told each entry before it is read, with the first and the last of those to read."""
+"""Called before each entry is read, with three indexes: that entry, the first entry to read, and the last one."""
 
 _PAGES_PER_ENTRY = 20  # to look at this many pages of a table takes as long as to decode an entry
-_MAX_NODE_LOG_ENTRIES = 10_000
+_MAX_NODE_LOG_ENTRIES = 10_000  # the entries that we assume a node's own log to have at most
 _MAX_HELD_STEPS = 32  # steps that wait for the next exact time
-_LARGE_STEP_CHANGES = 1024  # to hold many steps with more would take too much memory
+_LARGE_STEP_CHANGES = 1024  # a step with more changes is not held back, which would take too much memory
 _VAGUE_INTERVAL_SECONDS = 600.0  # known times that are further apart say too little about the entries between
 
 
@@ -78,15 +78,15 @@ def history(
 ) -> Iterator[HistoryEntry]:
     """Yield what the entries from `first` to `last` have changed, in one database or in all.
 
-    With `table`, only its changes are yielded, and those that may be its. With `key`, its other rows may be left out.
-    With `text`, rows that do not contain it may be left out.
+    With `table`, only the changes of that table are yielded, and those whose table is unknown. `key` and `text` only
+    save work, so the caller must still filter: rows with another key, or without the text, may be left out. For `text`,
+    a `Sieve` passes over the transactions whose raw bytes cannot contain it.
 
-    In a node's directory, estimated times are put in order, for which some steps are held back. A "sieve" passes over
-    the transactions whose raw bytes cannot contain `text` (see sieve.py).
+    When a node's directory is read, some steps are held back to put their estimated times in order.
     """
     holds_steps = not isinstance(log.files, PackedFolder)
     sift = None
-    # With a table, entries without changes do not reach the clock. The sieve would add such entries, and alter times.
+    # No sieve with a table: it would pass entries to the clock that are skipped without it, and so alter the times.
     if text is not None and table is None:
         sift = Sieve(text, most_rows=_LARGE_STEP_CHANGES if holds_steps else inf).sift  # see _with_ordered_times
     reader = _HistoryReader(log, last, database, table, key, sift, progress)
@@ -127,7 +127,14 @@ def _no_later_than(time: float, step: HistoryEntry) -> HistoryEntry:
 
 
 class _HistoryReader:
-    """Turns the entries of a log into steps, up to the entry `last`. The arguments are those of `history`."""
+    """Turns the entries of a log into steps, up to the entry `last`.
+
+    `database`, `table` and `key` narrow the changes down; None means all. `sift` is the method of a Sieve. In place of
+    a transaction that it passes over, it returns only the times in its rows, as changes of the kind TIMES.
+
+    The `_clock` estimates when each entry was written, from the times of the files and from times that it finds in
+    changed rows. From the entry `_follow_from` on, it can do without the rows, so a TableTracker may skip entries.
+    """
 
     def __init__(
         self,
@@ -221,9 +228,10 @@ class _HistoryReader:
     def _change_finder(self, moment: Moment, index: int, database: str) -> RowChanges | TableTracker:
         """Return the object that finds the changes of this entry: the fastest that the known pages allow.
 
-        RowChanges decodes all tables. Before the first snapshot (`moment.known_from`), some pages are unknown, and it
-        must be told their `parents`: `rows_at` searches the log for them, unless the database was unreadable before.
-        Once all pages are known, a TableTracker can follow the wanted table alone.
+        RowChanges decodes all tables. Before the first snapshot (`moment.known_from`), some pages are unknown, so it
+        must be told which page is above which in the trees (`parents`). `rows_at` searches the log for that, but is not
+        used for a database that was unreadable before. Once all pages are known, a TableTracker can follow the wanted
+        table alone.
         """
         rows = self._rows.get(database)
         if isinstance(rows, TableTracker):
@@ -260,13 +268,14 @@ def _timed_from(log: Log) -> int:
     """Return the entry from which on the times of the files are precise enough to date entries.
 
     Before it, the rows of all tables must be read for the times in them, so no entry can be skipped. In a node's
-    directory, that holds for the whole log. An archive has the time of each copy, but began with a node's files.
+    directory, that holds for the whole log. An archive records the time of each copy, which is precise enough. But its
+    oldest entries came from a node's files all at once, so there may be long intervals without a time among those.
     """
     if not isinstance(log.files, PackedFolder):
         return log.last + 1
     run = next((run for run in log.files.runs() if run[-1].last >= log.last), None)
     first = run[0].first if run else log.first
-    end = first + _MAX_NODE_LOG_ENTRIES  # of the entries that the first copy may have brought
+    end = first + _MAX_NODE_LOG_ENTRIES  # the archive's first copy has brought no later entries
     spans = zip(log.ends[1:], log.times, log.times[1:], strict=False)  # between each two known times
     vague_ends = [index for index, begin, time in spans if index < end and time - begin > _VAGUE_INTERVAL_SECONDS]
     return max(vague_ends) + 1 if vague_ends else 0

@@ -6,8 +6,9 @@ has the database, the numbers of the written pages, and their place in the file.
 Entries have no time, so only the files bound it. If one segment ends with entry 100 and was last written at 12:00, and
 the next ends with entry 180 at 12:10, then `bounds(150)` returns those two times.
 
-A `DataPlace` is the directory that the user has named, and a `PackedFolder` is an archive. Two logs have *parted* if
-their nodes went on as separate clusters after a recovery (recovery/parting.py).
+A `DataPlace` is the directory that the user has named, and a `PackedFolder` is an archive. An archive may have gaps; a
+*run* is a list of its segments without a gap between them. Two logs have *parted* if their nodes went on as separate
+clusters after a recovery (recovery/parting.py).
 """
 
 from __future__ import annotations
@@ -115,7 +116,7 @@ class Log:
         chosen = chain(files, covered)
         reader = self._read(chosen, is_lazy)
         self.stale = self._stale_watch.stale()
-        if self.stale:  # this shows only after their entries were taken, so begin again without them
+        if self.stale:  # stale segments are recognized only by reading them, so read the log again without them
             stale_files = {finding.file for finding in self.stale}
             opened = [name for name in chosen.opened if name not in stale_files]
             reader = self._read(replace(chosen, opened=opened), is_lazy)
@@ -135,10 +136,14 @@ class Log:
                 self.times.append(time)
         self.times = plausible(self.times)
         self.members = self._earlier_members()
-        self.loss = reader.loss(self.last, 0) if reader.ended else None  # `ended`: at a needed entry that is unreadable
+        self.loss = reader.loss(self.last, 0) if reader.ended else None  # `ended`: damage has stopped the reader
 
     def _known_times(self, segment: Segment) -> list[tuple[int, float]]:
-        """The entries of a segment whose times its file tells: the last one, and in an archive that of each run."""
+        """The entries of a segment whose times are known, each with its time.
+
+        The last entry has the time of the file. An archived file also has `marks`, which say up to which entry it had
+        been written at earlier times.
+        """
         if segment.last < segment.first:
             return []
         times = {}
@@ -172,7 +177,7 @@ class Log:
 
     def _add_event(self, index: int, term: int, effect: EntryEffect) -> None:
         """Extend the log by one entry, and keep it as an event if it did something."""
-        if index != self.last + 1:  # older entries are damaged, so their successors do not tell everything
+        if index != self.last + 1:  # damage has left a gap. A Log has none, so it begins anew after the gap
             self.first, self.term = index, 0
             self.events.clear()
         frames, version, members = effect
@@ -211,7 +216,10 @@ class Log:
         return f"{self.first} to {self.last}"
 
     def left_out(self) -> list[str]:
-        """A notice for each sign that there are other transactions than those of this log."""
+        """A notice for each sign that there are other transactions than those of this log.
+
+        The signs are segments that were not read, the `rivals`, and a node that may be far behind its cluster.
+        """
         reasons = {
             finding.file: finding.what
             for finding in (*self.stale, *self.damage)
@@ -239,7 +247,11 @@ class Log:
 
     @property
     def certain_from(self) -> int:
-        """The first entry whose old values are all known."""
+        """The first entry whose old values are all known.
+
+        That needs all pages as they were before the entry, so the log must begin with entry 1, or a snapshot must
+        connect to it. Without either, the result is the entry after the last.
+        """
         if self.first == 1:
             return 1
         bases = [snapshot.index for snapshot in self.snapshots if snapshot.index >= self.first - 1]
@@ -275,7 +287,7 @@ class Log:
 
     @cached_property
     def has_times(self) -> bool:
-        """Whether the times are those of the node. A copy may have others, which are close together."""
+        """Whether the files' times tell when the node wrote them. Copied files may all have the time of the copying."""
         return max(self.times) - min(self.times) > _COPY_SECONDS
 
     @property
@@ -285,7 +297,7 @@ class Log:
         A leader writes a transaction only when the one before it, in the same database, is committed. So the
         last but one transaction of each database is committed, and so are all entries before it.
         """
-        if sum(member.role == VOTER for member in self.last_members) == 1:  # it is a majority by itself
+        if sum(member.role == VOTER for member in self.last_members) == 1:  # a single voter is a majority by itself
             return self.last
         latest_write: dict[str, int] = {}  # the entry, by database
         committed = max([snapshot.index for snapshot in self.snapshots], default=0)
@@ -359,7 +371,7 @@ def _describe(place: DataPlace) -> DataDirectory:
 
 
 def caveats_about(place: DataPlace) -> list[str]:
-    """The same as `caveats_if_left_behind`, for a caller that has not read the log. Raises Error."""
+    """The caveat that a directory may be far behind its cluster, if that applies. Reads its log. Raises Error."""
     if not may_be_left_behind(owner_of(place.files)):
         return []
     with open_log(place) as log:
@@ -389,7 +401,7 @@ def _last_entry(place: DataPlace) -> tuple[int, int]:
 def elections(files: Folder) -> dict[int, float]:
     """The times of the last elections in which this node voted, by term."""
     times = {}
-    # A node writes these two in turn, so they tell of two elections at most.
+    # A node writes these two files in turn, so they tell of two elections at most.
     for name in ("metadata1", "metadata2"):
         with suppress(OSError, Damaged), files.open(name) as file:
             times[decode_metadata(file.read(64)).term] = files.modified(name)

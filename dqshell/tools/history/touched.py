@@ -6,8 +6,9 @@ first collects the encoded rows (*cells*) of both sides here, and then decodes o
     before   rowid 6: bytes A    rowid 7: bytes B
     after    rowid 6: bytes A    rowid 7: bytes C     only row 7 is decoded
 
-Equal bytes are not enough for a long row that *continues* on an overflow page which was written. A table is known by
-its *root* page. It is *swapped* if a large restore has put another table in its place (see swapped.py).
+A long row *continues* on overflow pages. If one of those was written, the row may have changed although its cell has
+the same bytes. A table is known by its *root* page. It is *swapped* if a large restore has put another table in its
+place (see swapped.py). A page can be *unknown* because the oldest part of a log has no snapshot before it.
 """
 
 from __future__ import annotations
@@ -24,14 +25,20 @@ from .swapped import TableScan, differing_cells
 
 @dataclass
 class Side:
-    """The rows of a table on the pages before or after a transaction, by rowid or else by their data."""
+    """The rows of a table on the pages before or after a transaction, by rowid.
+
+    In a table WITHOUT ROWID, the encoded row itself is the key.
+    """
 
     definition: SchemaObject
     cells: dict[int | bytes, Cell] = field(default_factory=dict)
 
 
 class TouchedRows:
-    """The rows on the pages that a transaction concerns, by table. A renamed table has its new name."""
+    """The rows on the pages that a transaction concerns, by table. A renamed table has its new name.
+
+    `written` has the numbers of the pages that the transaction has written.
+    """
 
     def __init__(self, old: Schema, new: Schema, written: Container[int]) -> None:
         self.old = old  # the schema before the transaction
@@ -44,7 +51,7 @@ class TouchedRows:
         self.unknown: set[str] = set()  # tables with pages whose earlier content is unknown
         self.unknown_after: set[str] = set()  # swapped tables with pages whose new content is unknown
         self.has_unknown_table = False  # whether a page belongs to an unknown table
-        # For some pages, the cells that may have changed. Of all other pages, each cell counts.
+        # By page, the offsets of the cells that may have changed, before and after. On other pages, all cells count.
         self.differing: Mapping[int, OffsetPair | None] = {}
 
     def exchanged(self) -> set[int]:
@@ -106,7 +113,7 @@ class TouchedRows:
         return same - {key for table, key in self.continued if table == name}
 
     def note_continued(self, overflow: Iterable[int], after: Read) -> set[int]:
-        """Note which of the rows continue on these pages. Returns the pages that belong to none of them."""
+        """Note which of the rows continue on these pages. Returns the pages on which no row continues."""
         rest = set(overflow)
         for name, side in self.after.items():
             for key, cell in side.cells.items():

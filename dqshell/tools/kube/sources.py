@@ -52,10 +52,11 @@ class Removal(NamedTuple):
     """How a row has left the table.
 
     The oldest part of a node's log has only some pages. So it may show a row, but not the tombstone that followed it.
+    If compaction has removed the row, a later row must have replaced it. A DELETE by hand proves no such thing.
     """
 
-    entry: int  # the last one of the raft log that shows the row
-    is_compaction: bool  # then a later row had replaced it; a DELETE by hand may also remove the newest row
+    entry: int  # the last entry of the raft log that shows the row
+    is_compaction: bool  # whether that entry has removed the row by compaction
 
 
 @dataclass
@@ -156,7 +157,7 @@ def _from_log(stack: ExitStack, path: str, database: str, at: str | None, limits
 
 
 def _parts_to_read(places: Sequence[DataPlace], at: str | None, limits: HistoryLimits | None) -> Sequence[DataPlace]:
-    """Return the same places, but of archives only the part that must be read.
+    """Return the same places, with each archive narrowed to the part that must be read.
 
     `during` takes the ends of that part as texts: an entry, or "@" and the seconds since 1970.
     """
@@ -167,7 +168,7 @@ def _parts_to_read(places: Sequence[DataPlace], at: str | None, limits: HistoryL
     if limits and limits.since is not None:
         return during(places, f"@{max(limits.since - _TIME_MARGIN_SECONDS, 0):.0f}", last)
     if limits:
-        entries = limits.entries if first == last else None  # a time is no entry to count from
+        entries = limits.entries if first == last else None  # they differ if `at` is a time, not an entry
         return during(places, None, last, entries)
     if at is None:
         return places
@@ -182,7 +183,11 @@ class _Renewal(NamedTuple):
 
 
 def _entry_at(log: Log, database: str, at: str) -> tuple[int, str, str]:
-    """The last entry at a moment, a remark on its time, and a warning. Leases tell the time better than files do."""
+    """The entry that `at` means, a remark on its time for the notice, and a warning if it may be later than `at`.
+
+    A time is looked up between two renewals of leases, which tell it better than the times of files do. Those are used
+    only if the log has no renewal at all.
+    """
     if at.isdecimal():
         return log.check(int(at)), "", ""
     wanted = moment(at)
@@ -233,8 +238,12 @@ def _blob(value: object) -> bytes:
 
 
 def _add_compacted(source: KineSource, connection: sqlite3.Connection, log: Log, database: str, last: int) -> None:
-    """Put each row that the log has written or removed back into a copy of the table, and note it in `source`."""
-    revision = 2**63  # the highest one that was given out; higher ones are from before a restore of the table
+    """Put each row that the log has written or removed back into a copy of the table, and note it in `source`.
+
+    If the INSERT adds a row, only the log had it, so it gets a Removal. Each later entry that shows the row replaces
+    that Removal.
+    """
+    revision = 2**63  # the last revision given out; rows with higher ids are from before a restore of the table
     if connection.execute("SELECT 1 FROM sqlite_master WHERE name = 'sqlite_sequence'").fetchall():
         [(revision,)] = connection.execute("SELECT ifnull(max(seq), 0) FROM sqlite_sequence WHERE name = 'kine'")
     connection.execute("BEGIN")

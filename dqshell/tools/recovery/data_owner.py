@@ -1,8 +1,8 @@
 """Find out which node a data directory belongs to, and whether that node runs.
 
 A log lists all members, but does not say which of them wrote it. `inspect` and `recover` need to know that, and must
-not take a running node's files for a stopped one's. The "owner" of a directory is its node, not a user. The files
-beside dqlite's own name it:
+not take a running node's files for a stopped one's. The "owner" of a directory is its node, not a user. It is named in
+other files, which the program around dqlite writes:
 
     go-dqlite's app   info.yaml (this node) and cluster.yaml (the members) in the directory itself
     dqlite_server     server-info in the directory itself (the C API of libdqlite that keeps its own list of nodes)
@@ -44,12 +44,12 @@ _UNUSABLE_FILE = (OSError, ValueError, KeyError, TypeError, OverflowError, Recur
 class Owner:
     """The node that a data directory belongs to, as far as the files beside dqlite's tell."""
 
-    kind: str  # APP for go-dqlite's app, or BARE for a program without its files
+    kind: str  # APP if there is an info.yaml or cluster.yaml of go-dqlite's package `app`; otherwise BARE
     id: int = 0  # 0 if unknown
     address: str = ""  # "" if unknown
     family: Application = PLAIN  # the application whose files are beside the directory, or one like it
     names: Mapping[str, str] = field(default_factory=dict)  # the application's names for the members, by address
-    roles: Mapping[int, int] = field(default_factory=dict)  # those in the application's list, by id; see spares.py
+    roles: Mapping[int, int] = field(default_factory=dict)  # the roles in the application's own list of members, by id
 
 
 def owner_of(files: Folder) -> Owner:
@@ -72,8 +72,8 @@ def owner_of(files: Folder) -> Owner:
 def application_of(owner: Owner, directory: DataDirectory, shown: str, named: str | None) -> Application:
     """The application that a directory belongs to, or PLAIN.
 
-    `named`: the user's choice with -C, which counts, because the directory may be a copy. Otherwise its path tells, in
-    `shown` if it is in an archive.
+    `named` is the user's choice with -C. It wins, because the directory may be a copy whose path tells nothing. Without
+    it, the path decides among the applications of `owner.family`. Inside a tar file, `shown` serves as the path.
     """
     if application := applications.by_name(named):
         return application
@@ -87,7 +87,7 @@ def _exists(files: Folder, name: str) -> bool:
     try:
         files.open(name).close()
     except OSError as error:
-        return isinstance(error, PermissionError)  # only its owner may read it
+        return isinstance(error, PermissionError)  # the file exists, but we may not read it
     return True
 
 
@@ -146,10 +146,10 @@ def _read_sandbox(files: Folder) -> tuple[int, str]:
 
 
 def why_running(directory: str, addresses: Iterable[str]) -> str:
-    """Why the directory's node seems to be running, or "". `addresses`: where it or other nodes would listen.
+    """Why the directory's node seems to be running, or "". `addresses` are checked for a listening program.
 
-    From dqlite 1.16.5 on, nodes hold a lock. An older idle node has no file open, but it listens. Nothing is sent to
-    any address.
+    From dqlite 1.16.5 on, nodes hold a lock. An older node that is idle has no file open, so only its address shows it.
+    Nothing is sent to any address: we only try to bind to it.
     """
     if _is_locked(os.path.join(directory, LOCK)):
         return f"{os.path.join(directory, LOCK)} is locked"
@@ -199,7 +199,7 @@ def _writer_of(directory: str) -> int | None:
 
 
 def is_of_this_machine(address: str) -> bool:
-    """Whether this machine has the IP address in `address`; True for anything else. Nothing is sent."""
+    """Whether this machine has the IP address in `address`; also True if it has a host name. Nothing is sent."""
     host = address.rpartition(":")[0]
     return _bind_error(f"{host}:0") != errno.EADDRNOTAVAIL  # a socket can bind only to an address of this machine
 

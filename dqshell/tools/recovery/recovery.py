@@ -13,8 +13,11 @@ command shows the losses (losses.py), the `dangers` that make it refuse, and the
 `carry_out` then writes the target (recover_directory.py).
 
 The target may also be a folder of `dqshell archive`. Then `machine` plans how the member's other files, such as its
-certificates, get onto this machine. They are in the tar file MEMBER. `answers.sign_of_life` says what shows that the
-old cluster is still running, or is "".
+certificates, get onto this machine. They are in the tar file MEMBER. "Archive" can also mean a tar file with a data
+directory in it, which is only read, and cannot be the target. PLAIN stands for an application that we do not know.
+
+The command asks the old members whether they still run, and puts the result into `answers`. `answers.sign_of_life` says
+what shows that the old cluster is still running, or is "".
 
 A "drill" is the recovery of a copy under new addresses while the real cluster works. It is allowed because neither
 cluster calls the other.
@@ -67,7 +70,7 @@ _log = Logger(__name__)
 class NodeDirectory:
     """A data directory that takes part in a recovery, and the node that it belongs to."""
 
-    path: str  # "" if it is in an archive
+    path: str  # "" if it is inside a tar file
     shown: str  # the path as the user wrote it
     directory: DataDirectory  # its content
     owner: Owner
@@ -76,11 +79,11 @@ class NodeDirectory:
     tables: Tables = field(default_factory=dict)  # those of the application's database
     by_tables: Application = PLAIN  # the application that its databases suggest
     # Only for a folder of `dqshell archive`:
-    archived: Application | None = None  # the application that it seems to be of
+    archived: Application | None = None  # the application that it seems to belong to; None for any other directory
     saved: SavedMember | None = None  # the member's files in it
-    unusable: str = ""  # why these cannot be read
-    # If it is already recovered, but unchanged since, the other fields describe the archive that is kept beside it.
-    recovered_with: tuple[StoredMember, ...] = ()  # the members that it got
+    unusable: str = ""  # why the member's files cannot be read
+    # Set by `as_before_its_recovery`. The other fields then describe the archive that is kept beside the directory.
+    recovered_with: tuple[StoredMember, ...] = ()  # the members that the earlier recovery gave it
 
     @property
     def has_sound_databases(self) -> bool:
@@ -117,9 +120,9 @@ class Recovery:
     before: tuple[StoredMember, ...]  # the present members
     after: tuple[StoredMember, ...]  # those of the new cluster, the voter first
     losses: list[str] = field(default_factory=list)  # data that is or may be lost
-    answers: MemberAnswers = field(default_factory=MemberAnswers)  # those of the members, once they were asked
+    answers: MemberAnswers = field(default_factory=MemberAnswers)  # the old members' answers, once they were asked
     obstacles: list[str] = field(default_factory=list)  # reasons why the node may abort even afterwards
-    corrected: list[str] | None = None  # the application's files that were changed, too; None until that has succeeded
+    corrected: list[str] | None = None  # the application's files that `carry_out` has changed; None until it has
     machine: NewMachine | None = None  # if the target is a folder of `dqshell archive`
     outdated_servers: list[str] = field(default_factory=list)  # the places of settings that name no remaining node
 
@@ -157,7 +160,7 @@ class Recovery:
 
     @property
     def _not_beside(self) -> list[str]:
-        """The needed files that are not in their places around the target."""
+        """The application's files, such as certificates, that the member needs, but are missing around the target."""
         files = self.application.files
         root = files.root_of(self.target.path)
         patterns = files.public + files.secret if root else ()
@@ -166,13 +169,13 @@ class Recovery:
 
     @property
     def _is_in_place(self) -> bool:
-        """Whether the target is the application's own directory."""
+        """Whether the target is at the path where the application keeps its data, rather than a copy elsewhere."""
         places = [os.path.realpath(self.application.data_directory(home)) for home in self.application.directories]
         return os.path.realpath(self.target.path).endswith(tuple(places))
 
     @property
     def is_apart(self) -> bool:
-        """Whether no remaining node has an address of the old cluster, so that neither calls the other."""
+        """Whether no remaining node has an address of the old cluster, so that the two clusters stay apart."""
         old = {member.address for member in self.before} | self.answers.addresses_in_use
         return old.isdisjoint(member.address for member in self.kept)
 
@@ -181,7 +184,7 @@ class Recovery:
         """Whether a copy becomes a separate cluster, beside the one that still works."""
         if not (self.answers.sign_of_life and self.is_apart):
             return False
-        # The application's own directory holds a copy only if the original runs elsewhere.
+        # At the application's own path, the data is a copy only if the moved nodes still answer at their old addresses.
         return not self._is_in_place or all(old.address in self.answers.answering for old, _ in self.moved)
 
     @property
@@ -190,7 +193,7 @@ class Recovery:
 
     @property
     def objection(self) -> str:
-        """Why the answers of the members forbid it; "" if they do not."""
+        """Why the answers of the members forbid the recovery; "" if they do not."""
         # A cluster at other addresses calls none of the old members, so it need not be known whether they work.
         is_harmless = self.is_drill or (self.is_apart and not self.answers.sign_of_life and not self._is_in_place)
         return "" if is_harmless else self.answers.objection(self.before)
@@ -203,9 +206,12 @@ class Recovery:
 
     @property
     def running(self) -> list[str]:
-        """Reasons to believe that a node is running on this machine, which forbids the recovery."""
+        """Reasons to believe that a node is running on this machine, which forbids the recovery.
+
+        In a drill, the real cluster may listen on this machine, so only a node that uses the target itself counts. But
+        without a lock file, only an address in use shows such a node, so the addresses are then checked as usual.
+        """
         target = self.target
-        # Without a lock file, only its address shows that a node uses the directory itself, and not a copy.
         has_lock = os.path.exists(os.path.join(target.path, LOCK))
         if self.is_drill and (has_lock or isinstance(target.directory.files, PackedFolder)):
             return [reason] if (reason := why_running(target.path, ())) else []
@@ -214,7 +220,7 @@ class Recovery:
 
     @property
     def dangers(self) -> list[str]:
-        """Reasons not to do it."""
+        """The reasons for which the command refuses the recovery."""
         dangers = [self.objection] if self.objection else []
         if self.moved and (objection := self.application.move_objection(self.source.tables)[0]):
             dangers.append(objection)
@@ -224,11 +230,12 @@ class Recovery:
 
     @property
     def dangers_of_a_real_run(self) -> list[str]:
-        """Those of the `dangers` that do not fail a dry run. People rehearse with a copy while the cluster is in use,
-        and often without its certificates.
+        """Those of the `dangers` that stop only a real run, and do not fail a dry run.
 
-        These are the members' `objection`, unless it is that the node's own directory would split the cluster; and, for
-        a copy that no node uses, also the nodes that run on this machine.
+        People rehearse with a copy while the cluster is in use, and often without its certificates. So a dry run
+        tolerates the members' `objection`, unless the target is the node's real directory, and the recovery would split
+        the cluster. Along with an objection, it also tolerates nodes that run on this machine, if the target is a copy
+        that no node uses.
         """
         if not self.objection or (self.splits_the_cluster and not self.is_of_a_copy):
             return []
@@ -293,7 +300,7 @@ class Recovery:
         return next(iter(recover_directory.copies_before(self.target.path)), "")
 
     def lines(self, with_minor: bool = True) -> list[str]:
-        """The plan as text. Minor lines say only what the user expects."""
+        """The plan as text. Without `with_minor`, the lines that say only what the user expects are left out."""
         members = ", ".join(f"{member.address} ({ROLE_NAMES[member.role]})" for member in self.kept)
         names_directories = with_minor or len(self.homes) > 1
         lines = [f"newest data: {self.source.shown}, {self.source.position}"] if names_directories else []
@@ -388,7 +395,7 @@ def as_before_its_recovery(home: NodeDirectory, progress: ReportProgress = ignor
     if archive.directory.last.index + 1 != present.last.index:
         return home
     with explained("read", kept, sudo=True):
-        # Any term will do, because dqshell up to 0.5.0 has written a lower one.
+        # Compare with a new recovery of the archive. Any term will do: dqshell up to 0.5.0 has written a lower one.
         if find_flaw(replace(recover_log(archive.directory, present.members), last=present.last), present):
             return home
     return replace(archive, path=home.path, shown=home.shown, recovered_with=present.members)
@@ -397,7 +404,10 @@ def as_before_its_recovery(home: NodeDirectory, progress: ReportProgress = ignor
 def _application_tables(
     copies: DatabaseCopies, owner: Owner, members: Sequence[StoredMember]
 ) -> tuple[Tables, dict[int, str]]:
-    """The tables of the application's database, and its names for the members, by id. Its files often lack them."""
+    """The tables of the application's database, and the application's names for the members, by id.
+
+    The names are read from that database, too, because the application's files often lack them.
+    """
     ids = {member.address: member.id for member in members}
     names = {ids[address]: name for address, name in owner.names.items() if address in ids}
     for family in applications.ALL:
@@ -422,8 +432,9 @@ def plan(
 ) -> Recovery:
     """Choose the newest directory, and plan the new cluster.
 
-    `keep` and the keys of `moves` name members by address, id, name, or a prefix. `cluster`: the application that the
-    user named. `library`: as for `inspect`. `variables`: the environment. Raises InterfaceError, Refused.
+    `keep` and the keys of `moves` name members by address, id, name, or a prefix. `cluster` is the application that
+    the user named, and `variables` the environment. `library` returns the version of libdqlite on this machine, or ""
+    if it is unknown. Raises InterfaceError, Refused.
     """
     source = _choose_source(homes)
     before = source.directory.members
@@ -444,7 +455,7 @@ def plan(
         machine = NewMachine.plan(known, target.saved, address, variables or {})
         if not moving:  # a drill must neither be refused for the application's sake, nor keep the old members as spares
             application = known
-        elif known is PLAIN:  # the address may be part of the path
+        elif known is PLAIN:  # the old address may be part of the saved path, so do not use that path
             machine = replace(machine, root="")
     after = _new_members(kept, moving, target.id)
     if application.keeps_lost:
@@ -507,8 +518,10 @@ def _check_addresses(members: Sequence[StoredMember]) -> None:
 def _assign_owners(
     homes: Sequence[NodeDirectory], kept: Sequence[StoredMember], before: Sequence[StoredMember]
 ) -> None:
-    """Assign directories to nodes by their order. Programs that use libdqlite directly do not record the owner, and
-    info.yaml may be wrong."""
+    """Give each directory whose node is unknown the id of a kept member, in the order of --keep.
+
+    Programs that use libdqlite directly do not record which node a directory belongs to, and info.yaml may be wrong.
+    """
     if len(homes) == 1 and homes[0].owner.kind == APP:
         is_member = any(member.id == homes[0].id for member in before)
         if not is_member:  # info.yaml is wrong, so --keep decides
@@ -546,11 +559,11 @@ def _choose_target(
 
 
 def _obstacles(recovery: Recovery, library: Callable[[], str]) -> list[str]:
-    """What a recovery does not mend, and a node may not survive."""
+    """The faults of the source that a recovery does not mend, and that may make the node abort afterwards."""
     directory = recovery.source.directory
     obstacles = [f"the {finding.file} is damaged" for finding in directory.damage if finding.kind == WRONG_PAGES]
     snapshot = directory.snapshot
-    if snapshot and (snapshot.wal or not snapshot.compressed):  # otherwise, the library need not be loaded
+    if snapshot and (snapshot.wal or not snapshot.compressed):  # only these formats make it worth loading the library
         for diagnosis, is_fatal in check_format(snapshot, library(), recovery.application.compresses):
             if is_fatal:
                 obstacles.append(
@@ -590,7 +603,7 @@ def carry_out(recovery: Recovery) -> str:
     if recovery.machine:
         texts[MEMBER] = recovery.machine.corrected(recovery.for_the_application)
     before = recover_directory.replace(target.path, recovery.source.directory.files, log, texts)
-    with suppress(OSError):  # then the next steps say how to do it
+    with suppress(OSError):  # if this fails, the next steps tell the user how to correct the files
         recovery.corrected = recovery.application.correct_files(recovery.for_the_application, suffix_of(before))
         _log.info("corrected the application's files: %s", recovery.corrected)
     return before

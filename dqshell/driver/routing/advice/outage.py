@@ -41,9 +41,10 @@ class Outage:
     lists      the list of each node that answers, by its address; empty for a node without data
     errors     the error of each node that does not answer; None if it is still being asked
     leaders    whom the nodes that answer name as their leader
-    strangers  the lists of other nodes than those that were expected at their addresses
+    strangers  the list of each stranger, by its address
     led        those of the strangers that have a leader
     seconds    for how long at least nobody has led
+    via        the other addresses, such as tunnels, through which the members are reached (--via)
     """
 
     members: Sequence[ServerInfo]
@@ -72,7 +73,7 @@ class Outage:
 
     @property
     def has_other_data(self) -> bool:
-        """Whether a node runs that has the cluster's data, or may have it."""
+        """Whether a voter or stand-by with data answers, or a node rejects our certificate, and so may have data."""
         has_data = any(self.lists.get(member.address) and member.role != SPARE for member in self.members)
         return has_data or bool(self.absent(self.errors).rejecting)
 
@@ -80,7 +81,7 @@ class Outage:
     def unreached_leader(self) -> str | None:
         """The node that most voters name as their leader, if it does not answer us.
 
-        If no member answers, the word of another address counts: it may be a tunnel to one of them.
+        If no member answers, the answers from other addresses count instead, because they may be tunnels to members.
         """
         a_member_answers = any(member.address in self.leaders for member in self.members)
         named = [self.leaders.get(address) for address in (self.voters if a_member_answers else self.leaders)]
@@ -100,13 +101,17 @@ class Outage:
         return NoLeader(message, report, tunnels or advice)
 
     def mismatch(self) -> Mismatch | None:
-        """Why no node can be asked, if that is our certificate or transport. Its advice is complete, but short."""
+        """Why no node can be asked, if that is our certificate or transport. None if that is not the cause.
+
+        A mismatch `is_guess` if a crashing node behaves in the same way. `verbs` and `rest` are the words that describe
+        it, so nodes with the same words have the same mismatch.
+        """
         found = {address: one for address in sorted(self.errors) if (one := mismatch_of(self.errors[address]))}
         if self.lists or self.strangers or not found:
             return None
         first = min(found.values(), key=lambda one: one.is_guess)
         nodes = tuple(address for address, one in found.items() if (one.verbs, one.rest) == (first.verbs, first.rest))
-        # A guess needs most of the nodes. A single one that has worked before may only be crashing.
+        # A guess needs most of the nodes. If it is a single node, and the members are known, it may only be crashing.
         is_weak = 2 * len(nodes) <= len(self.errors) or (len(nodes) == 1 and self.members)
         if first.is_guess and is_weak:
             return None
@@ -116,7 +121,7 @@ class Outage:
         return first._replace(nodes=nodes, advice=advice)
 
     def conflicts(self) -> list[Finding]:
-        """A finding if there may be two clusters."""
+        """A finding if there may be two clusters, as when a stranger with a leader shares a member with our list."""
         for stranger in sorted(self.led):
             if not keys(self.members).isdisjoint(keys(self.strangers[stranger])):
                 text = (
@@ -179,7 +184,7 @@ class Outage:
         return f"{others.how_to_get_back(faulty)}. Before any recovery, check again when {runs}"
 
     def _how_to_connect(self) -> str:
-        """Only if no node answers can the addresses or the credentials be wrong."""
+        """The step if no node answers at all. Only then can the addresses or the credentials be wrong."""
         absent = self.absent(sorted(self.errors))
         for _, error in sorted(self.errors.items()):
             if isinstance(error, Unavailable) and error.advice:
@@ -192,13 +197,17 @@ class Outage:
         return "Check that the nodes are running, and that this machine can reach them."
 
     def _after_the_last_demotion(self) -> str:
-        """An overloaded LXD 6 can demote all members, and at last the leader. Any of them may have the newest data."""
+        """The step if all members answer, but none is a voter. Any of them may have the newest data.
+
+        An overloaded LXD 6 can cause this: it demotes one member after another, and at last the leader.
+        """
         from .last_resort import how_to_recover  # seldom needed, and it loads all applications
 
         cure = how_to_recover([member.address for member in self.members])
         return f"form a new cluster, because no member is a voter any more: {cure}"
 
     def _beside_empty_nodes(self, absent: Absent, faulty: Collection[str]) -> str:
+        """The step if no voter is known, because the nodes that answer have no data."""
         empty = sorted(self.lists)
         cure = absent.how_to_get_back(faulty) if absent else "start its voters, and name them as servers"
         return (
@@ -207,7 +216,11 @@ class Outage:
         )
 
     def _why_nobody_is_elected(self, absent: Absent, faulty: Collection[str]) -> str:
-        """A node votes only if its own list has it as a voter, and only a leader updates that list."""
+        """The step if a majority of the voters answers, and still elects nobody.
+
+        A node votes only if its own list has it as a voter, and only a leader updates that list. So the votes of the
+        `unaware` voters, whose lists do not, are missing.
+        """
         up = self.present
         unaware = [address for address in up if address not in voters_in(self.lists[address])]
         others = f" As for the other voters, {absent.how_to_get_back(faulty)}." if absent else ""
@@ -227,7 +240,11 @@ class Outage:
         return f"{cause} A restart does not help, so {self._how_to_recover()}."
 
     def _how_to_recover(self) -> str:
-        """A spare that is a voter by its own list may have the newest data, because our list may be the old one."""
+        """The advice for a recovery from the members that answer.
+
+        A spare that is a voter by its own list may have the newest data, because our list may be the old one. If its
+        list also lacks one of the members that answer, the user must first compare their data.
+        """
         from .last_resort import how_to_recover  # seldom needed, and it loads all applications
 
         remaining = [member for member in self.members if member.address in self.lists]

@@ -40,13 +40,17 @@ class ApplicationCheck:
         self._query = live
         application = applications.by_tables(source.content, session.network.application) or applications.PLAIN
         self._saved = read_roster(source.query, application)
-        if self._saved is None and not application.uses(session.database):  # only the names of some tables are alike
+        if self._saved is None and not application.uses(session.database):  # only some table names matched by chance
             application = applications.PLAIN
         self._application = application
         self._live = read_roster(live, application) if self._saved else None
 
     def objection(self, table: str) -> tuple[str, str] | None:
-        """Why this table of the file must not be restored alone, and what to do instead."""
+        """Why this table of the file must not be restored alone, and what to do instead; None if it may be.
+
+        `identities.table` is the application's table of members, and `identities.migrations` that of its schema
+        version.
+        """
         title, identities = self._application.title, self._application.identities
         alone = f"{the_table(table)} cannot be restored alone"
         whole = (
@@ -90,7 +94,10 @@ class ApplicationCheck:
         )
 
     def _new_members(self) -> list[ListedMember]:
-        """The members that have joined since the file was made, which lacks their storage pools and networks."""
+        """The members that have joined since the file was made, or were still joining then (`is_pending`).
+
+        The file lacks their rows, such as those of their storage pools and networks.
+        """
         if self._saved is None or self._live is None:
             return []
         known = {member.row for member in self._saved.members if not member.is_pending}

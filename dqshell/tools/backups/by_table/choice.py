@@ -36,7 +36,7 @@ class ChosenTable:
 
     stored: FileTable  # those rows, under the name and the definition that the table will have
     saved: list[SchemaObject]  # its definition, indexes and triggers in the file
-    live: list[SchemaObject]  # the same in the database; none if it is missing there
+    live: list[SchemaObject]  # its definition, indexes and triggers in the database; empty if it is missing there
     rows_before: int = 0
 
     @property
@@ -63,7 +63,7 @@ def the_table(*tables: str) -> str:
 
 
 def objects_of(table: str, objects: Iterable[SchemaObject]) -> list[SchemaObject]:
-    """The table with the indexes and triggers that statements have made for it, in their order."""
+    """The table with its indexes and triggers, in their order. Automatic indexes, which have no SQL, are left out."""
     return [item for item in objects if item.sql and fold(item.table) == fold(table)]
 
 
@@ -124,6 +124,10 @@ class TableComparison:
         return ChosenTable(stored, saved, live, count_rows(self._live, table.name))
 
     def _refuse_virtual(self, table: FileTable, its_objects: Sequence[SchemaObject]) -> None:
+        """Refuse a virtual table, a shadow table, and a table that feeds a virtual table.
+
+        A table feeds one if the virtual table's option `content` leads to it, or if its triggers write to that table.
+        """
         if table.is_virtual:
             raise refusal(
                 f"{table.name!r} cannot be restored alone, because it is a virtual table, whose data is in other "
@@ -146,7 +150,10 @@ class TableComparison:
             )
 
     def _refuse_taken_names(self, table: str, saved: Sequence[SchemaObject]) -> None:
-        """A table that was renamed has kept the names of its indexes and triggers."""
+        """Refuse to create a missing table if the database already uses its name, or that of its index or trigger.
+
+        This happens if the table was renamed after the backup, because its indexes and triggers keep their names.
+        """
         needed = {(item.kind == "trigger", fold(item.name)) for item in saved}  # triggers have a separate namespace
         taken = [
             f"the {item.kind} {item.name!r}" + (f" on {the_table(item.table)}" if item.table != item.name else "")
@@ -173,7 +180,7 @@ class TableComparison:
                 "sqlite3. Then restore from that copy.",
             )
         if saved.hidden_rowid and not live.hidden_rowid:
-            return table.columns[1:]  # without the rowid, which comes first
+            return table.columns[1:]  # the file's rows begin with their rowid, which the live table cannot take
         return table.columns
 
     def _differences(self, saved: Table, live: Table) -> Iterator[str]:

@@ -1,15 +1,15 @@
 """Compare the rows of a table in a file with those in a database, to tell what was lost and what is newer.
 
-`restore --table` needs the lost rows to find deletions that have cascaded (cascades.py). It counts the newer ones to
-say what the restore of a further table would overwrite.
+`restore --table` needs the lost rows to find deletions that have cascaded to other tables (cascades.py). It counts the
+newer rows to tell the user what restoring one of those other tables would overwrite.
 
     the file        the database
     (1, 'root')     (1, 'root')
     (2, 'data')     (2, 'net')      a newer row
     (3, 'disk')                     a lost row
 
-A row is newer if any of its values differs, because it may have the key of a deleted one. No lock is taken, so an
-answer may miss what programs write meanwhile.
+A row is newer if any of its values differs, because a new row may have got the key of a deleted one. No lock is taken,
+so an answer may miss what programs write meanwhile. `Values` is a set of tuples of SQL literals, one tuple for a row.
 """
 
 from __future__ import annotations
@@ -24,11 +24,11 @@ from .choice import count_rows
 from .references import VALUES_PER_QUERY, Values, literal
 
 _MIN_ROWS_PER_QUERY = 1000
-_MAX_QUERIES_PER_TABLE = 50  # each steps over the rows of all earlier ones
+_MAX_QUERIES_PER_TABLE = 50  # with OFFSET, each query steps over the rows of all earlier queries
 
 
 class Differences:
-    """`saved` queries the file, and `live` the database. Methods raise what those raise.
+    """`saved` queries the file, and `live` the database. The errors of these functions pass unchanged.
 
     `is_all_utf8`: both the file and the database store their texts in UTF-8.
     """
@@ -45,7 +45,7 @@ class Differences:
         return set(map(tuple, self._saved(sql, []))).difference(map(tuple, self._live(sql, [])))
 
     def has_lost_rows(self, table: str, key: Sequence[str], values: Values) -> bool:
-        """Whether the file has a row with one of these values as its `key`, which the database lacks.
+        """Whether one of these values of the columns `key` occurs in the file, but no longer in the database.
 
         A row of the database does not count if its id may have been given to another row (see `_reused_id`).
         """
@@ -67,7 +67,8 @@ class Differences:
     def _reused_id(self, table: str, key: Sequence[str]) -> int | None:
         """The highest id in the file, if another row may have it now.
 
-        Without AUTOINCREMENT, SQLite gives that id to the next row after its own was deleted. An UPDATE looks the same.
+        Without AUTOINCREMENT, SQLite gives the highest id to the next new row once the row with that id was deleted. So
+        the id counts as reused if its row differs between the two sides, although an UPDATE would look the same.
         """
         schema = SchemaReader(self._saved)
         saved, created = schema.table(table), schema.find(table, "table")

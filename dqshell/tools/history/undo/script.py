@@ -10,19 +10,20 @@ still safe, in plain SQL. Much shortened, it looks like this:
     DELETE FROM undo_stays ...;     -- the *verdict*: a temporary trigger rolls back if anything was found
     COMMIT;
 
-In a partial undo, a row that fails a check *stays* as it is, and the others are undone. A check is *uncertain* if the
-log cannot tell whether an id still means the same row. The script keeps its findings in temporary tables:
+A *whole* undo changes all rows or none. In a *partial* undo, a row that fails a check *stays* as it is, and the others
+are undone. A check is *uncertain* if the log cannot tell whether an id still means the same row. The *watched* tables
+are those that triggers or foreign keys may write to. A *moving* timestamp is a column like updated_at that a trigger
+sets. The script keeps its findings in temporary tables:
 
     undo_stays    what cannot be undone, found before anything is changed
     undo_merged   the rows of a partial undo in which only other columns have changed since
     undo_differs  what is not as before the transactions, found afterwards
-    undo_written  each version of a row that went (-1) or came (+1), in the *watched* tables, which triggers or foreign
-                  keys write to, and in all that a partial undo changes. Each *moving* timestamp, which is a column like
-                  updated_at that a trigger sets, has versions of its own.
+    undo_written  each version of a row that went (-1) or came (+1), in the watched tables, and in all tables that a
+                  partial undo changes. The versions of each moving timestamp are recorded separately.
     undo_stamped  the timestamps that do not have their old values in the end
 
 Only the verdict, just before COMMIT, rolls back. So a program that goes on after errors commits nothing either. If a
-trigger rolls back earlier, these tables are gone, and all statements that change rows fail, because they mention one.
+trigger rolls back earlier, these tables are gone, and each later change of a row fails, because it mentions them.
 
 In a plan, a row whose `before` is None was inserted by the transactions, so the undo deletes it. One whose `after` is
 None was deleted, and comes back. A *finding* is the SQL for a row of these tables, with the condition for adding it.
@@ -53,7 +54,14 @@ IN_DOUBT = "in doubt"  # the manual tells users to look for this comment
 
 
 class UndoScript:
-    """Writes the SQL script for a plan, line by line."""
+    """Writes the SQL script for a plan, line by line.
+
+    `current` describes the present schema, `checks` makes the conditions under which a row cannot be undone, and
+    `merges.rows` are the *merged* rows, in which later transactions have changed only other columns.
+
+    The undo changes rows in the tables of `plan.changed`, and drops the tables of `plan.dropped`. `plan.first` and
+    `plan.last` are the statements that change the schema before and after the rows.
+    """
 
     def __init__(
         self, plan: UndoPlan, current: CurrentDatabase, checks: Checks, merges: MergeFinder, *, partial: bool
@@ -133,7 +141,7 @@ class UndoScript:
         """Check that the tables, triggers and foreign keys are those for which the plan was made."""
         plan = self._plan
         names = {fold(name) for name in [*self._tables, *self._watched]}
-        # If a table loses or changes rows, a new foreign key to it could cascade, so these count as well.
+        # A new foreign key to a table that loses or changes rows could cascade. So check the referring tables, too.
         losing = set(self._watched)
         for table_plan in plan.changed:
             if any(row.after for row in table_plan.rows):
@@ -209,6 +217,12 @@ class UndoScript:
             )
 
     def _change_rows(self, plan: TablePlan) -> Iterator[str]:
+        """Yield the statements that undo the rows of one table.
+
+        In a merged row, the old and the later values together may fail a CHECK. A partial undo then skips that row by
+        OR IGNORE. It does not if that clause would also act inside a trigger that writes to other tables, or if the row
+        `is_needed`: children rely on it, and its key may now belong to another row.
+        """
         table = plan.table
         policy = self._conflict_policy(table)
         if not self._partial:
@@ -223,7 +237,6 @@ class UndoScript:
             elif row.after is None:
                 yield self._insert(table, row, policy, is_parent)
             elif row in self._merges.rows and may_skip:
-                # Old and later values together may fail a CHECK. Skip that row, unless its children rely on it.
                 is_needed = is_parent and may_be_another(table, row.before, row.after)
                 yield from self._update(table, row, policy if is_needed else " OR IGNORE")
             else:
@@ -239,8 +252,8 @@ class UndoScript:
         """Return the OR clause that follows INSERT and UPDATE.
 
         A whole undo uses OR IGNORE, so that a row which violates a constraint is named by the check of the result. But
-        any such clause overrides those inside triggers. That matters in a partial undo, which commits even if the
-        result differs. So it gets a clause only where the table's own ON CONFLICT must be overridden.
+        any OR clause overrides the clauses inside triggers. That matters in a partial undo, which commits even if the
+        result differs. So a partial undo gets a clause only where the table's own ON CONFLICT must be overridden.
         """
         if not self._partial:
             return " OR IGNORE"
@@ -249,7 +262,7 @@ class UndoScript:
         return ""
 
     def _put_aside(self, plan: TablePlan, policy: str) -> Iterator[str]:
-        """Give random values to the unique columns of rows that exchange their values with others."""
+        """Give random values to the unique columns of the rows in `plan.aside`, whose values other rows need first."""
         table = plan.table
         unique = {column for index in table.uniques for column in index if column in table.columns}
         for row in plan.aside:
@@ -262,7 +275,7 @@ class UndoScript:
         """Return the statement that brings a deleted row back. `is_parent`: foreign keys refer to the table.
 
         The statement does nothing if the row is there already. But in a partial undo, a row that only its rowid
-        identifies may come back with another one, if a new row has taken it.
+        identifies may come back with another rowid, if a new row has taken the old one.
         """
         condition = self._may_change(table, row)
         may_get_another_rowid = self._partial and table.rowid in key_of(table, row)
@@ -271,7 +284,7 @@ class UndoScript:
         elif not may_get_another_rowid or table.name in self._watched:
             condition += f" AND NOT {exists(table.name, has_key(table, row))}"
         values = _old_values(table, row)
-        if table.rowid:  # if it is taken, NULL chooses another one
+        if table.rowid:  # if the old rowid is taken, the subquery gives NULL, and SQLite chooses a new rowid
             is_taken = exists(table.name, f"{table.rowid} = {row.rowid}")
             values = {table.rowid: f"(SELECT {row.rowid} WHERE NOT {is_taken})", **values}
         into = f"{identifier(table.name)}({', '.join(map(identifier, values))})"
@@ -280,14 +293,14 @@ class UndoScript:
     def _update(self, table: CurrentTable, row: UndoneRow, policy: str) -> Iterator[str]:
         """Yield the statement that gives a row its old values, unless only generated columns differ.
 
-        A row is *merged* if only other columns have changed since (see merges.py). It then gets back only
-        `merge.columns`, and those of `merge.triggered` that are unchanged since.
+        If the script finds the row to be merged (see merges.py), only `merge.columns` get their old values for certain.
+        A column in `merge.triggered` gets it if it has not changed since, and all others keep their present values.
         """
         values = _old_values(table, row)
         if not values:
             return
         condition = self._may_change(table, row)
-        if table.name in self._watched or self._partial:  # a trigger or an earlier undo may have done it
+        if table.name in self._watched or self._partial:  # a trigger or an earlier undo may have set the row back
             condition += f" AND NOT {is_back(table, row)}"
         if merge := self._merges.rows.get(row):
             for column in values.keys() - merge.columns:

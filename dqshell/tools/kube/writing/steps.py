@@ -54,7 +54,7 @@ class NewRow(NamedTuple):
 
 @dataclass(frozen=True)
 class WriteStep:
-    """What a plan does to one key."""
+    """What a plan does to one key. `name` is that key as the table has it, and `key` has its parts."""
 
     action: WriteAction
     name: str
@@ -62,16 +62,19 @@ class WriteStep:
     references: ObjectReferences  # of the object that is written, or deleted
     size: int  # bytes of the old and the new value
     lease: int
-    # Returns the new value, given the present one. A function, so that a large plan holds no values.
+    # Returns the new value, given the present one (by default, unchanged). So a large plan need not hold the values.
     new_value: Callable[[bytes], bytes] = bytes
     seen: bytes = b""  # the fingerprint of the present object when the plan was made
-    seen_uid: str = ""
+    seen_uid: str = ""  # and the uid of that object
     ignored: tuple[Path, ...] = ()  # fields that are left to a controller, and so are no part of the fingerprint
     is_shown: bool = True  # False for a volume that has Retain already, and is only checked again
-    defers_owners: bool = False  # it is written without its owners at first; see ownership.py
+    defers_owners: bool = False  # the object is written without its owners at first; see ownership.py
 
     def rows(self, present: ObjectState | None, kine: Kine) -> list[NewRow]:
-        """Return the rows that carry out the step; none if the key is already as it should be. Raises Conflict."""
+        """Return the rows that carry out the step; none if the key is already as it should be. Raises Conflict.
+
+        `present` is the object as it is now, or None if the key does not exist.
+        """
         if self.action is WriteAction.RETAIN:
             return _retaining(present)
         if present is None:
@@ -104,13 +107,14 @@ class WriteStep:
             return []
         is_default_account = (self.key.path, self.key.name) == (ACCOUNTS.path, "default")
         is_made_by_its_owner = present.controller.get("uid") in self.references.owner_uids
-        # A new claim is never replaced, because this plan has not set the policy of its volume to Retain.
+        # A new PersistentVolumeClaim is never replaced: this plan has not set the policy of its volume to Retain.
         if (is_default_account or is_made_by_its_owner) and self.key.path != CLAIMS.path:
             return [NewRow("delete"), NewRow("recreate", wanted.value)]
         raise Conflict
 
     def _is_as_planned(self, present: ObjectState, kine: Kine) -> bool:
-        if self.action is WriteAction.CANCEL:  # controllers remove their finalizers in the meantime
+        """Whether the step may still be applied to this object. It `is_terminating` if its deletion has begun."""
+        if self.action is WriteAction.CANCEL:  # only the uid counts: controllers remove finalizers in the meantime
             return present.uid == self.seen_uid
         if self.action is WriteAction.CHANGE and present.is_terminating:
             return False
@@ -124,13 +128,14 @@ def policy_of(volume: ObjectState) -> str:
 
 
 def retained(volume: ObjectState) -> bytes:
-    """Return the value of a volume with the policy Retain. One that cannot be read stays as it is."""
+    """Return the value of a volume with the policy Retain. A volume that cannot be read stays as it is."""
     if policy_of(volume) == RETAIN:
         return volume.value
     return with_field(volume.value, POLICY, RETAIN)
 
 
 def _retaining(volume: ObjectState | None) -> list[NewRow]:
+    """The row that sets a volume's policy to Retain, if needed. Raises Conflict if its value cannot be decoded."""
     if volume is None:
         return []
     if not volume.object:

@@ -8,7 +8,9 @@ shop/data, which is newer than the backup, the plan is:
     delete persistentvolumeclaims shop/data
 
 A plan can also touch a claim indirectly, through its namespace, an owner, a StatefulSet, or the last pod that uses it.
-AffectedClaims finds those cases in the draft, which has the steps that the command has chosen.
+AffectedClaims finds those cases in the draft, which has the steps that the command has chosen, by key. `draft.written`
+has the claims and volumes as the command will write them, and `draft.to_retain` the volumes that get Retain in any
+case. `object` is the decoded value of a key, and is empty if that value is encrypted or damaged.
 
 Only a person sets the old policy again (see old_policies.py). With --erase-volumes (`may_erase`), a volume that loses
 its claim is not protected.
@@ -56,13 +58,16 @@ class VolumeProtection:
     """What a plan does for volumes."""
 
     steps: list[WriteStep] = field(default_factory=list)
-    erased: list[str] = field(default_factory=list)  # the volumes that the user has given up
+    erased: list[str] = field(default_factory=list)  # the volumes left unprotected because of --erase-volumes
     retained: list[RetainedVolume] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)  # about the claims whose deletion goes on
 
 
 def protection(draft: Draft, may_erase: bool) -> VolumeProtection:
-    """Protect the volumes that the draft concerns. With `may_erase`, only those that keep their claim. Raises Error."""
+    """Protect the volumes that the draft concerns. Raises Error.
+
+    With `may_erase`, a volume that does not keep its claim is left unprotected, unless the draft has a step for it.
+    """
     result = VolumeProtection()
     present = {volume.name: volume for volume in states(draft.kine, draft.kine.heads(VOLUMES.prefix))}
     written = {name: volume for name, volume in draft.written.items() if volume.key.path == VOLUMES.path}
@@ -108,7 +113,11 @@ class AffectedClaims:
     """Tells which claims the steps of a draft reach, directly or through what controllers do because of them.
 
     Claims and volumes are named by their keys. A *stem* is the key of a StatefulSet's claims without the number at its
-    end, so the claims data-db-0 and data-db-1 have the same one.
+    end, so the claims data-db-0 and data-db-1 have the same stem.
+
+        _namespaces  those in which the plan does more than create objects
+        _stems       those of the StatefulSets in the plan whose controller deletes claims that it no longer needs
+        _used        the keys and stems that are used by the objects which the plan brings back
     """
 
     def __init__(self, draft: Draft) -> None:
@@ -130,7 +139,7 @@ class AffectedClaims:
         claim = self._claims.get(name)
         if claim is None:
             return self._is_wanted(name)
-        # It ends with the last pod that uses it.
+        # A claim that is being deleted disappears with the last pod that uses it, and the plan may remove that pod.
         if (claim.key.namespace in self._namespaces or self._is_wanted(name)) and self._is_ending(claim):
             return True
         return any(owner in draft.steps for owner in self._owners(claim))
@@ -138,7 +147,8 @@ class AffectedClaims:
     def fate(self, volume: ObjectState) -> ClaimFate:
         """Predict whether the volume has a claim after the plan.
 
-        A volume whose claimRef has another uid than the claim was bound to an earlier claim of that name.
+        If the uid in the volume's claimRef is not that of the claim, the volume belonged to an earlier claim of the
+        same name, and so has lost it.
         """
         draft, name = self._draft, claim_of(volume)
         claim = draft.written.get(name) if name in draft.steps else self._claims.get(name)
@@ -159,7 +169,7 @@ class AffectedClaims:
         return claim in self._used or stem_of(claim) in self._used
 
     def _is_ending(self, claim: ObjectState) -> bool:
-        """Whether the claim, its namespace or an owner is being deleted, and the plan leaves it at that."""
+        """Whether the claim, its namespace or an owner is being deleted, and the plan does not stop that."""
         above = (NAMESPACES.key("", claim.key.namespace), *self._owners(claim))
         untouched = (self._draft.present(name) for name in above if name not in self._draft.steps)
         return claim.is_terminating or any(state and state.is_terminating for state in untouched)
@@ -186,7 +196,7 @@ def _refuse_encrypted(draft: Draft, present: dict[str, ObjectState], written: di
     at_risk = {name: volume for name, volume in written.items() if encryption(volume.value)}
     for name, step in draft.steps.items():
         if encrypted and step.key.path == CLAIMS.path and step.action in _REMOVING and (claim := draft.present(name)):
-            # An encrypted claim may be bound to any of them.
+            # A claim that cannot be decoded may be bound to any of the encrypted volumes.
             at_risk |= {key: one for key, one in encrypted.items() if not claim.object or key == volume_of(claim)}
     if at_risk:
         names = named_volumes([volume.key.name for volume in at_risk.values()])
