@@ -139,15 +139,17 @@ def _list_changes(
 ) -> ExitCode:
     """Show the selected changes, and then what the list lacks. Raises Error.
 
-    `log.left_out()` returns caveats about files that were not read. `left_out` has the entries that were read but are
-    not shown; those in `left_out.near` are outside the span, but only by an estimated time.
+    `log.left_out()` returns caveats about files that were not read. `hidden` has the entries that were read but are not
+    shown. Those in `hidden.near` are outside --since and --until, but only by an estimated time.
+
+    `log.loss` is set if damage has cut off the end of the log, and `log.follows_damage` if it has cut off the start.
     """
     console = call.console
     database, table = selection.database, selection.table
     progress = _Progress(console)
     selection = replace(selection, progress=progress.update)
     console.progress(f"reading {directory}")  # an archive is unpacked before its first entry is read
-    with closing(progress), find_data([directory]) as places, selection.open(places) as (log, selected, left_out):
+    with closing(progress), find_data([directory]) as places, selection.open(places) as (log, selected, hidden):
         for notice in log.left_out():
             console.caveat(notice)
         # Damage may be the reason why a database or a table is not found. It is reported at the end.
@@ -162,10 +164,10 @@ def _list_changes(
             _show_table(console, entries)
         else:
             _show_lines(console, entries, with_database=database is None)
-        was_table_seen = left_out.has_table or left_out.near or caveats.transactions
+        was_table_seen = hidden.has_table or hidden.near or caveats.transactions
         if table is not None and not was_table_seen and not is_damaged:
             _check_table(console, log, database, table)
-        _tell_left_out(console, left_out)
+        _tell_left_out(console, hidden)
         return caveats.tell(console, selection, directory)
 
 
@@ -205,18 +207,18 @@ def _check_table(console: Console, log: Log, database: str | None, table: str) -
         console.tell("hint", advice, shown=True)
 
 
-def _tell_left_out(console: Console, left_out: HiddenEntries) -> None:
+def _tell_left_out(console: Console, hidden: HiddenEntries) -> None:
     """Say which entries the list does not show, although they may matter."""
-    if left_out.noise:
-        entries = _name_entries(left_out.noise)
-        console.notice(f"{left_out.application}'s heartbeat updates in {entries} are hidden; --heartbeats shows them")
-    if left_out.unknown:
-        entries = _name_entries(left_out.unknown)
+    if hidden.noise:
+        entries = _name_entries(hidden.noise)
+        console.notice(f"{hidden.application}'s heartbeat updates in {entries} are hidden; --heartbeats shows them")
+    if hidden.unknown:
+        entries = _name_entries(hidden.unknown)
         console.notice(
             f"matching changes may be missing from this list. dqshell could not search {entries} completely, because "
             "the node no longer has the old values"
         )
-    if near := left_out.near:
+    if near := hidden.near:
         options = f"--since {near[0]} --until {near[-1]}"
         console.notice(
             f"times are estimates, so {_name_entries(near)} may be in this period, too. To see those changes, use "
@@ -231,7 +233,7 @@ def _name_entries(indexes: Sequence[int]) -> str:
 
 
 class _Progress:
-    """While entries are read, passes on what was found so far, and shows on a terminal how far the reading is."""
+    """While entries are read, flushes the output now and then, and shows on a terminal how far the reading is."""
 
     def __init__(self, console: Console) -> None:
         self._console = console
@@ -241,7 +243,7 @@ class _Progress:
         if not self._throttle.is_due():
             return
         console = self._console
-        console.pausing()  # the next match may be far away
+        console.pausing()  # flushes the rows found so far, because the next match may be far away
         # JSON ends the line of a row only when the next one comes, so the progress would overwrite that row.
         has_open_line = console.on_terminal and console.settings.mode == "json"
         if self._throttle.elapsed >= _PROGRESS_AFTER_SECONDS and not has_open_line:
@@ -255,12 +257,13 @@ class _Progress:
 class _Caveats:
     """Notes what the entries lack as they pass to the output, and afterwards tells the user.
 
-    It also masks secrets, if `hides_secrets` is true.
+    It also masks secrets, if `hides_secrets` is true. Which values are secret depends on the application, which is
+    recognized by the names of its tables. Before the first snapshot, these may be unknown, so `application` is used.
     """
 
     def __init__(self, log: Log, hides_secrets: bool, application: Application | None) -> None:
         self._log = log
-        self._application = application  # the one that the user has named; before a snapshot, the tables may not tell
+        self._application = application  # the one that the user has named
         self._hides_secrets = hides_secrets
         self._is_empty = True
         self._has_unknown = self._has_masked = False
@@ -332,7 +335,7 @@ class _Caveats:
         if self._has_unknown:
             try:
                 self._log.check_snapshots("some rows are unknown")
-            except InterfaceError as error:  # the exit code is that for other damage
+            except InterfaceError as error:  # a plain Error has the same exit code as other damage
                 raise error.converted(Error, advice=error.advice) from None
 
     def _tell_unreadable(self, console: Console) -> None:
