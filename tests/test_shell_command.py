@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from dqshell.commands.framework.catalog import COMMANDS
 from dqshell.commands.framework.words import quoted, split_words
 from dqshell.shell_command import shell_command
 from tests.cli.program import within
@@ -61,8 +62,9 @@ def test_two_dashes_are_there_only_if_they_matter() -> None:
 
 
 def test_every_command_with_a_name_in_it_is_made_there() -> None:
-    """Look for texts like f"dqshell import {name}"."""
-    program = r"(?:dqshell|sqlite3|truncate|lxc|lxd|incus|microk8s|snap|systemctl|ssh) +[-a-z][^:;.,]*\{"
+    """Look for texts like f"dqshell import {name}". In "dqshell could not read", the name begins a sentence."""
+    ours = rf"dqshell +(?:-|(?:{'|'.join(COMMANDS)})\b)"
+    program = rf"(?:{ours}|(?:sqlite3|truncate|lxc|lxd|incus|microk8s|snap|systemctl|ssh) +[-a-z])[^:;.,]*\{{"
     found = []
     for path in sorted(Path("dqshell").rglob("*.py")):
         for node in ast.walk(ast.parse(path.read_text("utf-8"))):

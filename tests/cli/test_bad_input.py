@@ -91,7 +91,7 @@ def test_a_port_that_speaks_something_else_is_found_out(answer: bytes) -> None:
         done = dqshell("-s", address, *PATIENT, "db", "SELECT 1")
         assert monotonic() - begun < AT_ONCE
     assert done.code == 3
-    assert f"  {address}: " in done.stderr
+    assert done.stderr == Facts(address)
     assert len(done.stderr.splitlines()) <= 4
 
 
@@ -299,7 +299,7 @@ def test_swapped_arguments_are_noticed(cluster: Sandbox, tmp_path: Path) -> None
     copy = tmp_path / "copy.db"
     for done, order in ((restore, f"restore {copy} library"), (load, f"import --table t library {copy}")):
         assert done.code == 2
-        assert done.first.startswith("error: there is no file 'library', but ")
+        assert done.first == Facts("error", "wrong order", "there is no file 'library'")
         assert f"hint: Type: dqshell {order} -s {servers[1]}\n" in done.stderr
 
 

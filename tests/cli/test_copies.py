@@ -80,7 +80,7 @@ def test_the_stock_dump_writes_two_files_where_it_stands_and_says_ok(
     assert count(tmp_path / database) == 10
     done = within("-s", servers, database, f".dump {address}")
     assert (done.code, done.stdout) == (7, "")
-    assert done.first == Facts(f"error: {database} already exists", "not replaced")
+    assert done.first == Facts("error", database, "already exists", "not replaced")
 
 
 def test_a_backup_is_made_and_restored_at_the_prompt(servers: str, database: str, tmp_path: Path) -> None:
@@ -128,7 +128,7 @@ def test_a_backup_is_made_and_verified(cluster: Sandbox, servers: str, database:
 
     done = within("-s", servers, "backup", database, str(path))
     assert done.code == 7
-    assert done.first == Facts(f"error: {path} already exists", "not replaced")
+    assert done.first == Facts("error", path, "already exists", "not replaced")
 
     path.write_bytes(path.read_bytes() + b"!")
     done = within("backup", "--verify", str(path))

@@ -106,7 +106,8 @@ def test_a_long_search_shows_its_progress_on_a_terminal(home: str, monkeypatch: 
     shown = screen()
     assert shown.index("entry 2 of 1 to 10: 10%") < shown.index("delete profiles 1") < shown.index("entry 7 of")
     assert not any("reading" in line.rpartition("\r\x1b[K")[2] for line in shown.split("\n"))  # each was cleared
-    assert "reading" not in screen("-q") + screen("-f", "json") + screen(is_terminal=False)
+    assert "reading" not in screen("-q") + screen(is_terminal=False)
+    assert "reading" not in screen("-f", "json").partition("[{")[2]  # it would overwrite a row whose line is open
 
 
 def test_a_mistyped_table_gives_a_warning(home: str) -> None:

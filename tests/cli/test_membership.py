@@ -117,7 +117,7 @@ def test_what_would_lose_the_quorum_is_refused_and_force_is_not_yes(fresh_cluste
 
     assert run(cluster, "assign", cluster.addresses[3], "voter", "--force").code == 7, "--force is not --yes"
     forced = run(cluster, "assign", cluster.addresses[3], "voter", "--force", "--yes")
-    assert (forced.code, f"notice: forced, although {dead} does not answer" in forced.stderr) == (0, True)
+    assert (forced.code, forced.stderr) == (0, Facts("notice: forced, although", f"{dead} does not answer"))
     gone = run(cluster, "remove", "--yes", dead)
     assert (gone.code, gone.stdout) == (0, Facts(f"{dead} is no longer", "member", THREE))
 
@@ -214,7 +214,7 @@ def test_a_member_that_never_catches_up_is_removed_after_a_transfer_as_the_hint_
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
     assert run(cluster, "add", "--yes", "--force", "--id", "77", NOBODY).code == 0
     promoted = run(cluster, "assign", "--yes", "--force", "--wait", "1", "--timeout", "1", NOBODY, "voter")
-    assert (promoted.code, promoted.stderr) == (5, Facts("wrong id", "remove it"))
+    assert (promoted.code, promoted.stderr) == (5, Facts("wrong id", "remove the node"))
     early = run(cluster, "remove", "--yes", "--wait", "0.5", NOBODY)
     if server_version() == (1, 18, 2):
         assert (early.code, "transfer" in early.stderr) == (124, False)

@@ -29,7 +29,7 @@ GUESSES = {
     "-v id=7 -d shop -f mig.sql": "shop --param id=7 --read mig.sql",
     "-U admin shop": "shop",
     "shop --single-transaction --read mig.sql": "shop --transaction --read mig.sql",
-    "-l": "`.databases`",
+    "-l": "DATABASE .databases",
     "-V": "--version",
     "-?": "--help",
     "-s db.invalid:9001 --version": "--version",

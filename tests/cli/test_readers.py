@@ -309,7 +309,7 @@ def test_the_user_works_on_and_leaving_waits_for_the_result(node: Sandbox, tmp_p
         assert "42" in terminal.run("INSERT INTO t VALUES (0, ''); SELECT 6 * 7;")
         terminal.wait_for(lambda: "discarding" in terminal.toolbar, "the progress")
         terminal.type(CTRL_D)
-        terminal.expect("of 150 s; after a second Ctrl-C, the node needs a restart")
+        terminal.expect("of 150 s; a second Ctrl-C costs a node restart")
         terminal.type(CTRL_C)
         time.sleep(0.7)
         terminal.type(CTRL_C)

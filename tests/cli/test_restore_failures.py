@@ -30,4 +30,4 @@ def test_a_restore_is_not_committed_if_the_server_lacks_a_row(on_sim: Program, s
     file = made(tmp_path / "copy.db", "CREATE TABLE books(a); INSERT INTO books VALUES (1), (2)")
     sim.fail('INTO "books"', Fault(messages.encode(messages.Result(2, 2))))  # it answers as if it had stored them
     done = on_sim("restore", file, "db", "--force", "--yes")
-    assert (done.code, done.stderr, sim.rows) == (1, Facts("table books would have 0 rows", "has 2"), [1])
+    assert (done.code, done.stderr, sim.rows) == (1, Facts("table 'books' would have 0 rows", "has 2"), [1])

@@ -188,7 +188,7 @@ def test_queries_that_are_sent_ahead_are_not_run_again_when_their_node_dies(
         cluster.kill(leader_of(cluster))
         done = running.finish()
     assert (done.code, "later" in done.stdout) == (4, False)
-    assert done.first == Facts("reads", "(2)")
+    assert done.first == Facts("2 later queries")
     assert re.search(r"line 2: .*; the result is incomplete", done.first)
 
 

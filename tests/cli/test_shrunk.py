@@ -234,7 +234,7 @@ def test_followers_are_not_copied_until_the_advice_is_followed(is_automatic, nod
 def test_the_refusal_of_compare_has_its_cause_the_check_for_lag_and_the_cure(nodes, database) -> None:
     assert run(nodes, database, "CREATE TABLE t (a); ALTER TABLE t ADD b").code == 0
     done = run(nodes, "compare", database)
-    assert (done.code, done.first) == (7, Facts("VACUUM", "schema"))
+    assert (done.code, done.first) == (7, Facts("VACUUM", "cannot rule out"))
     assert not any(aside in done.stderr for aside in ("LXD", "backup", "1.18"))
     follow(nodes, done.stderr)
     checked = within(*shlex.split(command_in(done.stderr, "health --prove"))[1:], "--yes")

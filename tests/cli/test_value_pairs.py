@@ -143,7 +143,7 @@ def test_edits_are_applied_however_small_they_are(tables):
     ]
     fill(tables, [edit[:2] for edit in edits])
     Path("t.csv").write_text(f"id,c0,c1,c2,c3,c4,c5,c6,c7\n1,{','.join(edit[2] for edit in edits)}\n")
-    assert tables.update("csv").stderr == Facts("warning", "in the column c5")
+    assert tables.update("csv").stderr == Facts("warning", "in the column 'c5'")
     assert tables.sql(".mode quote", "SELECT * FROM t") == [f"1,{','.join(edit[3] for edit in edits)}"]
 
 

@@ -1,6 +1,7 @@
 """`nodes`, `health` and the metrics show drains, needed restarts and releases."""
 
 import json
+import re
 
 import pytest
 
@@ -33,7 +34,7 @@ def on_a_terminal(cluster, monkeypatch, width):
     monkeypatch.setattr(Environment, "size", (width, 40))
     screen = console(on_terminal=True, mode="table")
     show_nodes(screen, Target(cluster.addresses, Network()))
-    text = said(screen.environment.stdout)
+    text = re.sub(r"\x1b\[[\d;]*m", "", said(screen.environment.stdout))  # without its colours
     assert max(map(len, text.splitlines())) <= width
     return text
 

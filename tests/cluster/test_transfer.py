@@ -456,7 +456,7 @@ def test_voters_that_come_to_no_end_are_given_up(fresh_cluster: ClusterFactory) 
     with pytest.raises(Error) as caught:
         carry_out(planned, wait=0.5)
     assert caught.value.exit_code is ExitCode.UNKNOWN
-    assert caught.value.message == Facts(planned.leader.address, "did not say that it would transfer")
+    assert caught.value.message == Facts(planned.leader.address, "did not confirm that it would transfer")
 
 
 def test_who_leads_may_be_expected(cluster: Sandbox) -> None:

@@ -243,7 +243,7 @@ def test_counts_that_include_commit_tokens_are_refused(session: Session) -> None
     session.exactly_once = True
     session.run("INSERT INTO t VALUES (1, 1), (2, 2)")
     assert session.run("SELECT last_insert_rowid(), changes()").fetchall() == [(2, 2)]
-    with pytest.raises(Refused, match="token"):
+    with pytest.raises(Refused, match="exactly_once"):
         session.run("INSERT INTO t VALUES (3, changes())")
     for sql in "BEGIN", "UPDATE t SET note = 0", "UPDATE t SET note = changes()", "COMMIT":
         session.run(sql)
@@ -265,7 +265,11 @@ SCRIPT = f"{INSERT};\nSELECT 'between';\nINSERT INTO t VALUES (NULL, last_insert
 
 def test_a_script_that_is_resumed_lacks_the_values_of_what_it_skips(session: Session) -> None:
     code, shown, errors = run_script(session, SCRIPT, first=2)
-    assert (code, shown, errors) == (ExitCode.REFUSED, "", Facts("last_insert_rowid()", "skipped", "Nothing was run"))
+    assert (code, shown, errors) == (
+        ExitCode.REFUSED,
+        "",
+        Facts("last_insert_rowid()", "would skip", "Nothing was run"),
+    )
     assert run_script(session, f"SELECT 1;\n{SCRIPT}", first=2)[0] == ExitCode.OK
     assert session.run("SELECT * FROM t").fetchall() == [(41, "a"), (42, 41)]
 

@@ -15,6 +15,7 @@ from dqshell.driver.sessions.creation import is_new
 from dqshell.errors import Outcome, ProgrammingError, Refused
 from tests.cli.program import within
 from tests.driver.nodes import Notices, leader_of, transfer
+from tests.facts import Facts
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -87,7 +88,7 @@ def test_who_creates_a_database_is_warned_where_servers_may_not_survive_a_second
         session.run("SELECT 1")
         assert heard.heard == []
         session.run("CREATE TABLE t (a)")
-        assert heard.heard == ([SEVERAL_DATABASES] if server.may(MIXES_DATABASES) else [])
+        assert heard.heard == ([Facts(SEVERAL_DATABASES, "Use only one")] if server.may(MIXES_DATABASES) else [])
 
 
 class AgreeingNotices(Notices):

@@ -194,7 +194,7 @@ def test_a_program_that_forgets_its_transaction_after_a_typo_ends_no_node(
             time.sleep(0.1 * is_watching())
         wait_until(lambda: not session.keeper.idle.holds_snapshot, "it keeps its snapshot")
         write_pages(cluster, "d")
-        with pytest.raises(TransactionLost, match="others"):
+        with pytest.raises(TransactionLost, match="other clients"):
             session.run("SELECT count(*) FROM t")
 
 

@@ -41,7 +41,7 @@ def contents(run, with_index):
 
 def compare_failure(error, stays, count, in_transaction):
     """Hold what the error says against whether something `stays`, and the `count` of SQLite. Returns the verdict."""
-    if said := re.search(r"before that (\d+) rows? w", error.message):
+    if said := re.search(r"had changed (\d+) rows? before the error", error.message):
         assert (int(said[1]), error.stays) == (count, True)
         assert error.outcome is (Outcome.NOT_APPLIED if in_transaction else Outcome.APPLIED)
         return "rows stay"

@@ -72,7 +72,7 @@ def test_each_use_of_changes_gets_the_count_of_the_write(cluster, database):
 def test_the_rows_that_stay_under_fail_are_counted_before_the_commit(cluster, database):
     make(cluster, database, *NOTES, *INDEX)
     with Session(cluster.addresses, database) as session:
-        with pytest.raises(IntegrityError, match="3 rows were changed") as caught:
+        with pytest.raises(IntegrityError, match="had changed 3 rows") as caught:
             session.run("INSERT OR FAIL INTO note(id, body) VALUES (1, 'a'), (2, 'b'), (3, 'c'), (1, 'd')")
         assert caught.value.outcome is Outcome.APPLIED
         assert session.run("SELECT count(*) FROM words").fetchall() == [(3,)]

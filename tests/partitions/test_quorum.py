@@ -145,7 +145,7 @@ def test_a_drain_stops_after_two_lost_elections(new_site: Callable[..., Site], v
         site.deafen(one, other)
     done = run(site, "drain", "--yes", leader.address)
     # Old servers may need longer than --wait to elect the leader again.
-    assert (done.code in (3, 7, 124), done.stderr) == (True, Facts("Check the network")), done
+    assert (done.code in (3, 7, 124), done.stderr) == (True, Facts("the voters must reach each other")), done
     assert done.stderr.count("trying") <= 1, done
     assert done.stderr.count("could not take") <= 1
     if done.code == 7:

@@ -217,7 +217,7 @@ def test_an_error_ends_its_line_and_no_more(shell: Interpreter) -> None:
         'error: line 1: near "SELEC": syntax error (code 1); not applied',
         "  SELEC",
         "  ^",
-        Facts("notice: 1 statement", "not run"),
+        Facts("notice: 1 later statement", "not run"),
         "error: .nope is not a command",
     ]
     assert shell.exit_code is ExitCode.OK, "what went wrong at a prompt is no failure of the program"

@@ -415,8 +415,8 @@ def _check_no_mount_point(directory: str) -> None:
         back = copy_data(older[0], directory, folder_for_replaced(older[0]))
         raise Refused(
             f"{directory} is a mount point, so it cannot be replaced",
-            advice="Stop the node, and copy the old files back with the command below. They lack all changes since the "
-            f"recovery.\n  {back}",
+            advice="The old files lack all changes since the recovery. To go back to them, stop the node, and run:\n"
+            f"  {back}",
         )
 
 

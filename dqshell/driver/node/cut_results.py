@@ -279,9 +279,7 @@ class _Rest:
     def _show_progress(self, limit: float) -> None:
         spent, connection = self._spent, self._connection
         if not connection.is_streaming:
-            line = (
-                f"waiting for the query: {spent:.0f} of {limit:g} s; after a second Ctrl-C, the node may need a restart"
-            )
+            line = f"waiting for the query: {spent:.0f} of {limit:g} s; a second Ctrl-C may cost a node restart"
             _tell(self._listener.discarding, line)
             return
         if not self._is_explained and spent >= self._cleanup.limits.patience:
@@ -294,9 +292,7 @@ class _Rest:
                 + (f". To end the query without harm, {way_out} in another terminal" if way_out else ""),
             )
         progress = f"{readable_size(connection.discarded)}, {spent:.0f} of {limit:g} s"
-        _tell(
-            self._listener.discarding, f"discarding rows: {progress}; after a second Ctrl-C, the node needs a restart"
-        )
+        _tell(self._listener.discarding, f"discarding rows: {progress}; a second Ctrl-C costs a node restart")
 
     def _after_failure(self, failure: Error) -> None:
         """Warn if the query may stay open on the node, now that its result cannot be read.

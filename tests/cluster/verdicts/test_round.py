@@ -116,7 +116,7 @@ def test_another_voter_stands_in_for_one_that_cannot_take_over_and_the_user_is_t
 def test_no_other_voter_is_tried_after_one_has_stopped_the_writes(cluster_of, error, asked):
     cluster = cluster_of(5)
     cluster.errors[3] = error
-    assert (cluster.check(5).advice, cluster.asked) == (Facts(CHECK_THE_NETWORK.rstrip(".")), asked)
+    assert (cluster.check(5).advice, cluster.asked) == (Facts("check the network"), asked)
 
 
 @pytest.mark.parametrize("run", [lambda cluster: cluster.check(5), lambda cluster: cluster.check_all(3, 2, 4)])
@@ -149,7 +149,7 @@ def test_a_cluster_that_is_left_without_a_leader_names_the_node_that_was_not_ele
     with pytest.raises(errors.NoLeader) as caught:
         cluster.check(3)
     assert (caught.value.details, caught.value.advice) == (
-        ((Facts(N2),), Facts("Check the network")) if is_the_cause else ((), "")
+        ((Facts(N2),), Facts("check the network")) if is_the_cause else ((), "")
     )
 
 

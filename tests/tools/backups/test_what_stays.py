@@ -162,7 +162,7 @@ def test_a_stopped_restore_is_in_neither_a_dump_nor_the_history(node):
     dump, past = dqshell(node, "library", ".dump").stdout, entries(node)
     stop(node, cleans_up=False)
     done = dqshell(node, "library", ".dump")
-    assert (done.stdout, done.stderr) == (dump, Facts("unfinished restore", "left out"))
+    assert (done.stdout, done.stderr) == (dump, Facts("unfinished restore", "leaves these tables out"))
     assert "CREATE TABLE dqshell_restore_" in dqshell(node, "library", ".dump dqshell_restore%").stdout
     assert dqshell(node, "restore", "--clean-up", "library").code == 0
     assert entries(node) == past

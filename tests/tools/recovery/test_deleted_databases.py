@@ -164,7 +164,9 @@ def test_a_ruined_member_is_replaced_and_is_no_source_for_recover(tmp_path: Path
         node, way = cluster.nodes[2], ("-s", ",".join(cluster.addresses))
         home = snapshot_by(cluster, "trixie")
         forget_the_beginning(home)
-        assert inspect(home)["damage"][0]["advice"] == Facts("remove it", "add it as a new one", "1.18.3 or later")
+        assert inspect(home)["damage"][0]["advice"] == Facts(
+            "remove this node", "add it as a new node", "1.18.3 or later"
+        )
 
         sound = shutil.copytree(cluster.nodes[0].home, tmp_path / "sound")
         keep = "--keep", node.address, "--keep", cluster.addresses[0]

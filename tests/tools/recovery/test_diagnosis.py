@@ -97,7 +97,7 @@ def test_a_node_whose_empty_segment_hides_the_other_voters_is_removed(fresh_clus
     [segment] = Path(cluster.nodes[0].home).glob("0000000000000002-*")
     os.truncate(segment, 0)
     done = within("inspect", str(segment.parent))
-    assert (done.code, " ".join(done.stdout.split())) == (1, Facts("do not start", "lead alone", "remove it"))
+    assert (done.code, " ".join(done.stdout.split())) == (1, Facts("do not start", "lead alone", "remove this node"))
     assert within(*servers, "remove", "--yes", cluster.addresses[0]).code == 0
 
 

@@ -63,7 +63,7 @@ def test_both_sides_are_counted_and_neither_is_the_newest(tmp_path, new_term, ol
     rows = json.loads(within("inspect", new, old, "-f", "json").stdout)
     assert [(row["newest"], row["only_here"]) for row in rows] == [(True, "4-6"), (True, f"4-{3 + old_writes}")]
     compared = within("compare", "--directory", new, "--directory", old)
-    assert (compared.stdout, compared.stderr) == (Facts("DIFFERS"), Facts("two clusters", "dqshell inspect"))
+    assert (compared.stdout, compared.stderr) == (Facts("DIFFERS"), Facts("two separate clusters", "dqshell inspect"))
     planned = plan(new, of_node(old, 2))
     assert planned == Facts("lost: entries", "which only", "diverged at a recovery", "transactions in library")
     assert not any(words in planned for words in ("lost: nothing", "not committed"))
