@@ -21,6 +21,8 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import TYPE_CHECKING
 
+from ..wording import listed
+
 if TYPE_CHECKING:
     from ..data_directory.configuration import StoredMember
 
@@ -240,4 +242,4 @@ class RecoveryFacts:
                 described.append(f"{member.address} ({name})")
             else:
                 described.append(member.address)
-        return ", ".join(described)
+        return listed(described)

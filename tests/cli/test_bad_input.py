@@ -332,6 +332,7 @@ def test_options_that_mean_something_else_here_are_explained(cluster: Sandbox) -
         (("-c", "select 1"), "library -e 'select 1'"),
         (("-f", "file.sql"), "--read file.sql"),
         (("-separator", ";"), "-e '.separator X'"),
+        (("-F", ";"), "Replace X with"),
     ):
         done = within(*servers, *words)
         assert (done.code, hint in done.stderr) == (2, True), done

@@ -93,6 +93,17 @@ def test_any_moment_opens(home: str, tmp_path: Path) -> None:
     assert within("--directory", copy, "--at", "4", "SELECT 1").code == 2
 
 
+def test_a_database_that_is_missing_only_at_that_entry_is_not_offered_as_known(tmp_path: Path) -> None:
+    (tmp_path / "node1").mkdir()
+    node = Home(tmp_path / "node1")
+    (node.path / f"{1:016}-{1:016}").write_bytes(segment([(1, CONFIGURATION, encode_configuration(ONE))]))
+    node.write(2, [Recorded(tmp_path / "library").run(STATEMENTS[0]) or b""])
+    home = str(node)
+    done = within("--directory", home, "--at", "1", "library", "SELECT 1")
+    assert done.stderr == Facts("'library' did not exist", "dqshell history --directory")
+    assert within("--directory", home, "--at", "2", "shop", "SELECT 1").stderr == Facts("Known databases: library")
+
+
 def test_the_past_cannot_be_changed(home: str) -> None:
     done = within("--directory", home, "--at", "3", "library", "DELETE FROM books")
     assert (done.code, done.stderr) == (7, Facts("earlier state", "nothing can be changed"))

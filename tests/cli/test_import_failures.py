@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import re
+import shlex
 from pathlib import Path
 
 import pytest
 
 from tests.cli.conftest import Program
 from tests.cli.test_import_files import zipped
-from tests.driver.simulated import IO_ERROR, LEADERSHIP_LOST, SimulatedCluster
+from tests.driver.simulated import CTRL_C, IO_ERROR, LEADERSHIP_LOST, NOT_LEADER, SimulatedCluster
 from tests.facts import Facts
 
 ZIP = zipped(inside="a\n1\n")
@@ -78,3 +80,53 @@ def test_dot_import_reads_rows_that_end_with_another_character(on_sim: Program, 
     assert on_sim("db", ".separator , ;", ".import t.csv t").code == 0
     assert sim.rows == ["a\nb", "c;d", "", "e"]
     assert on_sim("db", ".separator ; ;", ".import t.csv t").stderr == Facts("column separator cannot be ';'")
+
+
+@pytest.mark.parametrize("options", ["--reject bad.jsonl", "--on-error skip"])
+def test_a_rejected_record_is_not_said_to_be_imported(on_sim: Program, sim, options: str) -> None:
+    sim.sqlite.execute("CREATE TABLE p (id INTEGER PRIMARY KEY, name TEXT, n INT)")
+    Path("p.csv").write_text(f"id,name,n\n1,a,1\n2,b,2\n3,c,3\nTotal,,{10**20}\n")
+    done = on_sim("import", "db", "p.csv", "--table", "p", "-H", *options.split())
+    assert done.stderr == Facts("3 rows imported", "1 rejected", "'Total'", "only if its record was imported")
+    assert not re.search("line 5 was imported|has rounded", done.stderr)
+
+
+def test_an_ignored_record_is_not_said_to_be_imported(on_sim: Program, sim) -> None:
+    sim.sqlite.executescript("CREATE TABLE p (id TEXT PRIMARY KEY, name, n); INSERT INTO p (id) VALUES ('Total')")
+    Path("p.csv").write_text("id,name,n\n1,a,1\n2,b,2\n3,c,3\nTotal,,6\n")
+    done = on_sim("import", "db", "p.csv", "--table", "p", "-H", "--on-conflict", "ignore")
+    assert done.stderr == Facts("line 5 looks different", "1 already there")
+
+
+@pytest.mark.parametrize(("hint", "rows"), [(0, [1, 2, 3]), (1, [1, 3])])
+@pytest.mark.parametrize(
+    ("file", "text"), [("my new.jsonl", '{"a": 1}\nBAD{"a": 2}\n{"a": 3}\n'), ("my new.csv", "a\n1\nBAD2\n3\n")]
+)
+def test_the_hint_resumes_an_import_into_a_table_named_after_the_file(on_sim: Program, sim, file, text, hint, rows):
+    Path(file).write_text(text.replace("BAD", "7,"))
+    words = "import", "db", file, *(["--delimiter", ","] if file.endswith("csv") else [])
+    options = re.findall("`(.*?)`", on_sim(*words).stderr.partition("hint:")[2])[hint]
+    Path(file).write_text(text.replace("BAD", ""))
+    assert on_sim(*words, *shlex.split(options)).code == 0
+    assert [a for (a,) in sim.sqlite.execute('SELECT a FROM "my new"')] == rows
+
+
+@pytest.mark.parametrize(
+    ("words", "statement", "fault", "hint"),
+    [
+        ("import db t.csv --table t -H", "INSERT INTO", NOT_LEADER, " Run the import again."),
+        ("export db t", "SELECT", NOT_LEADER, " Run the command again."),
+        ("export db t", "SELECT", CTRL_C, ""),
+        ("db .dump", "SELECT", NOT_LEADER, " Run the command again."),
+    ],
+)
+def test_a_user_without_a_transaction_is_not_told_to_roll_back(on_sim, sim, monkeypatch, words, statement, fault, hint):
+    def fault_for(request: str) -> object:
+        is_in_transaction = any(one.database and one.database.in_transaction for one in sim.streams)
+        return fault if is_in_transaction and statement in request and "EXPLAIN" not in request else None
+
+    sim.sqlite.execute("INSERT INTO t VALUES (0)")
+    Path("t.csv").write_text("a\n1\n")
+    monkeypatch.setattr(sim, "fault_for", fault_for)
+    said = on_sim(*words.split()).stderr
+    assert (said, said.partition("hint:")[2].rstrip()) == (Facts("the transaction is lost"), hint)

@@ -23,6 +23,7 @@ GUESSES = {
     "shop -x 'SELECT 1'": "shop -f vertical 'SELECT 1'",
     "-v ON_ERROR_STOP=1 -d shop -f mig.sql": "shop --read mig.sql",
     "shop -F , -c 'SELECT 1'": "shop -f csv -e 'SELECT 1'",
+    "shop -F, -c 'SELECT 1'": "shop -f csv -e 'SELECT 1'",
     "shop -tAc 'SELECT 1'": "shop -f list -e 'SELECT 1'",
     "shop -c '\\dt'": "shop -e '\\dt'",
     "shop -f -": "shop --read -",

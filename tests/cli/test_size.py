@@ -174,6 +174,7 @@ def test_a_person_learns_that_making_room_first_takes_room(fresh_cluster) -> Non
     done = run("size", "shop", "-f", "table")
     assert done.stderr == Facts("DELETE", "more disk space", "log", "9,000", "restart")
     assert done.stderr == Facts("add about 6.2 MB" if server_version() >= (1, 18, 2) else "VACUUM is refused")
+    assert "that space" not in done.stderr.partition("VACUUM is refused")[2]
     for options in ([], ["-f", "json"], ["-f", "csv"], ["-q", "-f", "table"]):
         assert run("size", "shop", *options).stderr == ""
 

@@ -61,13 +61,15 @@ def _tell_about_disk(session: Session, console: Console, sizes: DatabaseSizes) -
         return
     log = "dqlite adds all changed pages to the log of each voter and stand-by"
     if session.kind.may(CANNOT_SHRINK):
-        growth = f"DELETE first takes more disk space, because {log}. VACUUM is refused on this release of dqlite."
+        growth = f"DELETE first takes more disk space, because {log}."
+        refusal = " VACUUM is refused on this release of dqlite."
     else:
         left = readable_size((sizes.pages - sizes.gain) * sizes.page_size)
         growth = f"DELETE and VACUUM first take more disk space, because {log}. A VACUUM now would add about {left}."
+        refusal = ""
     console.notice(
         f"{growth} With dqlite's default settings, the log frees that space after about 9,000 further write "
-        "transactions. A restart does not free it. If a disk is nearly full, make room on it first."
+        f"transactions. A restart does not free it. If a disk is nearly full, make room on it first.{refusal}"
     )
 
 

@@ -242,7 +242,8 @@ def import_(
             _check_new_table(call, session, plan, [*options, *typed_options(call, "skip")])
         warn_of_import(call.console, session, table, plan.updates)
         with UsingTokens(session):
-            return Import(session, call.console, plan, resuming).run(source)
+            missing_options = ["--table", table] if must_be_new else []  # by then, the table is no longer new
+            return Import(session, call.console, plan, resuming, missing_options).run(source)
 
 
 def _import_command(database: str, file: str, table: str, options: Sequence[str]) -> str:

@@ -24,13 +24,14 @@ from .parsing import option_words, peek
 from .unknown_words import is_no_sql
 
 
-def _first(command: str) -> str:
-    """The hint to run this dot-command before the SQL.
+def _first(command: str, x: str = "") -> str:
+    """The hint to run this dot-command before the SQL. `x` is what an X in the command stands for.
 
     The hint gives the SQL an -e, too. As a plain argument, the SQL would run before any -e, and with -e, stdin is not
     read.
     """
-    return f"Make `{command}` the first line of the input, or use `-e '{command}' -e SQL`."
+    hint = f"Make `{command}` the first line of the input, or use `-e '{command}' -e SQL`."
+    return f"{hint} Replace X with {x}." if x else hint
 
 
 ECHO_OF_PSQL = f"Unlike in psql, -e runs SQL, and does not echo it. {_first('.echo on')}"
@@ -39,11 +40,11 @@ _NO_USE = "Leave it out, because dqshell has no such setting."
 # An option of sqlite3 stands here with one dash, although it may have two.
 _HINTS_BY_OPTIONS = {
     "-echo -a --echo-all --echo-queries": _first(".echo on"),
-    "-separator -F --field-separator": _first(".separator X"),
-    "-newline -R --record-separator": _first(".separator | X"),
+    "-separator -F --field-separator": _first(".separator X", "the text that separates the columns"),
+    "-newline -R --record-separator": _first(".separator | X", "the text that ends each row"),
     "-z --field-separator-zero": _first(r".separator \0"),
     "-0 --record-separator-zero": _first(r".separator | \0"),
-    "-nullvalue": _first(".nullvalue X"),
+    "-nullvalue": _first(".nullvalue X", "the text to show for NULL"),
     "-eqp -eqpfull -scanstats": _first(".eqp on"),
     "-stats": _first(".timer on"),
     "-P --pset": _first(r"\pset NAME VALUE"),

@@ -224,7 +224,7 @@ def _place(words: Sequence[str], flags: Container[str], value: str) -> int | Non
 
 def with_our_meanings(words: Sequence[str]) -> list[str]:
     """The words without the uses of our own options that mean something else in other tools."""
-    words = list(words)
+    words = [part for word in words for part in (("-F", ",") if word == "-F," else (word,))]
     for place, (flag, value) in enumerate(pairwise(words)):
         if flag == "-c" and (is_to_be_run(value) or is_for_other_shell(value)):
             words[place] = "-e"

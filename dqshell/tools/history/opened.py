@@ -81,9 +81,16 @@ def write_moment(log: Log, database: str, index: int, file: BinaryIO) -> None:
                     f"the log in {log.place.shown} is damaged, and has no database {database!r} up to entry {index}",
                     advice=f"To see the damage, run:\n  {shell_command('dqshell', 'inspect', log.place.shown)}",
                 )
-            known = ", ".join(log.databases()) or "none"
+            known = list(log.databases())
+            if database in known:
+                history = shell_command("dqshell", "history", "--directory", log.place.shown, "--", database)
+                raise ProgrammingError(
+                    f"the database {database!r} did not exist at the time of entry {index}",
+                    advice=f"Choose another entry. To list the entries that changed this database, run:\n  {history}",
+                )
             raise ProgrammingError(
-                f"there is no database {database!r} after entry {index}", advice=f"Known databases: {known}."
+                f"there is no database {database!r} after entry {index}",
+                advice=f"Known databases: {', '.join(known) or 'none'}.",
             )
         pages.finish()
 

@@ -23,7 +23,7 @@ from ...driver import Result, Session
 from ...driver.node.crashes import died_in_routine, may_ask_another
 from ...driver.quirks.releases import DIES_OF_READERS
 from ...driver.sessions.retry_rule import Attempts
-from ...errors import NodeUnreachable, NotApplied, ReadCutOff, TimedOut, TransactionLost
+from ...errors import Error, Interrupted, NodeUnreachable, NotApplied, ReadCutOff, TimedOut, TransactionLost
 from ...output.console import Console
 from ...render.renderer import Write
 from ...sqltext.chains import joined
@@ -60,6 +60,18 @@ def read_consistently(
     `plan` may be called several times, and its last call gets the same reader as `work`. If the leader is lost before
     there is any output, the reading begins again, unless one of its queries may have crashed that node.
     """
+    has_own_transaction = not session.transaction.in_progress
+    try:
+        _read_until_done(session, console, plan, work, write)
+    except Error as error:
+        if error.asks_for_rollback and has_own_transaction:  # the user has nothing to roll back
+            raise error.amended(advice="" if isinstance(error, Interrupted) else "Run the command again.") from None
+        raise
+
+
+def _read_until_done(
+    session: Session, console: Console, plan: Plan, work: Callable[[Queryable, Write], object], write: Write
+) -> None:
     may_begin_again = not session.transaction.in_progress
 
     def pass_on(text: str) -> None:

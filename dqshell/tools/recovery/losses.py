@@ -5,7 +5,7 @@ that costs. An entry is committed when a majority of the voters has it. So nothi
 logs of a majority were read. With three voters:
 
     two undamaged directories were read    lost: nothing that was committed, unless segments were deleted: ...
-    only one was read                      perhaps lost: the last changes (1 of 3 voters read)
+    only one was read                      perhaps lost: the last changes may be missing, because ...
 
 Each line begins with a label. "lost" is certain, "perhaps lost" cannot be decided from these files, and "dropped" is
 for entries that were never committed.
@@ -25,6 +25,7 @@ from ...data_directory.description import DataDirectory
 from ...data_directory.misplaced import ASIDE, NEWER
 from ...driver import SPARE, VOTER
 from ...shell_command import shell_command
+from ...wording import listed
 from .app_files import unknown_files
 from .diagnosis import ODD_ENTRY, UNCHECKED, WRONG_PAGES
 from .inspect import election_rank, only_in
@@ -71,8 +72,8 @@ def describe_losses(
     elif is_complete and not lost:  # the cluster has a single voter
         lost.append(f"{NOTHING_LOST} that these files hold, because the recovery keeps all of their data")
         lost.append(
-            "unknown: dqshell can never tell whether somebody has deleted the newest segment file. If nobody has, no "
-            "changes are missing at the end of the log"
+            f"unknown: the last changes may be missing if somebody has deleted files in {source}. dqshell cannot "
+            "detect the deletion of the newest segment file"
         )
         lost += _how_to_find_out(source, used, ids)
     elif left_behind and not is_complete:
@@ -82,7 +83,8 @@ def describe_losses(
         lost.append("a voter, a stand-by, a backup or an archive may have much newer data")
         lost += _how_to_find_out(source, used, ids)
     elif not lost or len(voters & ids) < majority(len(voters)):
-        lost.append(f"perhaps lost: the last changes (dqshell read {len(whole)} of {len(voters)} voters)")
+        read = f"{'only ' if whole else ''}{len(whole)} of {len(voters)} voters"
+        lost.append(f"perhaps lost: the last changes may be missing, because dqshell has the complete log of {read}")
         lost += _how_to_find_out(source, used, ids)
     return _about_files(source, used) + lost + dropped
 
@@ -120,7 +122,7 @@ def _how_to_find_out(shown: str, source: DataDirectory, read: Collection[int]) -
     if not unread:
         return []
     compare = shell_command("dqshell", "inspect", shown, "OTHER_DIR")
-    return [f"compare with {', '.join(unread)}:\n  {compare}"]
+    return [f"{listed(unread)} may have newer data. If you can get such a node's data directory, run:\n  {compare}"]
 
 
 def _notes(directory: DataDirectory, kind: str) -> list[str]:

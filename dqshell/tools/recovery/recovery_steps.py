@@ -235,7 +235,11 @@ def _growing(recovery: Recovery) -> Iterator[NextStep]:
             )
         if not has_only_moved:
             add = shell_command(*here, "add", "ADDRESS", "--id", "ID", "--role", "voter")
-            yield NextStep("Add new nodes by their configured ids", add)
+            yield NextStep(
+                "Add new nodes. Start each node with an empty data directory. Then run this command with the node's "
+                "address, and the id from its configuration",
+                add,
+            )
     elif not has_only_moved:
         if command := application.add_command():
             when = f", once {application.title} lists this member as online" if application.has_heartbeats else ""

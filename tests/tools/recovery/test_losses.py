@@ -145,6 +145,12 @@ def test_a_sound_log_of_the_same_age_is_not_called_damaged():
     assert (line, "damaged" in line) == (Facts("10", "n2"), False)
 
 
+def test_the_members_that_were_not_read_are_named_in_a_sentence():
+    (_, loss), (_, advice) = report(n1=log(10))
+    assert loss == Facts("may be missing, because", "only 1 of 3 voters")
+    assert advice == Facts(f"{address(2)} and {address(3)} may have newer data", "\n  dqshell inspect n1 OTHER_DIR")
+
+
 def test_a_single_voter_cannot_show_that_its_last_segment_is_there():
     alone, with_others = members(VOTER), members(VOTER, STANDBY, SPARE)
     assert [label for label, _ in report(n1=log(10, of=alone))] == [NOTHING, "unknown"]

@@ -30,6 +30,7 @@ from ....errors import DataError, Error, IntegrityError, LocalProtocolError, Out
 from ....manual import man_command
 from ....output.console import Console
 from ....output.progress import ProgressLine
+from ....shell_command import shell_command
 from ....sqltext.quoting import fold, quoted
 from ....wording import counted, plural
 from .application import restart_warning
@@ -55,6 +56,11 @@ ORDER_ADVICE = (
 )
 
 
+def without_rollback(error: AnyError) -> AnyError:
+    """The error for a user who has no transaction. If one was lost, it was the import's own, and has ended."""
+    return error.amended(advice="Run the import again.") if error.asks_for_rollback else error
+
+
 class FileLoader:
     """The loading of one file.
 
@@ -75,6 +81,7 @@ class FileLoader:
         # Is called for each column that is added for a new key of JSON. Without it, such a key makes a bad record.
         self.added: Callable[[str], object] | None = None
         self.resuming: Callable[[int], str] | None = None  # writes the whole command for a value of --skip
+        self.missing_options: Sequence[str] = ()  # what a resumed import needs in addition, apart from --skip
         self.updates = False  # whether a record that is not new changes its row
         self._reject = reject
         self._bad: list[int] = []  # numbers of records that were not rows
@@ -92,7 +99,7 @@ class FileLoader:
             self._table.session.run(statement)
         except Error as error:
             table = self._table.shown
-            advice = f"run the import with `--skip {self.skipped + 1}`"
+            advice = f"run the import with {self._skipping(self.skipped + 1)}"
             if error.outcome is Outcome.APPLIED:  # an interrupt came after the statement
                 created = Partial(done=f"the table {table} was created")
                 raise error.amended(reason="interrupted", partial=created, advice=f"To resume, {advice}.") from None
@@ -295,18 +302,20 @@ class FileLoader:
         (`bulk.fell_short`), `done + 1` would skip a good record instead.
         """
         done = self.done(settled)
-        advice = error.advice
+        advice = without_rollback(error).advice
         if error.outcome is Outcome.UNKNOWN:
             advice += (
-                f" Then run the import with `--skip {self.done(settled + doubtful)}` if those rows were imported, or "
-                f"with `--skip {done}` if they were not."
+                f" Then run the import with {self._skipping(self.done(settled + doubtful))} if those rows were "
+                f"imported, or with {self._skipping(done)} if they were not."
             )
         elif isinstance(error, LoadStopped) and self.resuming:
             advice += f" To resume, run:\n  {self.resuming(done)}"
         elif isinstance(error, LoadStopped):
-            advice += f" To resume, run the import with `--skip {done}`."
-        elif done:
-            advice = f"To resume, run the import with `--skip {done}`, which skips the records that are already done."
+            advice += f" To resume, run the import with {self._skipping(done)}."
+        elif done or self.missing_options:
+            advice = (
+                f"To resume, run the import with {self._skipping(done)}, which skips the records that are already done."
+            )
         if self.bulk is not None and self.bulk.stopped_at is not None:
             line = self.bulk.stopped_at.line
             first_step = f"Correct line {line} of the file{'' if advice else ', and run the import again'}."
@@ -317,10 +326,17 @@ class FileLoader:
                 )
             advice = f"{first_step} {advice}".rstrip()
             if not self.bulk.fell_short:
-                advice += f" To leave out line {line} instead, use `--skip {done + 1}` (it counts records, not lines)."
+                advice += (
+                    f" To leave out line {line} instead, use {self._skipping(done + 1)} (--skip counts records, not "
+                    "lines)."
+                )
             elif done:
                 advice += f" The resumed import also adds the good rows before line {line} that are still missing."
         return advice.lstrip()
+
+    def _skipping(self, records: int) -> str:
+        """The options with which an import into the existing table goes on after so many records."""
+        return f"`{shell_command(*self.missing_options, '--skip', str(records))}`"
 
 
 class ReadAhead:

@@ -12,7 +12,7 @@ is dropped again.
 from __future__ import annotations
 
 import gc
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 from ....driver import Session
@@ -27,7 +27,7 @@ from ..marks import HEADERLESS, has_mark
 from .columns import ColumnChoice, Columns
 from .conflicts import BLOB, EMPTY, NUMBER, Conflicts
 from .json_records import UnknownKeys
-from .loading import ORDER_ADVICE, FileLoader
+from .loading import ORDER_ADVICE, FileLoader, without_rollback
 from .lookalikes import Lookalikes
 from .plan import DETECTED, ImportPlan
 from .reading import open_records
@@ -45,11 +45,17 @@ _GC_THRESHOLD_OBJECTS = 200_000  # objects before Python searches for reference 
 class Import:
     """One run of a plan. Raises Error, which says how many rows are in the table, and how to resume.
 
-    `resuming` writes the command that goes on with a given --skip.
+    `resuming` writes the command that goes on with a given --skip. `missing_options` are those that the user must add
+    to the command line to resume, apart from --skip.
     """
 
     def __init__(
-        self, session: Session, console: Console, plan: ImportPlan, resuming: Callable[[int], str] | None = None
+        self,
+        session: Session,
+        console: Console,
+        plan: ImportPlan,
+        resuming: Callable[[int], str] | None = None,
+        missing_options: Sequence[str] = (),
     ) -> None:
         self._session = session
         self._console = console
@@ -58,11 +64,13 @@ class Import:
         reject = None if plan.stops else self._reject
         self._loader = FileLoader(self._table, plan.skip, reject)
         self._loader.resuming = resuming
+        self._loader.missing_options = missing_options
         self._choice = ColumnChoice(plan, self._table, self._loader, console)
         self._conflicts: Conflicts | None = None
         self._rows: RowMaker | None = None
         self._is_in_transaction = session.transaction.in_progress  # that of the user, who commits it
         self._rejected = 0
+        self._rejected_lines: set[int] = set()
         self._may_be_out_of_order = False  # whether a rejected row may refer to one that came later
         self._rejects = RejectFile(plan.reject, appends=plan.skip > 0)
 
@@ -180,6 +188,7 @@ class Import:
     def _reject(self, rejected: RejectedRow) -> None:
         """Handle a row that could not be inserted."""
         self._rejected += 1
+        self._rejected_lines.add(rejected.line)
         self._may_be_out_of_order |= self._loader.may_be_out_of_order(rejected.error)
         if self._rejected <= _MAX_SHOWN_RECORDS and not self._plan.reject:
             self._console.caveat(f"line {rejected.line} is skipped: {rejected.error.message}")
@@ -197,7 +206,7 @@ class Import:
             return
         self._loader.settle()
         self._report_surprises()
-        self._report_oddities(rows)
+        self._report_oddities(rows, bulk)
         speed = f"in {seconds:.1f} s"
         if seconds >= 1:
             speed += f" ({(bulk.applied + bulk.not_new) / seconds:,.0f} a second)"
@@ -218,6 +227,11 @@ class Import:
             cause = "A rejected row has a foreign key whose parent row is missing, or comes in a later batch."
             self._console.tell("hint", f"{cause} {ORDER_ADVICE}", shown=True)
 
+    @property
+    def _unless_rejected(self) -> str:
+        """The end of a sentence about stored values. Those are noted when they are read, also in a bad record."""
+        return ", unless their records were rejected" if self._rejected else ""
+
     def _report_surprises(self) -> None:
         """Say what was stored in another way than the user expects. That also holds for an import that ends early."""
         rows, table = self._rows, self._table.shown
@@ -228,16 +242,17 @@ class Import:
             blobs, numbers = map(self._conflicts.stored_instead_of, (BLOB, NUMBER))
         if blobs:
             warning = (
-                rf"fields that look like blobs (\x and hex digits) were stored as texts in the {named_columns(blobs)}. "
-                "If all such texts there are blobs, run this SQL, which needs SQLite 3.41 on the server:"
+                rf"fields that look like blobs (\x and hex digits) were stored as texts in the {named_columns(blobs)}"
+                f"{self._unless_rejected}. If all such texts there are blobs, run this SQL, which needs SQLite 3.41 on "
+                "the server:"
             )
             repairs = [_turning_into_blobs(table, identifier(name)) for name in sorted(blobs)]
             self._console.warning("\n  ".join([warning, *repairs]))
         if numbers:
             notice = (
-                f"numbers were stored as texts in the untyped {named_columns(numbers)}, where other rows have numbers. "
-                "There, the text '9' is greater than 10. The following SQL converts such texts, also in older rows. "
-                "It skips codes such as 007, very long numbers, and numbers with a comma:"
+                f"numbers were stored as texts in the untyped {named_columns(numbers)}, where other rows have numbers"
+                f"{self._unless_rejected}. There, the text '9' is greater than 10. The following SQL converts such "
+                "texts, also in older rows. It skips codes such as 007, very long numbers, and numbers with a comma:"
             )
             repairs = [_turning_into_numbers(table, identifier(name)) for name in sorted(numbers)]
             self._console.caveat("\n  ".join([notice, *repairs]))
@@ -247,29 +262,32 @@ class Import:
                 f"added as new rows. The table {table} already had rows with an empty key, so check it for duplicates"
             )
 
-    def _report_oddities(self, rows: RowMaker) -> None:
+    def _report_oddities(self, rows: RowMaker, bulk: Bulk) -> None:
         """Point out what was imported, but may not be what the user wanted."""
         caveat = self._console.caveat
+        has_ignored = bool(bulk.not_new) and not self._loader.updates  # nobody knows which records those are
         for line in self._loader.stray_records.suspicious_lines(rows.records):
-            caveat(
-                f"line {line} was imported, but looks different from the other lines. Check that it is not a total or "
-                "a note"
-            )
+            if line not in self._rejected_lines:
+                looks = "looks" if has_ignored else "was imported, but looks"
+                caveat(f"line {line} {looks} different from the other lines. Check that it is not a total or a note")
+        is_all_imported = not (self._rejected or has_ignored)
         if rows.non_numbers:
             texts = counted(rows.non_numbers, "text")
+            fate = "Such a value is stored as text" + ("" if is_all_imported else " only if its record was imported")
             caveat(
-                f"the file has {texts} where a numeric column expects a number. dqshell does not reject such a value, "
-                f"but passes it on as text. The first is {rows.first_non_number}"
+                f"the file has {texts} where a numeric column expects a number. The first is {rows.first_non_number}. "
+                f"{fate}"
             )
         if rows.rounded:
-            caveat(
-                f"the import has rounded {counted(rows.rounded, 'integer')} of more than 64 bits. To keep all digits, "
-                "use a TEXT column"
-            )
+            integers = f"{counted(rows.rounded, 'integer')} of more than 64 bits"
+            rounded = f"the import has rounded {integers}"
+            if not is_all_imported:
+                rounded = f"the file has {integers}. Such a value was rounded if its record was imported"
+            caveat(f"{rounded}. To keep all digits, use a TEXT column")
         if self._conflicts:
             rows.emptied &= self._conflicts.stored_instead_of(EMPTY)  # only where a NULL was really stored
         if rows.emptied:
-            emptied = f"empty fields became NULL in the numeric {named_columns(rows.emptied)}"
+            emptied = f"empty fields became NULL in the numeric {named_columns(rows.emptied)}{self._unless_rejected}"
             if self._choice.has_created_table and self._plan.types == DETECTED:
                 caveat(f"{emptied}; if they are texts, drop the table and import again with `--types text`")
             elif self._plan.form.format == "tsv":  # tsv has its own notation for NULL, so this may be unexpected
@@ -295,6 +313,7 @@ class Import:
                 rows = counted(bulk.applied, "row")
                 return error.amended(detail=f"before that, the import had added {rows} to the uncommitted transaction")
             return error
+        error = without_rollback(error)
         is_empty = (bulk is None or not bulk.applied) and error.outcome is not Outcome.UNKNOWN
         if self._choice.has_created_table and is_empty:
             return self._without_table(error)
