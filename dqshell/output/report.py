@@ -3,7 +3,7 @@
 An `Error` holds facts, and this module decides which of them the reader needs. A message says what happened and what
 became of the statement, then shows the statement if that is not obvious, and ends with the next step:
 
-    error: load.sql: line 12: UNIQUE constraint failed: t.id (code 1555); not applied
+    error: load.sql: line 7: UNIQUE constraint failed: t.id (code 1555); not applied
       INSERT INTO t VALUES (1)
     hint: To resume at this statement (number 7), run the same input with `--resume-from 7`.
 
@@ -179,8 +179,11 @@ def _how_to_resume(error: Error, place: InputPlace) -> str:
     elif place.resume == place.number:
         where = f"at this statement (number {place.resume})"
     else:
-        where = f"after this statement (at number {place.resume})"
-    return f"To resume {where}, run the same input with `--resume-from {place.resume}`."
+        where = "after this statement"
+    hint = f"To resume {where}, run the same input with `--resume-from {place.resume}`."
+    if place.file is not None and place.line != place.number:
+        return f"{hint} That option counts statements, not lines."
+    return hint
 
 
 def json_line(fields: Mapping[str, object]) -> str:

@@ -190,4 +190,6 @@ def mode_named(name: str) -> str:
         if name and known.startswith(name) and mode != "qbox":
             return mode
     names = " ".join(sorted(MODES))
-    raise InterfaceError(f"there is no mode {name!r}; there are: {names}, and tabulate's, which the manual lists")
+    raise InterfaceError(
+        f"there is no mode {name!r} (output format). Choose one of these: {names}. The manual lists more table styles"
+    )

@@ -91,7 +91,8 @@ def _did_not_start(node: SandboxNode, code: int, output: str) -> SandboxError:
     if code == node_script.EXIT_OLD_LIBRARY:
         return SandboxError(
             f"libdqlite is too old: the sandbox needs {node_script.OLDEST_RELEASE} or later",
-            advice=f"Install a newer release of libdqlite, or set {node_script.LIBRARY_VARIABLE} to the path of one.",
+            advice=f"To use a sandbox, install libdqlite {node_script.OLDEST_RELEASE} or later, or set "
+            f"{node_script.LIBRARY_VARIABLE} to the path of such a library.",
         )
     if code == node_script.EXIT_PORT_TAKEN:
         return PortTaken(int(node.address.rpartition(":")[2]))

@@ -98,7 +98,8 @@ def _dialect_advice(error: Error, script: str) -> str:
 def _other_shell_advice(error: Error, session: Session) -> str:
     sql = error.statement or ""
     if isinstance(error, Refused):  # a read-only session refuses SHOW itself, so no server sees it
-        return instead_of_show(sql)
+        hint = instead_of_show(sql)
+        return hint and f"This SHOW statement would not work in a writable session either. {hint}"
     if not isinstance(error, DatabaseError):
         return ""
     if error.reason == 'unrecognized token: "\\"':

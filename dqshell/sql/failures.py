@@ -163,7 +163,7 @@ class Failures:
                 return place, f"The input cannot be resumed after this command: {obstacle}."
             return (
                 place,
-                "Once this command's work is complete, run the rest of the script with `--resume-from "
+                "When no rows are left to import, continue the script: run the same input with `--resume-from "
                 f"{position.following}`.",
             )
         if place is None or not is_resumable:

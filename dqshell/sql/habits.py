@@ -36,8 +36,8 @@ _WATCH = "`.watch SECONDS STATEMENT` repeats a statement."
 # Hints for backslash commands of psql, pgcli and mysql that dqshell lacks, or has only in another form.
 _INSTEAD_OF_COMMAND = _by_word(
     {
-        "gexec": "Let the query end each row with a semicolon. Type `.mode list` and `.once FILE` before it, and "
-        "`.read FILE` after it.",
+        "gexec": "To run generated SQL, type `.mode list` and `.once FILE`, then the query, and then `.read FILE`. "
+        "Each generated statement must end with a semicolon.",
         "gset": 'To keep a value for later statements, type `.parameter set :NAME "(SELECT ...)"`.',
         "gdesc": r"To see the columns of a query, run `CREATE TEMP VIEW NAME AS SELECT ...;` and then `\d NAME`.",
         "crosstabview": "Use GROUP BY, and write each column as `sum(VALUE) FILTER (WHERE CONDITION)`.",
@@ -74,7 +74,10 @@ _INSTEAD_OF_COMMAND = _by_word(
         ".": "`.read FILE` runs a script.",
     }
 )
-_IN_STATEMENT = "SQL has a backslash only inside quotes. A command needs a line of its own, outside of any statement."
+_IN_STATEMENT = (
+    "A backslash command needs a line of its own, with no SQL before it on that line. Any earlier statement must have "
+    "ended with a semicolon. In SQL, a backslash is allowed only inside quotes."
+)
 _MISSING_ENDINGS = ("gexec", "gset", "gdesc", "crosstabview")  # psql's ways to end a statement that dqshell lacks
 
 # Hints for SHOW. The first word of the statement that is a key here chooses the hint.

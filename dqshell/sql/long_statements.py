@@ -33,8 +33,8 @@ def ask_if_long(statement: Statement, params: Sequence[Value], session: Session,
             raise error.amended(statement=statement.sql) from None
         if not error.survives:
             console.caveat(
-                "dqshell goes on without its check whether the statement runs for long, because that check failed: "
-                f"{error.message}"
+                "dqshell could not estimate how long the statement will run, and goes on without an estimate. The "
+                f"error was: {error.message}"
             )
         return
     if work is not None:

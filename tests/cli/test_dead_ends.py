@@ -100,7 +100,7 @@ def test_an_address_is_no_path(text):
 @pytest.mark.parametrize("command", ["", "sql"])
 def test_mistyped_sql_is_no_database(command, text, run):
     done = run(f"{command} '{text}'", DQSHELL_DATABASE="shop")
-    assert (done.code, "does not begin like SQL" in done.stderr) == (2, True)
+    assert (done.code, f"'{text}' is not a database" in done.stderr) == (2, True)
 
 
 def test_a_name_with_blanks_stays_a_database(run, tmp_path):
@@ -129,3 +129,8 @@ def test_quiet_hides_notices_but_no_results(run):
 def test_no_help_breaks_a_command(width):
     lines = [line for entry in COMMANDS.values() for line in explanation(entry, width).splitlines()]
     assert not [line for line in lines if line.count("`") % 2]
+
+
+def test_a_format_that_is_left_out_is_named(run):
+    done = run("-s n1.invalid:1 -f -q shop 'SELECT 1'")
+    assert (done.code, done.first) == (2, "error: -f needs a format, not the option -q")

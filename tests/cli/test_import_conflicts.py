@@ -150,7 +150,9 @@ def test_each_refusal_leads_on(sql, load):
     assert "--on-conflict update" in load("a,b 2,2 1,3", "").stderr
     assert (load("a,b 2,2 1,3", "update", "--skip", "1").code, sql()) == (0, ["1|3", "2|2"])
     sql("CREATE TRIGGER broken AFTER UPDATE ON t BEGIN DELETE FROM gone; END")
-    assert load("a,b 1,4", "update", "--on-error", "skip").first.startswith("error: no such table")
+    done = load("a,b 1,4", "update", "--on-error", "skip")
+    assert done.first.startswith("error: no such table")
+    assert done.stderr == Facts("a trigger", "the missing table 'gone'")
 
 
 def test_values_stay_exact_and_large_ones_crash_no_node(sql, load):

@@ -89,7 +89,7 @@ def test_a_command_that_is_not_listed_cannot_be_resumed(job, new_command):
 
 def test_a_command_that_runs_statements_which_the_list_does_not_expect_cannot_be_resumed(job, monkeypatch):
     monkeypatch.setitem(COMMANDS, "show", DotCommandSpec("show", "Also", lambda shell: shell.run("SELECT 1")))
-    job.check_refusal(job.stop(f".show\n{LOST}"), 3, "cannot skip those")
+    job.check_refusal(job.stop(f".show\n{LOST}"), 3, "cannot count them")
 
 
 def test_a_transaction_whose_imported_file_has_changed_is_not_resumed(job):
@@ -272,7 +272,7 @@ def test_an_unknown_outcome_gets_only_the_number_that_is_exact(job):
         ("CREATE TEMP TABLE b (a);\nBEGIN;\nDROP TABLE b;\nROLLBACK;", ".import uses.sql b", "temporary table b"),
         ("CREATE TEMP TRIGGER g AFTER INSERT ON t BEGIN SELECT 1; END;", "", "temporary trigger g"),
         ("UPDATE t SET a = 1;", "SELECT total_changes();", "total_changes()"),
-        (".save q SELECT 1\n.run q\n.save q SELECT 1; SELECT 2", "", "then changed that file"),
+        (".save q SELECT 1\n.run q\n.save q SELECT 1; SELECT 2", "", "has changed the script"),
         (".once b.sql\nSELECT ';';\n.read b.sql\n.once b.sql\nSELECT 'SELECT 1;';", "", "b.sql was run"),
     ],
 )

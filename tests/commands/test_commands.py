@@ -46,7 +46,7 @@ def test_a_whole_name_wins_over_longer_ones() -> None:
         (".nodes 5", "usage: .nodes", None),
         (".transfer --wait long", "--wait: expected a number of seconds, not 'long'", None),
         (".nodes --watch soon", "--watch: expected a number from 0.1 to 3600, not 'soon'", None),
-        (".mode nonsense", "there is no mode 'nonsense'; there are: ascii auto box ", None),
+        (".mode nonsense", "there is no mode 'nonsense' (output format). Choose one of these: ascii auto box ", None),
         (".mode list --nonsense", ".mode has no option --nonsense", "Options: --wrap N, --wordwrap on|off, "),
         (".mode box --wrap wide", "--wrap: expected a number, not 'wide'", None),
         (".width 5 wide", "'wide': expected a number", None),

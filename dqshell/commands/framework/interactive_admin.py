@@ -63,8 +63,8 @@ if TYPE_CHECKING:
     from ...cluster.status.application_members import Membership
 
 CHECK_SUCCEEDS = "the quorum check succeeds"
-_NOT_CHECKED = "the other voters' ability to commit is not checked with a test write, because"
-_GOES_AHEAD = "This does not stop the change"
+_NOT_CHECKED = "dqshell skips its test write, because"
+_GOES_AHEAD = "So the other voters' ability to commit is not checked. The command goes on anyway"
 
 no_proof_option = click.option(
     "--no-proof", is_flag=True, help="skip the quorum check, which moves the leadership through the other voters"
@@ -269,7 +269,8 @@ class InteractiveAdmin(ClusterAdmin):
             role = "the leader" if node.leads else f"a {role_name(node.role)}"
             state = role if node.answers else f"{role} that does not answer"
             if node.replaced or node.unusable:
-                state = f"{role} that does not count for the quorum"
+                why = "another node runs at its address" if node.replaced else "dqshell cannot ask it for its state"
+                state = f"listed as {role}, but does not count for the quorum, because {why}"
             sentences = [f"{node.address} is {state}.", *about_steps(plan, node.address)]
         if plan.former_leaders:
             sentences.append(consequences(plan.former_leaders, self.target.network))
@@ -349,7 +350,10 @@ class InteractiveAdmin(ClusterAdmin):
             _, members = self.members()
             if quorum_check.write_suffices(members, still_present(members, node.id, node.address)):
                 return plan
-            obstacle = "a voter that may soon go down is running now, and may have helped to commit the write"
+            leaving = [one for one in members if one.id == node.id or (one.role == VOTER and one.drained)]
+            running = [one.address for one in leaving if not one.is_stopped]
+            verb = "is" if len(running) == 1 else "are"
+            obstacle = f"{listed(running)} {verb} running now, and may have helped to commit the write"
         self.console.notice(f"the test write has proved nothing, because {obstacle}. A quorum check is needed instead")
         checked = self._with_needed_check(plan, node)
         if checked.has_check:
@@ -390,7 +394,7 @@ class InteractiveAdmin(ClusterAdmin):
             found = [] if planned is None else differences(planned, after)
             if undone := [one for one in found if one.address == fields["node"] and one.change in MEMBERSHIP_CHANGES]:
                 what = (
-                    f"{what}; that change was made, but the member was changed again since then: "
+                    f"{what}; that change was made, but no longer holds, because of a later change: "
                     f"{joined(*map(str, undone))}"
                 )
                 if self.has_format:

@@ -330,3 +330,15 @@ def choose(settings: Settings, text: str) -> None:
     name = arguments[0] if arguments else settings.mode  # options alone change the present mode
     table = arguments[1] if len(arguments) == 2 else "table"
     settings.set_mode(name, table, options)
+
+
+def choose_format(settings: Settings, text: str) -> None:
+    """`choose` for the value of -f. If the user has left the value out, -f has taken the next option for it."""
+    try:
+        choose(settings, text)
+    except InterfaceError:
+        if not (text.startswith("-") and len(text) == 2):
+            raise
+        raise InterfaceError(
+            f"-f needs a format, not the option {text}", advice="Put a format after -f, as in `-f csv`."
+        ) from None

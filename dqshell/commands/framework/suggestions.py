@@ -33,7 +33,7 @@ from .parsing import Command, options_of, peek, takes_value
 from .unknown_words import FOREIGN_COMMANDS, is_no_sql, probable_command
 
 _MAX_REPAIRED_MISTAKES = 6
-_NO_GUESS = "`dqshell --help` lists all commands."
+_NO_GUESS = "Begin with a command, or give a database and then SQL in quotes. `dqshell --help` lists all commands."
 
 # What other tools call an option, by our name for it.
 _ALIASES = {

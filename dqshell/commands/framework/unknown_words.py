@@ -118,13 +118,14 @@ def mistaken_database(word: str, known: Sequence[str] = ()) -> ConfigurationErro
         advice = f"Type:\n  {shell_command('dqshell', '-s', word, 'DATABASE')}"
         return ConfigurationError(f"{word!r} is a server, not a database", advice=advice)
     if resembles_sql(word):
-        verb = _closest(word.upper().split()[0], VERBS)
-        advice = (
-            f"Did you mean {verb}?"
-            if verb
-            else "To send this text to a database anyway, put the database's name before it."
+        shown = f"'{shortened(word)}'" if word.startswith("\\") and word.isprintable() else repr(shortened(word))
+        if verb := _closest(word.upper().split()[0], VERBS):
+            advice = f"Did you mean {verb}?"
+            return ConfigurationError(f"{shown} is not a database, and does not begin like SQL", advice=advice)
+        return ConfigurationError(
+            f"{shown} is not a database, but stands where the name of a database belongs",
+            advice="To run it as a statement or a command, put the database's name before it.",
         )
-        return ConfigurationError(f"{shortened(word)!r} is not a database, and does not begin like SQL", advice=advice)
     if word == "completion":
         advice = how_to_complete(os.path.basename(os.environ.get("SHELL", "bash")))
     elif meant := probable_command(word) or _probable_database(word, known):

@@ -43,7 +43,10 @@ def _databases(shell: Shell) -> None:
     if session.database or not console.is_for_a_person:
         console.line(f"main: {session.database} {access}")
     if console.is_for_a_person or _is_wrong(session):
-        console.notice(f"`.use DATABASE` opens one. {which_databases(known_names(session), most=None)}")
+        others = which_databases(known_names(session), most=None)
+        console.notice(
+            f"dqlite does not tell clients which databases exist. `.use DATABASE` opens a database. {others}"
+        )
 
 
 def _is_wrong(session: Session) -> bool:

@@ -34,7 +34,7 @@ _FORMATS = {"aligned": "table", "unaligned": "list", "wrapped": "auto", "latex-l
 
 # In psql, a + or an S after these commands shows more. Here, the command gets a notice on how to see that instead.
 _SIZES = "the + adds no sizes here. `.size` shows the rows and the size of each table and index of the open database"
-_OWN_TABLES = "the S adds no tables here. `SELECT name FROM sqlite_schema;` also lists those that SQLite has made"
+_OWN_TABLES = "dqshell ignores the suffix S. To see SQLite's own tables, too, run `SELECT name FROM sqlite_schema;`"
 _LEFT_OUT = {
     "d": {"+": _SIZES, "S": _OWN_TABLES},
     "dt": {"+": _SIZES, "S": _OWN_TABLES},
@@ -342,7 +342,7 @@ def _timing(shell: Shell, flag: str = "") -> None:
     shell.options.timer = on_off(flag) if flag else not shell.options.timer
     message = f"timing is {on_or_off(shell.options.timer)}"
     if shell.console.has_footer:
-        message += ". The line below each result shows the time even if timing is off"
+        message += ". Note that the line below each result always shows the time, whatever this setting is"
     _tell(shell, message)
 
 

@@ -134,7 +134,8 @@ def _copy_from(shell: Shell, target: str, path: str) -> None:
     table = TargetTable(session, name, schema)
     if session.is_missing() or table.columns() is None:
         console.warning(
-            f"there is no table {table.shown}; unlike psql, dqshell creates it, and line 1 names its columns"
+            f"there is no table '{table.shown}'. Unlike psql, dqshell creates the table, and takes the names of its "
+            f"columns from the first line of {path}"
         )
         shell.commands["import"].run(shell, ["--schema", schema or "main", "--", path, name])
         return

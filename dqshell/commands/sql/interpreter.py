@@ -335,7 +335,8 @@ class Interpreter:
         if may_be_cut_off:
             advice = (
                 "Ctrl-C may also have stopped the program that pipes the script in, so the script may be incomplete. "
-                "To commit after a .watch, let that program print the .watch and a .quit at once, as with one printf."
+                "If you want Ctrl-C to end only a .watch, and the transaction to commit, put .quit on the line after "
+                ".watch, and send both lines in one write, such as one printf."
             )
             return self._report_failure(error.amended(advice=advice), None)
         self._held_interrupt = self._held_interrupt or (error, None)

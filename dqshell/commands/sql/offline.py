@@ -128,7 +128,10 @@ def _report_gaps(console: Console, log: Log, database: str) -> None:
     for notice in log.left_out():
         console.caveat(notice)
     if log.loss:
-        console.caveat(f"lost because of damage: {log.loss.described(database)}")
+        console.caveat(
+            f"results may lack changes, because a part of the node's log is lost through damage: "
+            f"{log.loss.described(database)}. The data directory of another node may be complete"
+        )
 
 
 def _report_flaws(console: Console, node: FileNode) -> None:
@@ -194,7 +197,7 @@ class OfflineDatabase:
             raise Refused(f"not done: {_SHRUNK}", advice="If no node is that old, use --unsafe.")
         inspect = shell_command("dqshell", "inspect", "DIR...")
         console.caveat(f"changes that only other nodes have will be lost; `{inspect}` finds the newest data")
-        console.confirm(f"Add this to the log in {directory}")
+        console.confirm(f"This will write your changes to the log in {directory}")
         backup, voters = transaction.write(log.place, partial(_ask_the_others, console, cluster, unsafe))
         for line in step_lines(f"written: {directory}", _restart_steps(directory, voters), console):
             console.line(line)
@@ -221,8 +224,8 @@ def _ask_the_others(console: Console, cluster: str | None, unsafe: bool, home: N
                 advice="Run the SQL on the cluster, or stop the nodes on all machines. To change a copy, use --unsafe.",
             )
         console.warning(
-            f"{problem}. Never start a node with this data where it can reach that cluster. Start it only in a "
-            "separate network"
+            f"{problem}. Never start a node with this data where it can reach that cluster. Follow the steps below "
+            "only in a separate network"
         )
     elif unknown := [*answers.answering, *answers.listening, *answers.unreached]:
         console.caveat(

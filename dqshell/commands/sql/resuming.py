@@ -104,8 +104,8 @@ class ResumeTracker:
         ledger = self._ledger
         if self._is_on and self._sources and not self._is_translating and self._entered_at != ledger.number:
             ledger.obstruct(
-                f"the command at {ledger.where()} has run further statements, and dqshell cannot skip those without "
-                "running them"
+                f"the command at {ledger.where()} has run further statements, and dqshell cannot count them without "
+                "running that command again"
             )
         self._sources.append(source)
 
@@ -154,8 +154,8 @@ class ResumeTracker:
         if use is not None and use.nested is not None:  # run it all the same: item N may be among its nested items
             if use.runs_shell_command:
                 shell.console.warning(
-                    f"the command at {ledger.where()} is run again, to find the statement to resume at. The wrong "
-                    "statements are skipped if it prints other SQL than before, so check the result afterwards"
+                    f"the command at {ledger.where()} is run again, to find the statement to resume at. If the command "
+                    "prints other SQL this time, dqshell may resume at the wrong place. Check the result afterwards"
                 )
             return use.command.run(shell, use.words)
         if use is not None and use.command.name in _ERROR_SWITCHES and place.number in repeats:
@@ -168,8 +168,8 @@ class ResumeTracker:
         self._identity = sorted(session.addresses), session.database, name and os.path.abspath(name), item.text
         if self._first > 1 and (reason := self._record().reason(self._first)):
             advice = (
-                f"{BY_HAND} Only if you have removed the cause, move the last run's record {self._record().path} "
-                "aside, and try again."
+                f"{BY_HAND}\nThe last run has saved the reason for this refusal in {self._record().path}. Only if that "
+                "reason is no longer true, rename that file and try again."
             )
             return self._refuse(reason, advice)
         return True

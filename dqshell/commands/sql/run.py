@@ -195,10 +195,10 @@ def _check_words(call: Call, database: str | None, words: Sequence[str]) -> None
         advice = _BEGIN
         if call.chosen["servers"]:
             advice = f"Name it as the first argument, or in DQSHELL_DATABASE. {call.which_databases()}"
-        if any(map(is_no_sql, call.values["execute"])):  # psql -e DATABASE
+        if word := next(filter(is_no_sql, call.values["execute"]), ""):  # psql -e DATABASE
             from ..framework.other_options import ECHO_OF_PSQL
 
-            advice = ECHO_OF_PSQL
+            advice = f"-e has taken {word!r} for SQL. If that is the database, leave out -e.\n{ECHO_OF_PSQL}"
         raise ConfigurationError("no database given", advice=advice)
     if database is not None and is_to_be_run(database):
         raise ConfigurationError(

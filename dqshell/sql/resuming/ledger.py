@@ -363,7 +363,8 @@ class Ledger:
         self._written[os.path.abspath(path)] = self.number
         if read_at := self._scripts.get(os.path.abspath(path)):
             self.obstruct(
-                f"the script {path} was run, and the command at {self.where()} then changed that file", since=read_at
+                f"the command at {self.where()} has changed the script {path} after {path} was run",
+                since=read_at,
             )
 
     def runs_shell_command(self) -> None:

@@ -308,6 +308,7 @@ class Import:
             how = "add" if self._loader.resuming else "use the import subcommand with"
             advice = f"To update or keep rows that exist, {how} `--on-conflict update` or `--on-conflict ignore`."
             error = error.amended(advice=f"{error.advice} {advice}".lstrip())
+        error = _with_missing_table(error, self._table.name)
         if line := self._rejects.first_missing:
             error = error.amended(
                 detail=f"the rejected records from line {line} on could not be saved in {self._plan.reject}"
@@ -327,6 +328,18 @@ class Import:
                     advice="If it exists, drop it. Then run the import again from the beginning.",
                 )
         return self._loader.with_progress(error)
+
+
+def _with_missing_table(error: Error, target: str) -> Error:
+    """Add advice if the error is about a missing table other than the `target` of the import."""
+    missing = error.reason.removeprefix("no such table: main.")
+    if missing in (error.reason, target):
+        return error
+    advice = (
+        "The import has stopped, probably because a trigger or a foreign key refers to the missing table "
+        f"{missing!r}. Create that table, or correct the reference."
+    )
+    return error.amended(advice=f"{advice} {error.advice}".rstrip())
 
 
 def _turning_into_blobs(table: str, column: str) -> str:
