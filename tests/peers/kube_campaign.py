@@ -187,7 +187,7 @@ class Trial:
 
     def _wrong_policies(self, now: Objects) -> Iterator[str]:
         """After the printed commands, a volume in use has a policy that somebody has chosen, or was warned of."""
-        warned = "".join(re.findall("Retain remains .*would erase", self.output))
+        warned = "".join(re.findall("The reclaim policy of .*would erase", self.output))
         for name, volume in of_kind(now, "PersistentVolume").items():
             chosen = {objects[name]["spec"][_POLICY] for objects in (self.backed_up, self.before) if name in objects}
             is_in_use = volume["status"]["phase"] == "Bound" and Path(volume["spec"]["hostPath"]["path"]).exists()

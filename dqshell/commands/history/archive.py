@@ -254,7 +254,7 @@ def _keep_member(console: Console, member: LiveMember, to: str, with_keys: bool)
     except Error as error:
         problem = f"the entries were copied, but the member's own files were not saved: {error.message}"
         if isinstance(error, FlawedMember):
-            problem = f"the entries were copied, but some of the member's own files are unusable: {error.message}"
+            problem = f"the entries were copied, but some of the application's files are unusable: {error.message}"
         if with_keys or isinstance(error, FlawedMember):
             raise Error(problem, advice=error.advice) from None
         console.reminder(problem, error.advice)
@@ -324,13 +324,14 @@ def _summary_line(overview: ArchiveSummary) -> str:
     if part.base:
         span = f"from {shown_time(part.since)} to {shown_time(part.until)}"
     else:
-        span = "the current state cannot be restored until a run has copied the node's next snapshot"
+        span = "the current state cannot be restored until the node's next snapshot has been archived"
     if part.since - part.begun >= 1:
         span += f" (history since {shown_time(part.begun)})"
     line = f"{span}, entry {part.last}" if part.base else f"{span}. The archive ends with entry {part.last}"
     if overview.gaps:
         line += f", after {counted(len(overview.gaps), 'gap')}"
-    return f"{line}, {readable_size(overview.size)}"
+    size = readable_size(overview.size)
+    return f"{line}, {size}" if part.base else f"{line}. Its size is {size}"
 
 
 def _figures(overview: ArchiveSummary) -> list[tuple[str, str, float]]:

@@ -216,7 +216,7 @@ def _tell_left_out(console: Console, hidden: HiddenEntries) -> None:
         entries = _name_entries(hidden.unknown)
         console.notice(
             f"matching changes may be missing from this list. dqshell could not search {entries} completely, because "
-            "the node no longer has the old values"
+            "the log does not show what the rows contained before"
         )
     if near := hidden.near:
         options = f"--since {near[0]} --until {near[-1]}"
@@ -229,6 +229,8 @@ def _tell_left_out(console: Console, hidden: HiddenEntries) -> None:
 def _name_entries(indexes: Sequence[int]) -> str:
     if len(indexes) == 1:
         return f"entry {indexes[0]}"
+    if len(indexes) == indexes[-1] - indexes[0] + 1:
+        return f"entries {indexes[0]} to {indexes[-1]}"
     return f"{len(indexes)} of the entries {indexes[0]} to {indexes[-1]}"
 
 

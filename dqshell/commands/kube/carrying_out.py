@@ -116,7 +116,10 @@ def _show(call: Call, plan: plans.WritePlan, is_dry: bool) -> None:
     for warning in plan.warnings:
         console.warning(warning)
     for volume in plan.erased:
-        console.warning(f"Kubernetes may erase the data of the volume {volume!r}")
+        console.warning(
+            f"Kubernetes may erase the data of the volume {volume!r}, because the volume loses its claim, and "
+            "--erase-volumes leaves it unprotected"
+        )
     if any(step.action is WriteAction.RETAIN for step in plan.steps):
         call.tell("The reclaim policy Retain keeps Kubernetes from erasing a volume that loses its claim.", wraps=True)
     if plan.steps:
@@ -178,7 +181,8 @@ def _advice_after(error: Error, kine: Kine, volumes: list[RetainedVolume]) -> li
     if isinstance(error, Interrupted):  # after other errors, the cluster may not answer
         with suppress(Cancelled, Error):
             return policy_advice(kine, volumes)
-    return [f"Retain remains the reclaim policy of {named_volumes([volume.key.name for volume in volumes])}."]
+    named = named_volumes([volume.key.name for volume in volumes])
+    return [f"To protect the data, dqshell has set the reclaim policy of {named} to Retain, and has left it so."]
 
 
 def _done_so_far(written: WriteResult) -> str:
@@ -207,7 +211,7 @@ def _remainder(
     """Plan to bring back what a controller has deleted before it saw that the deletion was cancelled."""
     console = call.console
     with _after_the_controllers(
-        console, written, "bringing back the objects that Kubernetes deleted while this command ran"
+        console, written, "bringing back what Kubernetes deleted before it noticed the cancellation"
     ):
         plan = plans.remainder(first, make_draft())
     _show_steps(call, plan, is_dry=False)
@@ -230,8 +234,9 @@ def _set_owners(console: Console, kine: Kine, written: WriteResult) -> None:
 
 def _warn_of_missing_owners(console: Console, steps: Iterable[WriteStep]) -> None:
     console.warning(
-        f"dqshell brought back {_keys(steps)} without ownerReferences, and may not have added them afterwards. Check "
-        "that with kubectl, because Kubernetes does not delete such an object together with its owner"
+        f"dqshell brought back {_keys(steps)}, but the last step, which restores the ownerReferences, may not have "
+        "been done. Check with kubectl whether they are missing. If so, Kubernetes will not delete the object together "
+        "with its owner"
     )
 
 

@@ -316,7 +316,9 @@ def _loss(old: SavedMember, new: SavedMember) -> str:
         return ""
     # Another node may be archived once, to fill a gap in the log. Its files must not replace more complete ones.
     lost = [pattern for pattern in new.absent if pattern not in old.absent]  # needed files that this member lacks
-    return ", ".join(lost + [path for path in new.withheld if path in old.files])
+    secret = [path for path in new.withheld if path in old.files]
+    reasons = {"missing on this member": lost, "saved only with --with-keys": secret}
+    return " and ".join(f"{', '.join(paths)} ({why})" for why, paths in reasons.items() if paths)
 
 
 def _would_lack(loss: str, path: str) -> Error:
@@ -338,7 +340,6 @@ def _in_words(flaws: Mapping[str, Flaw]) -> str:
 
 def _how_to_repair(path: str) -> str:
     return (
-        f"Repair the member's files. You can extract their earlier versions from {path} with tar.\n"
-        f"If the member's files are meant to be as they are now, move {MEMBER} out of the archive, and run this "
-        "command again."
+        f"Repair these files. You can extract their earlier versions from {path} with tar.\n"
+        f"If you changed the files on purpose, move {MEMBER} out of the archive, and run this command again."
     )

@@ -71,6 +71,6 @@ def remove_old(store: ArchiveStore, oldest: float, keep: float) -> list[str]:
         removed = f"removed snapshots that are older than {duration(keep)} from the archive, but no entries"
     return [
         removed,
-        f"the archive has kept {entries(first, parts[-1].last)}. Its history now begins at {shown_time(since)}, and "
-        f"covers {duration(parts[-1].until - since)}",
+        f"the archive has kept {entries(first, parts[-1].last)}, which were written from {shown_time(since)} on, "
+        f"within {duration(parts[-1].until - since)}",
     ]

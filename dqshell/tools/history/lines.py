@@ -146,7 +146,7 @@ def _line_parts(changes: Iterable[Change], prefix: str, longest: int | None) -> 
         else:
             subject = f"{kind} {prefix.removesuffix('.')}".strip()
         if kind == UNKNOWN:
-            yield sanitize(f"{subject}: {_describe_unknown(list(group), longest)}").split(" ")
+            yield sanitize(f"{subject}: {_describe_unknown(table, list(group), longest)}").split(" ")
             continue
         for change in group:
             raise_if_interrupted()
@@ -214,10 +214,13 @@ def shorten_pair(old: str, new: str, longest: int | None) -> list[str]:
     return [_shorten(text, longest) for text in texts]
 
 
-def _describe_unknown(changes: list[Change], longest: int | None) -> str:
+def _describe_unknown(table: str, changes: list[Change], longest: int | None) -> str:
     """Say what may have changed on pages whose earlier content is not in the log."""
     keys = [shown_value(change.key, longest) for change in changes if change.key is not None]
-    why = "the exact change cannot be shown, because the old values are missing"
+    lack = "because the log lacks the old values"
+    if not table:
+        return f"dqshell cannot tell which table a part of this entry affects, {lack}. Some rows may have been deleted"
+    why = f"dqshell cannot show exactly what this entry did to the table, {lack} of its rows"
     if not keys:
         return f"{why}. Some rows may have been deleted"
     rows = plural(len(keys), "row with the key", "rows with the keys")

@@ -447,8 +447,8 @@ def warning_if_later(log: Log, database: str, index: int, time: float, certain: 
         advice = "No entry in the log is known to be from before that time."
     elif certain < max(log.first, log.certain_from - 1) or (log.first == 1 and certain < writes[0]):
         advice = (
-            f"Only the entries up to {certain} are known to be from before that time, and the log cannot show the "
-            f"database {database!r} at entry {certain}."
+            f"The log has no state of the database {database!r} that is certainly from before that time (entry "
+            f"{certain} or earlier)."
         )
     else:
         advice = f"For the last entry that is certainly from before that time, use `--at {certain}`"

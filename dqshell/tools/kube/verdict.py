@@ -163,12 +163,12 @@ def _clear_text(contents: ValueFindings) -> Iterator[Cause]:
     for name, clear in contents.clear_text.items():
         places = []
         if clear.current:
-            places.append(f"{clear.current:,} in the object's current version")
+            places.append(f"{counted(clear.current, 'current value')}")
         if clear.previous:
-            places.append(f"{clear.previous:,} in the column old_value, which keeps an object's previous version")
+            places.append(f"{counted(clear.previous, 'previous value')} in the column old_value")
         if clear.replaced:
-            places.append(f"{clear.replaced:,} in old rows that wait for compaction")
-        finding = f"Encryption is on for {name}, but some values are still stored in clear text: {'; '.join(places)}."
+            places.append(f"{counted(clear.replaced, 'value')} in old rows that wait for compaction")
+        finding = f"Encryption is on for {name}, but some values are still stored in clear text: {', '.join(places)}."
         if clear.current or clear.previous:
             # `kubectl replace`, which Kubernetes' manual advises, writes nothing if the value is encrypted already.
             annotate = ("annotate", name, "--all", "-A", "--overwrite")

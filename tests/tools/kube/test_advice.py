@@ -115,7 +115,9 @@ def test_no_command_sets_the_old_policy_if_the_claim_is_deleted_again():
     plan = table.plan(cancel=[DATA])
     table.carry_out(plan)
     table.put(terminating(DATA))
-    assert policy_advice(table.kine, plan.retained) == [Facts("disk", "Do not set Delete", "Undelete the claim")]
+    assert policy_advice(table.kine, plan.retained) == [
+        Facts("disk", "Do not change the policy back to Delete", "Undelete the claim")
+    ]
 
 
 @pytest.mark.parametrize("is_gone", [False, True])

@@ -324,7 +324,7 @@ def test_a_statement_that_was_applied_before_an_interrupt_is_not_called_undone(l
 
     monkeypatch.setattr(statements, "_insert", interrupt_behind_it)
     done = live.kube("restore", file.path, "-y", code=130)
-    assert "the next few changes as well" in done.first
+    assert "probably the first few of 40 changes" in done.first
     assert "not done" not in done.first
 
 

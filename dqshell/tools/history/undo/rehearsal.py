@@ -40,7 +40,8 @@ def find_advice(
     if len(sure) < len(whole) and succeeds(copy, sure):
         return (
             "The listed rows may have been replaced by new rows with the same keys. If you know that they are the "
-            f"original rows, run the SQL from `{command()} | grep -v '{IN_DOUBT}$'`."
+            f'original rows, leave out the lines that end with "{IN_DOUBT}": '
+            f"run the SQL from `{command()} | grep -v '{IN_DOUBT}$'`."
         )
     lines = partial()
     if succeeds(copy, lines):

@@ -47,7 +47,10 @@ _SCHEMA_DIFFERS = (
     "nothing was undone: the tables or triggers differ from those in the data directory from which this SQL was "
     "generated"
 )
-_IS_NOTHING_RESTORED = "old.what IS NULL"  # see `verdict`
+# The conditions of the trigger in `verdict`. Their comments are for the reader of the script.
+_HAS_OTHER_SCHEMA = f"/* the schema has changed */ old.what = {THE_SCHEMA}"
+_HAS_OBSTACLE = "/* any check has reported an obstacle */ 1"
+_IS_NOTHING_RESTORED = "/* no row was restored */ old.what IS NULL"
 # For each event, the versions of a row that a trigger notes: -1 for one that went, +1 for one that came.
 _EVENTS = {"INSERT": [("new", 1)], "DELETE": [("old", -1)], "UPDATE": [("old", -1), ("new", 1)]}
 
@@ -227,15 +230,14 @@ class ResultCheck:
         only_then = "" if self._partial else " WHERE NOT EXISTS (SELECT 1 FROM undo_stays)"
         yield f"INSERT OR IGNORE INTO undo_stays SELECT * FROM undo_differs{only_then};"
         yield "SELECT what || why AS obstacle FROM undo_stays ORDER BY rowid;"
-        yield (
-            "-- The next trigger prints one of its messages only if the undo must fail, and then rolls everything back."
-        )
+        yield "-- If the undo must fail, the next trigger rolls everything back, and prints the error that applies."
+        yield "CREATE TEMP TRIGGER undo_verdict BEFORE DELETE ON undo_stays BEGIN SELECT CASE"
+        yield _failure(_SCHEMA_DIFFERS, _HAS_OTHER_SCHEMA)
+        yield _failure(_NOTHING_TO_UNDO, _IS_NOTHING_RESTORED) if self._partial else _failure(_FAILED, _HAS_OBSTACLE)
+        yield "END; END;"
         if self._partial:
-            yield _verdict_trigger(_NOTHING_TO_UNDO, _IS_NOTHING_RESTORED)
             yield "-- The next statement makes the undo fail if no row has got its old values back."
-            yield f"INSERT INTO undo_stays SELECT NULL, '' WHERE NOT {self._has_restored()};"
-        else:
-            yield _verdict_trigger(_FAILED)
+            yield f"INSERT INTO undo_stays SELECT NULL, '' WHERE /* no row was restored */ NOT {self._has_restored()};"
         yield "DELETE FROM undo_stays WHERE why NOT NULL;"
         yield from self._notices()
         yield from self._timestamp_notices()
@@ -255,17 +257,15 @@ def with_advice(lines: Sequence[str], advice: str) -> list[str]:
         return list(lines)
     message = f"{_FAILED}. {advice}"
     advising = {
-        _verdict_trigger(_FAILED): _verdict_trigger(message),
-        _verdict_trigger(_NOTHING_TO_UNDO, _IS_NOTHING_RESTORED): _verdict_trigger(message, _IS_NOTHING_RESTORED),
+        _failure(_FAILED, _HAS_OBSTACLE): _failure(message, _HAS_OBSTACLE),
+        _failure(_NOTHING_TO_UNDO, _IS_NOTHING_RESTORED): _failure(message, _IS_NOTHING_RESTORED),
     }
     return [advising.get(line, line) for line in lines]
 
 
-def _verdict_trigger(message: str, condition: str = "1") -> str:
-    """RAISE is allowed only in a trigger. A DELETE runs it for each finding."""
-    stale = f"SELECT RAISE(ROLLBACK, '{_SCHEMA_DIFFERS}') WHERE old.what = {THE_SCHEMA};"
-    failed = f"SELECT RAISE(ROLLBACK, {text_literal(message)}) WHERE {condition};"
-    return f"CREATE TEMP TRIGGER undo_verdict BEFORE DELETE ON undo_stays BEGIN {stale} {failed} END;"
+def _failure(message: str, condition: str) -> str:
+    """A line of the verdict's trigger. RAISE is allowed only in a trigger. A DELETE runs it for each finding."""
+    return f"  WHEN {condition} THEN RAISE(ROLLBACK, {text_literal(message)})"
 
 
 def _net_versions(condition: str) -> str:

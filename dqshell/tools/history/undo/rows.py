@@ -169,7 +169,8 @@ def _check_known(log: Log, step: HistoryEntry) -> None:
     for change in step.changes:
         if change.change == UNREADABLE:
             raise InterfaceError(
-                f"{context}: {change.why}", advice="If the cause is damage, try the directory of another node."
+                f"{context}: {change.why}",
+                advice="Try the directory of another node, in case only this node's files are affected.",
             )
         if change.change == UNKNOWN:
             log.check_snapshots(context)

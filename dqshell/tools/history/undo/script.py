@@ -91,17 +91,17 @@ class UndoScript:
         yield "CREATE TEMP TABLE undo_stays(what PRIMARY KEY, why);"
         yield "CREATE TEMP TABLE undo_differs(what PRIMARY KEY, why);"
         yield "-- 1. Check that no later transaction has changed the rows or their tables."
-        yield "-- Each check below has a subject, a message and a condition. The message is not a finding yet:"
-        yield "-- only if the condition is true does it go into the table undo_stays, which step 4 lists as obstacles."
+        yield "-- A check reports its message only if its condition is true when this SQL runs."
+        yield "-- Each report is an obstacle to the undo. The table undo_stays collects them, and step 4 lists them."
         yield from self._check_schema()
         yield from self._sign()
         yield from self._find_merged()
         yield from record("undo_stays", self._check_rows())
         if self._uncertain:
-            yield "-- Each next line is about a row that may have been replaced by a new row with the same key."
+            yield f'-- Each line that ends with "{IN_DOUBT}" names a row (table and key) that may have been replaced.'
             yield "-- Look at the row's current values. If you know that it is the original row, remove its line."
         for finding in self._uncertain:
-            query = f"SELECT column1, column2 FROM (VALUES {finding}) WHERE column3"
+            query = f"SELECT column2, column3 FROM (VALUES {finding}) WHERE column1"
             yield f"INSERT OR IGNORE INTO undo_stays {query}; -- {IN_DOUBT}"
         yield from self._hold_dependents()
         yield from map(_with_semicolon, plan.first)
@@ -162,10 +162,9 @@ class UndoScript:
         # No two objects have the same SQL, so these two counts show that the sets are equal.
         are_same = f"count(*) = {len(known)} AND total(sql IN ({', '.join(known)})) = {len(known)}"
         differs = f"NOT (SELECT {are_same} FROM {objects})"
-        yield (
-            f"INSERT INTO undo_stays SELECT {THE_SCHEMA}, ' differs from the schema in the data directory' WHERE "
-            f"{differs};"
-        )
+        yield "-- The next check compares the definitions of the affected tables and triggers with those in the log."
+        finding = make_finding(THE_SCHEMA, " differs from the schema in the data directory", differs)
+        yield from record("undo_stays", [finding])
 
     def _find_merged(self) -> Iterator[str]:
         findings = []

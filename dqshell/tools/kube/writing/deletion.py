@@ -26,8 +26,8 @@ def deletion(kine: Kine, name: str) -> Draft:
     key, obj = present.key, present.object
     if encryption(present.value):
         draft.advise_restart(
-            f"{key} is encrypted, and an API server that cannot decrypt it may miss its deletion. Nothing needs doing "
-            "if kubectl can read the object before the deletion. Otherwise, after the deletion"
+            f"{key} is encrypted, which matters only if kubectl has been failing to read it. In that case, the API "
+            "servers may miss the deletion. To make them notice it afterwards"
         )
     if finalizers := [*dig(obj, "metadata", "finalizers", of=list), *dig(obj, "spec", "finalizers", of=list)]:
         draft.warnings.append(f"these finalizers will not run: {', '.join(map(str, finalizers))}")

@@ -65,18 +65,18 @@ def policy_advice(kine: Kine, volumes: Iterable[RetainedVolume]) -> list[str]:
 
 
 def _advice(names: list[str], policy: str, use: _Use) -> list[str]:
-    remains = f"Retain remains the reclaim policy of {named_volumes(names)}."
+    retained = f"The reclaim policy of {named_volumes(names)} is now Retain."
     if use is _Use.BOUND:
-        return [f"{remains} To set {policy} again later, run:", _command(names, policy, "Bound")]
+        return [f"{retained} To set {policy} again later, run:", _command(names, policy, "Bound")]
     if use is _Use.ENDING:
         return [
-            f"{remains} Do not set {policy} again yet: Kubernetes would erase the data, because the claim is "
-            "deleted or is being deleted. Undelete the claim of each such volume first."
+            f"{retained} Do not change the policy back to {policy} yet. The PersistentVolumeClaim that used the data "
+            "is deleted or is being deleted, so Kubernetes would erase the data. Undelete the claim first."
         ]
     if use is _Use.MOUNTED:
         return [
-            f"{remains} Do not set {policy} again yet: Kubernetes would erase the data, and pods may still be using "
-            "the data."
+            f"{retained} Do not change the policy back to {policy} while pods may still be using the data. "
+            f"Kubernetes would erase the data, because {policy} erases a volume that has lost its claim."
         ]
     what = f"The data stay in {named_volumes(names)}, without a claim. If you want to erase them, run:"
     return [what, _command(names, policy, "Released")]

@@ -36,6 +36,7 @@ from .editing import OWNERS, STATUS, Path, with_field, with_field_of
 from .pods import stuck_pods
 from .references import claim_of
 from .steps import RETAIN, policy_of
+from .volumes import named_volumes
 
 _AUTOSCALERS = BUILT_IN["horizontalpodautoscalers"]
 _OWN_NAMESPACE = "kube-system"  # its uid identifies the cluster
@@ -45,7 +46,6 @@ _MAX_NAMED_OBJECTS = 10
 # The reasons why an object is not made as it is in the backup.
 _ENDING = "the backup was made after the deletion had already begun. To get an earlier state, use an older backup"
 _MACHINE = "a restore neither adds nor removes Kubernetes nodes"
-_HOLDS_DATA = "dqshell does not delete a volume that may hold data, even if it is not in the backup"
 
 
 @dataclass(frozen=True)
@@ -74,6 +74,7 @@ class _Restoration:
         self._wanted_namespaces = _namespaces(source)
         self._revisions: list[_Pair] = []  # they come back only with their owner
         self._left: dict[str, list[str]] = {}  # the objects that stay as they are, by the reason
+        self._kept_volumes: list[str] = []  # those that are not in the backup, but may hold data
 
     def run(self) -> Draft:
         draft = self._draft
@@ -96,6 +97,11 @@ class _Restoration:
             )
         for reason, names in self._left.items():
             draft.warnings.append(f"the restore does not change {listed(names, _MAX_NAMED_OBJECTS)}, because {reason}")
+        if self._kept_volumes:
+            draft.warnings.append(
+                f"the backup does not have {named_volumes(self._kept_volumes)}, but the restore keeps the record of "
+                "every volume that may hold data"
+            )
         return draft
 
     def _is_in_scope(self, key: ObjectKey) -> bool:
@@ -148,7 +154,7 @@ class _Restoration:
         elif key.path == NODES.path:
             self._leave(key, _MACHINE)
         elif key.path == VOLUMES.path and (claim_of(present) or not present.object):
-            self._leave(key, _HOLDS_DATA)
+            self._kept_volumes.append(key.name)
         else:
             self._draft.delete(present)
 

@@ -245,8 +245,11 @@ def _error_for_plan(error: Error, written: WriteResult, total: int) -> Error:
         return error.amended(partial=known, advice=advice)
     run_again = "Run the command again to write the remaining changes."
     if error.outcome is Outcome.APPLIED:  # an interrupt came between the statement and our reading of its answer
-        partial = Partial(f"{done}, and probably the next few changes as well")
-        return Interrupted("interrupted", advice=run_again).amended(partial=partial)
+        if written.done:
+            done += ", and probably the next few changes as well"
+        else:
+            done = f"probably the first few of {total:,} changes"
+        return Interrupted("interrupted", advice=run_again).amended(partial=Partial(done))
     if not written.done:
         return error
     # The plan is partly written, so the class of the statement's error no longer fits.
