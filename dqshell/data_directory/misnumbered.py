@@ -109,8 +109,8 @@ def _items_of(files: Folder, segment: ClosedSegment) -> list[ReadEntry | None]:
 def _finding(segment: ClosedSegment, snapshot: Snapshot, *, is_placed: bool) -> FileFinding:
     """The finding for a misnumbered segment. `is_placed`: its run begins right after the snapshot."""
     what = (
-        "the numbers in the file's name are wrong, because its changes are newer than the snapshot, which ends with "
-        f"entry {snapshot.index}"
+        "the numbers in the file's name are wrong. The file really has changes that come after entry "
+        f"{snapshot.index}, the last entry of the snapshot"
     )
     proper_name = ""
     if is_placed:

@@ -139,7 +139,7 @@ class MisplacedFiles:
         elif uncounted > self._directory.last.index:
             self._note(folder, NEWER, f"{what}, whose log goes on to entry {other.end}")
         else:
-            self._note(folder, ASIDE, f"{what}, with no transaction that the log lacks")
+            self._note(folder, ASIDE, f"{what}, but has no additional transactions")
 
     def _check_snapshots(self, names: Sequence[str]) -> None:
         """Report the files of the newest snapshot among `names` as damage, if the log needs that snapshot.
@@ -253,11 +253,14 @@ class MisplacedFiles:
             finding = FileFinding(name, "packed", f"{what}, but no node reads a compressed file")
         else:
             where = "in a subfolder" if "/" in name else "under this name"
+            place = "directly in the data directory"
+            belongs = f"Its proper name is {proper_name}, {place}"
+            if name.endswith(f"/{proper_name}"):
+                belongs = f"The file belongs {place}"
             finding = FileFinding(
                 name,
                 "renamed",
-                f"{what}, but no node reads it {where}. Its proper name is {proper_name}, directly in the data "
-                "directory",
+                f"{what}, but no node reads it {where}. {belongs}",
                 proper_name=proper_name,
             )
         self._directory.damage.append(finding)

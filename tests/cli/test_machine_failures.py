@@ -84,7 +84,7 @@ def text_without_damage(done: Finished) -> str:
         "move the damaged file",
         "unexpected",
         "differs",
-        "other contents",
+        "disagree about the contents",
     ):
         assert claim not in said.lower(), done
     return said

@@ -223,7 +223,7 @@ def test_an_undo_that_fails_after_the_exchange_says_so_and_restores_the_files_of
     monkeypatch.setattr("os.rename", fail)
     done = within("recover", "--undo", home, "--yes")
     assert done.code == 1
-    assert f"{home} is in the state before the recovery" in done.stderr
+    assert f"has already put the old data back into {home}" in done.stderr
     assert restored == [home]
 
 

@@ -94,7 +94,7 @@ def test_recover_counts_what_may_be_a_node_as_running(recover_beside, peers, kin
     if least is not None and count >= least:
         assert (done.code, done.stderr) == (7, Facts("not done", "may still be running", "dqshell health -C prod"))
     else:
-        assert (done.code, done.stderr) == (0, Facts("could not be asked")), done
+        assert (done.code, done.stderr) == (0, Facts("could not talk to")), done
 
 
 @pytest.mark.usefixtures("no_route_out")

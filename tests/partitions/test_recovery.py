@@ -56,7 +56,7 @@ def test_it_asks_with_the_certificates_or_says_that_it_could_not(new_site: Calla
     site = new_site(tls=True)
     site.kill(3)
     blind = recover_last(site, "--dry-run")
-    assert (blind.code, blind.stdout) == (0, Facts("could not be asked", "a program listens", "-C")), blind
+    assert (blind.code, blind.stdout) == (0, Facts("could not talk to", "a program listens", "-C")), blind
 
     config = tmp_path / "config.toml"
     config.write_text(f"[clusters.prod]\nservers = '{site.servers}'\ncert = '{site.cert}'\nkey = '{site.key}'\n")
@@ -74,7 +74,7 @@ def test_a_stopped_node_is_told_from_one_that_is_cut_off(site: Site) -> None:
     done = recover_last(site, "--yes")
     assert done.code == 0, done
     assert done.stderr == Facts(
-        f"no node seems to run at {site.addresses[1]}", f"{site.addresses[0]} (", "could not be asked", "cut off"
+        f"no node seems to run at {site.addresses[1]}", f"{site.addresses[0]} (", "could not reach", "cut off"
     )
 
 

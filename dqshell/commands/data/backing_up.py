@@ -106,7 +106,7 @@ class _Content:
         if obstacle is None:
             return
         if obstacle.is_certain:
-            console.warning(f"{name} was made, but cannot be restored: {obstacle.reason}")
+            console.warning(f"{name} was made, but dqshell on this machine cannot restore it: {obstacle.reason}")
             console.tell("hint", obstacle.advice, shown=True)
         else:
             console.caveat(f"dqshell cannot tell whether {name} can be restored. {obstacle.reason}.\n{obstacle.advice}")

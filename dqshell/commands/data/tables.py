@@ -502,7 +502,8 @@ def _check_last_word(
         raise InterfaceError(
             problem,
             advice=f"{table!r} was read as a table of the configured database {session.database!r}, and {last!r} "
-            f"as the output file. If you meant the table {last!r} of the database {table!r}, run:\n  {command}",
+            f"as the output file. If you meant the table {last!r} of the database {table!r}, run:\n  {command}\n"
+            f"If {table!r} is a database and {last!r} is the output file, add the table's name between the two.",
         )
 
 

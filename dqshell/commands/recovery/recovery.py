@@ -234,7 +234,7 @@ def _check_dangers(console: Console, recovery: Recovery, dry_run: bool, force: b
     later = recovery.dangers_of_a_real_run if dry_run and not force else []
     dangers = [danger for danger in recovery.dangers if danger not in later]
     if dangers and not force:
-        raise Refused(f"not done: {joined(*later, *dangers)}", advice=_remedy(recovery))
+        raise Refused(f"not done: {'. Also, '.join([*later, *dangers])}", advice=_remedy(recovery))
     for danger in dangers:
         console.caveat(f"forced, although {danger}")
     return later
@@ -272,11 +272,11 @@ def _read_settled_home(console: Console, place: DataPlace, dry_run: bool) -> Nod
     copies = recover_directory.copies_before(place.path)  # the old directories DIR.before-TIME
     if last is None or not copies:
         return home
-    interrupted = f"an earlier recovery of {place.shown} was interrupted when the new directory was already in place"
+    interrupted = f"an earlier recovery of {place.shown} was interrupted after it had written the recovered data"
     if last != str(home.directory.last.index):  # the log has grown since that recovery
         console.notice(
-            f"{interrupted}. The node has run since then, so dqshell keeps that recovery, and starts from the members "
-            "that the node has now"
+            f"{interrupted}. The node has run since then, so dqshell does not undo the earlier "
+            "recovery. This recovery uses the node's present data and list of members"
         )
     elif dry_run:
         console.notice(

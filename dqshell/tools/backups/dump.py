@@ -33,7 +33,7 @@ from ...driver.node.crashes import during_copy, may_ask_another, suspected, susp
 from ...driver.node.restart_marker import RestartMark, split_weight
 from ...driver.quirks.refusals import check_database
 from ...driver.quirks.releases import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, identify
-from ...driver.quirks.shrinking import CHECKPOINT_PAGES, Shape, how_to_rule_out_lag
+from ...driver.quirks.shrinking import CHECKPOINT_PAGES, Shape
 from ...driver.quirks.write_lock import when_unlocked
 from ...driver.routing.cluster_cache import Databases
 from ...driver.routing.database_names import names_at, which_databases
@@ -319,21 +319,23 @@ class _Copy:
     def _refuse_if_unsafe(self, shape: Shape) -> None:
         """Refuse a DUMP that is not known to be safe."""
         if shape.danger:
-            cure = shape.cure(self._database)
-            if self._options.may_lock:
+            prove = shell_command("dqshell", "health", "--prove")
+            advice = (
+                f"First run the shell command at the end of this hint. Then check with `{prove}` that the voters have "
+                f"caught up (it cannot check a stand-by), and try again.\n{shape.cure(self._database)}"
+            )
+            if self._options.may_lock:  # not for `compare`, to which a copy of only the leader is of no use
                 advice = (
-                    "Use the command `backup` without --node instead, which can copy from the leader in a safe way. "
-                    f"{how_to_rule_out_lag()}. {cure}"
+                    "Use the command `backup` instead, and let it choose the node. It can copy from the leader in a "
+                    f"safe way.\nIf you need a copy from this very node, there is a longer way. {advice}"
                 )
-            else:  # as for `compare`, to which a copy of only the leader is of no use
-                prove = shell_command("dqshell", "health", "--prove")
-                advice = f"To check whether a voter lags behind (but not a stand-by), run:\n  {prove}\n{cure}"
             raise self._refusal(shape.danger, advice)
 
     def _refusal(self, reason: str, advice: str, kind: type[DumpUnsafe] = DumpUnsafe) -> DumpUnsafe:
+        sentence = reason if reason.startswith("dqshell") else reason[0].upper() + reason[1:]
         return kind(
             f"{self._connection.address} was not asked for a copy of {self._database!r}, because that could crash the "
-            f"node. Its release of dqlite crashes when it copies a database that has just shrunk, and {reason}",
+            f"node. Its release of dqlite crashes when it copies a database that has just shrunk. {sentence}",
             advice=advice,
         )
 
@@ -345,9 +347,12 @@ class _Copy:
         follower = self._connection
         _, mark = split_weight(follower.describe().weight)
         if mark in (RestartMark.COMMITTING, RestartMark.LOST_COMMIT):  # the lost commit may have been a VACUUM
-            reason = "dqshell cannot rule that out, because this node may have kept a commit that the other nodes lack"
+            reason = (
+                "this node may have kept a commit that the other nodes lack, and that commit may have shrunk the "
+                "database"
+            )
             raise self._refusal(reason, "Restart the node, and then run the command again.", DumpUnsafeNow)
-        reason = "dqshell cannot rule that out, because it could not ask a leader that this node follows"
+        reason = "dqshell could not ask this node's leader whether the database has shrunk"
         try:
             if address := leader_for(follower):
                 with self._network.connect(address) as leader:
@@ -375,7 +380,7 @@ class _Copy:
         if not self._options.followers.keeps_up(self._connection, self._database, shape):
             advice = f"Run the command again when the node has caught up. {_OTHER_WAYS}"
             raise self._refusal(
-                "dqshell cannot rule that out, because this node has not caught up with the leader",
+                "this node has not caught up with the leader, so its database may have just shrunk",
                 advice,
                 FollowerMayLag,
             )

@@ -63,8 +63,8 @@ class Followers:
         """False if the follower loses its leader while we wait. `shape` is the leader's. Raises DatabaseError."""
         if not self._deadlines:  # warn only once for each command
             self._listener.danger(
-                f"not checked: whether the followers have caught up. dqshell goes on, but copying {database!r} could "
-                "crash a follower that lags behind, if somebody has recently run VACUUM on that database. "
+                "not checked: whether the followers have caught up. This matters only after a recent VACUUM of "
+                f"{database!r}, when a copy could crash a follower that lags behind. dqshell goes on. "
                 f"{how_to_rule_out_lag()}"
             )
         deadline = self._deadlines.setdefault((database, shape.schema_version), Deadline(ELECTION_TIMEOUT_SECONDS))

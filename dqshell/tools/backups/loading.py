@@ -111,7 +111,9 @@ class BackupLoader:
         if count != table.count:
             raise Error(
                 f"the table {table.name!r} would have {count!r} rows after the restore, but has {table.count} in "
-                f"{self.source.name}"
+                f"{self.source.name}",
+                advice="dqshell has not committed the restored tables, and does not know why the numbers differ. Run "
+                "the restore again, and report a bug if this error returns.",
             )
 
     def _fill_internal_tables(self) -> None:

@@ -45,7 +45,7 @@ def edit_and_check(
     try:
         source.amend(edits)
     except EditRejected as error:
-        return f"A constraint or trigger in the backup rejects the present members ({error.message})"
+        return f"A constraint or trigger in the backup rejects that change, with the error {error.message!r}"
     restored = read_roster(source.query, application)
     if restored is None:
         return (
@@ -55,10 +55,7 @@ def edit_and_check(
     if fault := _lacking_identity(restored, saved, live):
         return fault
     if tables := [repr(name) for name, before in dangled.items() if _dangling_rows(source, name) - before]:
-        return (
-            "Putting the present members into the backup would break foreign keys in the "
-            f"{plural(len(tables), 'table')} {listed(tables)}"
-        )
+        return f"That change would break foreign keys in the {plural(len(tables), 'table')} {listed(tables)}"
     return ""
 
 
@@ -92,7 +89,7 @@ def _uncopyable_certificates(source: SqliteFile, saved: Roster, live: Roster) ->
     }
     if tables:
         return (
-            "The backup lacks the members' present certificates, and dqshell does not know how to copy them from the "
+            "dqshell cannot do that, because it does not know how the certificates are stored in the "
             f"{plural(len(tables), 'table')} {listed(sorted(tables))}"
         )
     return ""
@@ -105,7 +102,10 @@ def _lacking_identity(restored: Roster, saved: Roster, live: Roster) -> str:
     """
     found = {(member.row, member.name, member.address) for member in restored.members}
     if names := [member.name for member in live.members if (member.row, member.name, member.address) not in found]:
-        return f"dqshell could not put the present id, name and address of {listed(names)} into the restored data"
+        return (
+            "dqshell has tried that on a copy of the backup, but the copy still lacked the present id, name and "
+            f"address of {listed(names)}"
+        )
     # The application finds a certificate by its fingerprint. If the backup has a certificate for it, we expect that
     # text, because the live text may be the very damage that the restore is to undo.
     locked_out = [
@@ -114,7 +114,10 @@ def _lacking_identity(restored: Roster, saved: Roster, live: Roster) -> str:
         if entry.pem and restored.pem(key) != (saved.pem(key) or entry.pem)
     ]
     if locked_out:
-        return f"dqshell could not put the present certificate of {listed(locked_out)} into the restored data"
+        return (
+            "dqshell has tried that on a copy of the backup, but the copy still lacked the present certificate of "
+            f"{listed(locked_out)}"
+        )
     return ""
 
 

@@ -166,9 +166,10 @@ class MemberCheck:
             raise self._refusal_for_unlisted(joined, saved, unpaired)
         for member in unpaired:
             if taken := [one for one in live.members if member.name == one.name or have_same_address(member, one)]:
+                shared = "name" if any(member.name == one.name for one in taken) else "address"
                 raise refusal(
-                    f"{file} lists a former member {_named([member])}, whose name or address now belongs to "
-                    f"{_named(taken)}. Two members cannot share a name or an address",
+                    f"{file} lists a former member {_named([member])}, whose {shared} now belongs to {_named(taken)}. "
+                    "Two members cannot share a name or an address",
                     self._how_to_rebuild(saved),
                 )
         if application.identities:
@@ -184,8 +185,8 @@ class MemberCheck:
             remove = application.how_to_remove_missing(member, len(self._nodes))
             warning = (
                 f"{self._source.name} has the member {_named([member])}, which is not in this cluster. After the "
-                f"restore, {application.title} {application.missing_effect}. To remove {member.name} with all its "
-                f"objects then, {remove}"
+                f"restore, {application.title} {application.missing_effect}. You can remove {member.name} after the "
+                f"restore, which also deletes all its objects. To do that, {remove}"
             )
             if len(members) > 1 and member is members[-1]:
                 warning += f"\n{application.about_several_removals}"
@@ -248,12 +249,15 @@ class MemberCheck:
         if not kept:
             return
         text = (
-            f"the members of {title} have other {listed(kept)} than in {file}. The restore keeps their present "
+            f"the present {listed(kept)} of the members of {title} differ from those in {file}. The restore keeps "
+            "their present "
             f"{listed(kept)}, so that the members can go on working together"
         )
         for old, new in pairs:
             if old.name != new.name:
                 text += f". The instances and settings that the backup has for {old.name} will belong to {new.name}"
+        if any(old.name != new.name for old, new in pairs):
+            text += ". If you do not want that, give the members their names from the backup, and restore it then"
         self._warn(text)
 
     def _cannot_keep(self, fault: str, saved: Roster, pairs: Sequence[Pair]) -> Refused:
@@ -268,7 +272,8 @@ class MemberCheck:
                 f"cluster again with the backup's member names: {names}."
             )
         what = f"{self._source.name} does not fit the present members of {self._application.title}"
-        return refusal(f"{what}. {fault}", advice + self._how_to_look())
+        why = "A restore must carry their present names, addresses and certificates over into the restored data"
+        return refusal(f"{what}. {why}. {fault}", advice + self._how_to_look())
 
     def _refuse_changed(self, pairs: Sequence[Pair]) -> None:
         if changed := [new for old, new in pairs if identity(old) != identity(new)]:
@@ -309,7 +314,7 @@ class MemberCheck:
         names = listed([member.name for member in saved.members if not member.is_pending])
         return (
             f"Check that this is the right backup. Its members are named {names}. To restore it, first rename or add "
-            "members so that the cluster has the same names."
+            "members until the cluster has a member with each of these names."
         )
 
     def _without_identities(self) -> str:

@@ -186,7 +186,7 @@ class Restore:
         if both > max(MAX_OLD_AND_NEW_BYTES, self._size):
             return (
                 f"the old and the new content together would make {self.database} grow too large "
-                f"({readable_size(both)})"
+                f"({readable_size(both)}, and dqshell's fixed limit is {readable_size(MAX_OLD_AND_NEW_BYTES)})"
             )
         return ""
 

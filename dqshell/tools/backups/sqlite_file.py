@@ -86,7 +86,7 @@ class SqliteFile:
         try:
             self._read("BEGIN")
             integrity = check(self._connection, name, progress)
-            integrity.refuse_damage(name)
+            integrity.refuse_damage(name, "Use another backup or copy of the data.")
             self.unchecked = integrity.notices(name)
             self._read_schema()
             if not self.tables and _lacks_wal(path):

@@ -98,4 +98,6 @@ def not_made(error: Error, sql: str, path: str, database: str) -> Error:
             f"{load}"
         )
     name = sql[target.begin : target.end]
+    if name.isidentifier():  # any other name already has its quotes
+        name = repr(name)
     return error.amended(context=f"the server cannot create the {target.kind} {name} of {path}", advice=advice)

@@ -210,8 +210,7 @@ class NodeComparison:
         if not may_overwrite:
             return WriteOutcome.IMPOSSIBLE, "a test write would overwrite the first page, which differs"
         self._listener.notice(
-            f"dqshell makes a test write to tell whether {address} has different data or only lags behind: "
-            f"{about_test_write(self._database)}"
+            f"to tell whether {address} has different data or only lags behind, {about_test_write(self._database)}"
         )
         target = self._target.reached_through(self._target.addresses)
         target.wait = target.network.timeout

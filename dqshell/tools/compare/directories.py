@@ -74,7 +74,7 @@ def _compare_logs(log: Log, newest: Log, database: str) -> ComparisonResult:
                 if damaged := next((finding.file for finding in one.damage if finding.file.startswith("snapshot")), ""):
                     result.problem = (
                         f"the comparison needs the data of both directories, but {damaged} in {one.place.shown} is "
-                        "damaged"
+                        f"damaged. Use an undamaged copy in place of {one.place.shown}"
                     )
             return result
         own, other = own_moment.of(database), other_moment.of(database)

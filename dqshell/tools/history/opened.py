@@ -160,7 +160,7 @@ def _explaining_surprises(node: FileNode) -> Iterator[FileNode]:
     try:
         yield node
     except (AssertionError, AttributeError, LookupError, TypeError, ValueError):
-        node.check(node.name, ignore).refuse_damage(node.name)
+        node.check(node.name, ignore).refuse_damage(node.name, "Use another backup or copy of the data.")
         raise
 
 

@@ -43,8 +43,8 @@ ODD_ENTRY = "odd-entry"
 """The kind of finding for the first entry that differs from the one in most other directories."""
 
 _UNLESS_ALONE = (
-    "This node's files list no other voter, but the lost entries may have added some. If you know of other voters, "
-    "do not start this node, because it would lead alone. Instead, start those voters, remove this node from the "
+    "This node's damaged files list no other voter, so the node would lead alone. If the cluster does have other "
+    "voters, do not start this node. Instead, start those voters, remove this node from the "
     "cluster, and add a new node."
 )
 
@@ -147,8 +147,8 @@ class Diagnostician:
         if self._directory.has_all_pages and self._directory.members and not has_own_recovery:
             if len(self._directory.members) > 1:  # inspect may advise a recovery on the other machines, too
                 condition = (
-                    " Recover only once, on one machine. If other nodes still have data, put copies of their "
-                    "directories into the command before --keep, and add their addresses after --keep."
+                    " Recover only once, on one machine. If other nodes still have data, also name copies of their "
+                    "directories in the command, and add their addresses to --keep."
                 )
             goal = "form a new cluster from the data that is still readable"
             address = self._member.address if self._member else "ADDRESS"
@@ -351,7 +351,8 @@ class Diagnostician:
         condition = "Otherwise,"
         if self._would_lead_alone:
             condition = (
-                f"Read on only if that is not possible. {_UNLESS_ALONE} If this node has always been the only voter,"
+                f"The rest of this advice is for a directory that you cannot copy again. {_UNLESS_ALONE} If this node "
+                "has always been the only voter,"
             )
         advice = (
             f"If this directory is a copy, make a new copy while the node is stopped. {condition} run this command in "

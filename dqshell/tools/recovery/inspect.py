@@ -166,7 +166,7 @@ def check_format(snapshot: Snapshot, version: str, compresses: bool) -> Iterator
             "With dqlite 1.18.3 or later, nodes do not start from such a snapshot, unless their program turns "
             "compression off."
         )
-        advice = "Start the node with an older dqlite, which writes a new snapshot after some 1,000 changes."
+        advice = "Start the node with dqlite 1.18.2 or older, which writes a new snapshot after some 1,000 changes."
         yield Diagnosis(finding, means, advice), bool(version) and release.may(READS_ONE_COMPRESSION)
 
 
@@ -315,7 +315,7 @@ def find_odd_entries(directories: Sequence[DataDirectory]) -> list[FileFinding |
         known = [content for content in contents if content]
         if len({term for term, _ in known}) == len(set(known)):  # each term has one content
             continue
-        problem = f"entry {index} has other contents than in the other directories, although its term is the same"
+        problem = f"the directories disagree about the contents of entry {index}, which must be the same on all nodes"
         findings: list[FileFinding | None] = []
         for directory, content in zip(directories, contents, strict=True):
             if content is not None and known.count(content) < majority(len(known)):

@@ -27,6 +27,7 @@ from ...cluster.status.quorum import majority
 from ...data_directory.damage import entries
 from ...data_directory.description import DataDirectory
 from ...data_directory.misplaced import ASIDE, NEWER
+from ...data_directory.names import METADATA
 from ...driver import SPARE, VOTER
 from ...shell_command import shell_command
 from .app_files import unknown_files
@@ -101,9 +102,13 @@ def _about_files(source: str, used: DataDirectory) -> list[str]:
     damaged = []
     for finding in used.damage:
         place = f"{finding.file} in {source}" if finding.kind == WRONG_PAGES else f"{source}/{finding.file}"
-        damaged.append(f"{place}: {finding.what}")
+        effect = ". This file has no table data, and the recovery writes it anew" if finding.file in METADATA else ""
+        damaged.append(f"{place}: {finding.what}{effect}")
     lines = _labelled_lines("damaged", damaged)
-    unknown = [f"{source}/{finding.file}, which is not used" for finding in unknown_files(used)]
+    unknown = [
+        (f"{source}/{finding.file}, which dqlite does not read. The recovery does not use any data in it")
+        for finding in unknown_files(used)
+    ]
     lines += _labelled_lines("unknown file", unknown)
     unchecked = [note for note in used.notes if note.kind == UNCHECKED]
     lines += _labelled_lines("not checked", [f"{note.file or source}: {note.what}" for note in unchecked])

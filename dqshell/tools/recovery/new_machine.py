@@ -146,15 +146,16 @@ class NewMachine:
         )
         if not is_in_place:
             yield NextStep(
-                f"Copy the recovered data to where {title} had its data. This command first moves the files that are "
-                f"there to {replaced}",
+                f"Copy the recovered data to where {title} had its data. Paste the long command below as it is. It "
+                f"first moves the files that are there to {replaced}, so they are not lost",
                 placing.copy_data(shown, place, replaced),
             )
         if self.files:
             unpack = placing.unpack_files(os.path.join(place, MEMBER), root, replaced)
             yield NextStep(
-                f"Restore the member's files ({listed(list(self.files), 6)}). This command unpacks and then deletes "
-                f"the copy of {MEMBER} in the data directory, and moves the files that it replaces to {replaced}",
+                f"Restore the member's files ({listed(list(self.files), 6)}). Paste the long command below as it is. "
+                f"It moves the files that it replaces to {replaced}, unpacks the copy of {MEMBER} in the data "
+                "directory, and then deletes that copy",
                 unpack,
             )
         if not is_in_place and placing.is_inside(shown, place):

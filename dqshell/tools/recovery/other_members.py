@@ -80,7 +80,7 @@ class MemberAnswers:
         if self.sign_of_life:
             return f"the cluster is still running: {self.sign_of_life}"
         reason = self._why_it_may_work(members)
-        return f"the cluster may still be running: {reason}" if reason else ""
+        return f"the cluster may still be running, because {reason}" if reason else ""
 
     def _why_it_may_work(self, members: Iterable[StoredMember]) -> str:
         if self.rejecting:
@@ -91,8 +91,8 @@ class MemberAnswers:
         running = sorted(voters.intersection([*self.answering, *self.unusable]))
         if voters.intersection(self.unusable) and len(running) >= majority(len(voters)):
             return (
-                f"a majority of its voters accepts connections ({listed(running)}), and dqshell could not ask all of "
-                "them whether they have a leader"
+                f"a majority of its voters accepts connections ({listed(running)}). dqshell could not ask all of "
+                "these voters whether they have a leader"
             )
         return ""
 
@@ -109,14 +109,16 @@ class MemberAnswers:
             yield f"another cluster, with other members, now uses {listed(self.foreign)}"
         if listening := {address: why for address, why in self.listening.items() if address not in self.rejecting}:
             yield (
-                f"{_with_reasons(listening)} could not be asked for the leader, although a program listens there. The "
-                "cluster may still work, so check that on the other machines. If the nodes need certificates, check "
-                "that -C names a cluster that has the right ones"
+                f"the cluster may still work, because a program listens at {_with_reasons(listening)}. dqshell could "
+                "not talk to that program, so check the cluster on the other machines. If the nodes need "
+                "certificates, use -C "
+                "to name a cluster whose settings have them"
             )
         if unreached := {address: why for address, why in self.unreached.items() if address not in read}:
             they_are = plural(len(unreached), "this node is", "these nodes are")
             yield (
-                f"{_with_reasons(unreached)} could not be asked whether the cluster still works. Make sure that "
+                f"the cluster may still work, because dqshell could not reach {_with_reasons(unreached)}. Make sure "
+                "that "
                 f"{they_are} really down, and not just cut off from this machine. Otherwise, a recovery splits the "
                 "cluster in two"
             )

@@ -35,7 +35,7 @@ class Parting:
     is_guess: bool = False  # the logs do not overlap, so no entry is known to differ
 
     def __str__(self) -> str:
-        return f"{'have' if self.is_certain else 'may have'} diverged at a recovery"
+        return f"{'have' if self.is_certain else 'may have'} diverged at an earlier recovery"
 
 
 def find_parting(one: DataDirectory, other: DataDirectory) -> Parting | None:

@@ -176,8 +176,7 @@ def undo(directory: str, before: str, restore_others: Callable[[], None] = lambd
                 _remove_marker(directory, marker)
                 raise error.amended(detail=_describe_unchanged(directory, before)) from None
             state = (
-                f"{directory} is in the state before the recovery; the data that the undo has replaced is now in "
-                f"{recovered}"
+                f"the undo has already put the old data back into {directory}. The recovered data is now in {recovered}"
             )
             advice = (
                 ""

@@ -331,8 +331,9 @@ class Recovery:
             lines.append(f"to be written: {written}; the old directory is kept beside it")
         if not (self.machine or self._is_in_place) and (needed := self._not_beside):
             lines.append(
-                f"not checked: whether the member's machine still has {listed(needed)}. Look in the directory of "
-                f"{self.application.title} there, because the member does not work otherwise"
+                f"not checked: whether the member's machine still has {listed(needed)}. The member does not work "
+                "without such files, so look for them on that machine, in the directory in which "
+                f"{self.application.title} keeps its settings"
             )
         if INFO in (texts := {} if self.is_written else self.texts()):
             lines.append(f"{INFO} gets: ID {self.after[0].id}, address {self.after[0].address}")
@@ -567,14 +568,24 @@ def _obstacles(recovery: Recovery, library: Callable[[], str]) -> list[str]:
         for diagnosis, is_fatal in check_format(snapshot, library(), recovery.application.compresses):
             if is_fatal:
                 obstacles.append(
-                    f"libdqlite on this machine cannot load {snapshot.file}, because {diagnosis.finding.what}. "
+                    f"libdqlite on this machine cannot load {snapshot.file} ({diagnosis.finding.what}). "
                     f"{diagnosis.remedy.rstrip('.')}"
                 )
     if recovery.machine and recovery.moved:
-        obstacles += filter(None, recovery.machine.application.move_objection(recovery.source.tables)[:1])
+        objection, _ = recovery.machine.application.move_objection(recovery.source.tables)
+        if objection:
+            obstacles.append(
+                f"{objection}. Use --move only for practice, and keep the old addresses in a real recovery"
+            )
     for diagnosis, _ in check_deletions(directory, library):
         finding = diagnosis.finding
-        obstacles.append(f"in {finding.file or recovery.source.shown}, {finding.what}. {diagnosis.means.rstrip('.')}")
+        if finding.file:
+            obstacles.append(f"{finding.what} (in {finding.file}). {diagnosis.means.rstrip('.')}")
+        else:
+            obstacles.append(
+                f"{finding.what}. Only dqlite before 1.18.3 has this fault, which shows at the next snapshot. If the "
+                "node uses such a release, upgrade dqlite before you start the node"
+            )
     return obstacles
 
 

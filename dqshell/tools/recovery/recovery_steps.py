@@ -101,9 +101,9 @@ def _before_the_start(recovery: Recovery) -> Iterator[NextStep]:
     if machine and machine.lacks and application.database and application.files.is_tested:
         save = shell_command("dqshell", "backup", application.database, "FILE", "--directory", target.shown)
         yield NextStep(
-            f"Find this member's {listed(recovery.lacks)}. If you have no copy, skip the other steps. Instead, make a "
-            f"backup with the following command, set {application.title} up anew with the members' old names, and "
-            "restore that backup",
+            f"Find this member's {listed(recovery.lacks)}. If you find a copy, go on with the next step. Without a "
+            "copy, the other steps cannot work. In that case, make a backup with the following command, set "
+            f"{application.title} up anew with the members' old names, and restore that backup",
             save,
         )
     if machine and machine.saved:
@@ -199,7 +199,12 @@ def _about_the_lost(recovery: Recovery) -> Iterator[NextStep]:
         # Applications dial the port of their own settings, so no new member could join at another one.
         is_plain = recovery.application is PLAIN and recovery.source.by_tables is PLAIN
         new = "new address or port" if is_plain else "NEW_ADDRESS is a new IP address with the same port"
-        step = step._replace(after=f"If you cannot, run `{undo}`, and recover again, adding `{moves}` ({new}).")
+        step = step._replace(
+            after=(
+                f"If you cannot, hide the new cluster from the old nodes: run `{undo}`, and recover again, adding "
+                f"`{moves}` ({new})."
+            )
+        )
     yield step
 
 

@@ -77,10 +77,12 @@ class IntegrityResult:
             return []
         return [*(f"{name} was not checked completely: {reason}" for reason in self.unchecked), ASK_THE_SERVER]
 
-    def refuse_damage(self, path: str) -> None:
+    def refuse_damage(self, path: str, advice: str = "") -> None:
         """Raise Error if the file is damaged."""
         if self.flaws:
-            raise Error(f"{path} is damaged, and fails SQLite's integrity check: {'; '.join(self.flaws)}")
+            raise Error(
+                f"{path} is damaged, and fails SQLite's integrity check: {'; '.join(self.flaws)}", advice=advice
+            )
 
 
 def is_damaged_page(error: sqlite3.Error) -> bool:

@@ -88,7 +88,10 @@ def test_a_backup_is_examined_without_being_unpacked(node, monkeypatch):
     as_a_program(node, f"CREATE TABLE wide({', '.join(f'c{number}' for number in range(2000))})")
     monkeypatch.setattr("dqshell.system.compression.unpacking", None)
     done = dqshell(node, "backup", "library", "a.db.gz")
-    assert (done.code, done.stderr) == (0, Facts("a.db.gz was made, but cannot be restored", "too many columns"))
+    assert (done.code, done.stderr) == (
+        0,
+        Facts("a.db.gz was made, but dqshell on this machine cannot restore it", "too many columns"),
+    )
 
 
 def test_unpacking_stops_before_the_disk_is_full(tmp_path, monkeypatch):

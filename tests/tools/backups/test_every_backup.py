@@ -186,7 +186,7 @@ def test_batches_drop_nothing_if_a_trigger_is_rejected(
     )
     as_a_program(node, "CREATE TABLE old (a); INSERT INTO old VALUES (1)")
     done = dqshell(node, "restore", "--force", "--yes", "a.db", "library")
-    assert (done.code, done.stderr) == (1, Facts("cannot create the trigger i")), done
+    assert (done.code, done.stderr) == (1, Facts("cannot create the trigger 'i'")), done
     assert fetch(node, "library", "SELECT a FROM old") == [(1,)]
 
 

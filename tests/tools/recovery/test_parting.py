@@ -57,7 +57,7 @@ def test_both_sides_are_counted_and_neither_is_the_newest(tmp_path, new_term, ol
         done = within("inspect", *order)
         assert done.code == (new_term == old_term)  # nodes would mix such logs
         assert done.stdout == Facts(
-            "diverged at a recovery", "2 transactions in library", f"{old_writes} transactions in"
+            "diverged at an earlier recovery", "2 transactions in library", f"{old_writes} transactions in"
         )
         assert not any(words in done.stdout for words in ("newest:", "never confirmed", "is in the majority"))
     rows = json.loads(within("inspect", new, old, "-f", "json").stdout)
@@ -65,7 +65,7 @@ def test_both_sides_are_counted_and_neither_is_the_newest(tmp_path, new_term, ol
     compared = within("compare", "--directory", new, "--directory", old)
     assert (compared.stdout, compared.stderr) == (Facts("DIFFERS"), Facts("two separate clusters", "dqshell inspect"))
     planned = plan(new, of_node(old, 2))
-    assert planned == Facts("lost: entries", "which only", "diverged at a recovery", "transactions in library")
+    assert planned == Facts("lost: entries", "which only", "diverged at an earlier recovery", "transactions in library")
     assert not any(words in planned for words in ("lost: nothing", "not committed"))
 
 
@@ -74,7 +74,7 @@ def test_both_sides_are_counted_and_neither_is_the_newest(tmp_path, new_term, ol
 def test_a_snapshot_does_not_hide_the_recovery(tmp_path, new_term, old_term, new_first, old_first):
     new = side(tmp_path / "new", new_term, new_first + 1, is_recovered=True, first=new_first)
     old = side(tmp_path / "old", old_term, old_first + 2, first=old_first)
-    assert within("inspect", new, old).stdout == Facts("may have diverged at a recovery")
+    assert within("inspect", new, old).stdout == Facts("may have diverged at an earlier recovery")
     assert "lost: nothing" not in plan(new, of_node(old, 2))
 
 
@@ -96,7 +96,7 @@ def test_no_reader_chooses_a_side(tmp_path, monkeypatch, words, new_term, first)
     new = side(tmp_path / "new", new_term, 12, is_recovered=True, first=first)
     old = side(tmp_path / "old", 2, 12, first=first)
     done = within(*words, "--directory", str(tmp_path))
-    assert (done.code, done.stdout, done.stderr) == (2, "", Facts("diverged at a recovery", new, old))
+    assert (done.code, done.stdout, done.stderr) == (2, "", Facts("diverged at an earlier recovery", new, old))
     assert within(*done.stderr.rpartition("dqshell ")[2].split()).stdout == Facts(
         "12 transactions" if first == 1 else new
     )
@@ -122,7 +122,9 @@ def test_a_copy_that_may_only_be_old_is_named_but_not_refused(tmp_path):
 def test_kube_chooses_no_side(tmp_path):
     side(tmp_path / "new", 2, 2, is_recovered=True)
     side(tmp_path / "old", 1, 2)
-    assert within("kube", "get", "pods", "--directory", str(tmp_path)).stderr == Facts("diverged at a recovery")
+    assert within("kube", "get", "pods", "--directory", str(tmp_path)).stderr == Facts(
+        "diverged at an earlier recovery"
+    )
 
 
 def test_a_log_that_ends_before_the_recovery_has_nothing_of_its_own(tmp_path):

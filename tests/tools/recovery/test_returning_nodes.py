@@ -67,9 +67,7 @@ def test_the_entries_of_a_returning_majority_are_not_appended_to_the_recovered_l
         stopped.kill(node.number)
     # No term keeps a majority from replacing the log as a whole, but the two must never be mixed.
     assert stored(survivor) in (["base", "new", "ok"], ["base", "old", "ok"])
-    assert "although its term is the same" not in " ".join(
-        within("inspect", survivor.home, lost[0].home).stdout.split()
-    )
+    assert "disagree about the contents" not in " ".join(within("inspect", survivor.home, lost[0].home).stdout.split())
 
 
 @pytest.mark.slow
@@ -111,4 +109,6 @@ def test_the_advised_move_protects_from_a_returning_majority(stopped):
     assert within("-s", moved, "shop", "INSERT INTO t VALUES ('new')").code == 0
     assert stored(survivor) == ["base", "new", "ok"]
     compared = within("inspect", *(node.home for node in stopped.nodes))
-    assert compared.stdout == Facts("diverged at a recovery", "1 transaction in shop", "21 transactions in shop")
+    assert compared.stdout == Facts(
+        "diverged at an earlier recovery", "1 transaction in shop", "21 transactions in shop"
+    )

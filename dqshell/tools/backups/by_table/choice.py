@@ -162,10 +162,10 @@ class TableComparison:
         ]
         if taken:
             raise refusal(
-                f"{the_table(table)} cannot be created, because a name that it needs is taken: {self._database} "
-                f"already has {listed(taken)}",
-                f"If {table!r} was renamed after the backup, rename it back. Otherwise, give another name to what is "
-                "in the way. Then run the restore again.",
+                f"{the_table(table)} cannot be created, because {self._database} already has {listed(taken)}. The "
+                f"restore needs the same {plural(len(taken), 'name')}",
+                f"If {table!r} was renamed after the backup, rename it back. Otherwise, rename the existing "
+                f"{plural(len(taken), 'object')} that the error names. Then run the restore again.",
             )
 
     def _columns(self, table: FileTable) -> list[str]:

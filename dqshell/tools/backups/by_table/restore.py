@@ -170,7 +170,7 @@ class TableRestore(restore.Restore):
                 raise Refused(f"A foreign key was added after {self.source.name} was made")
             others += further
             if obstacle := next(filter(None, map(self._obstacle_to, further)), ""):
-                raise Refused(f"You cannot restore {the_table(*others)} too, because {obstacle}")
+                raise Refused(f"dqshell cannot add {the_table(*others)} to this restore, because {obstacle}")
             references = ReferenceCheck(self.source.query, self._live, self._names + others, self._is_all_utf8)
             dangling = references.would_dangle()
             wanted = []
@@ -252,7 +252,7 @@ class TableRestore(restore.Restore):
         try:
             needed = self._with_needed(others)
         except Refused as error:
-            return f"{text}. {error.message}"
+            return f"{text}. {error.message}. If you need that data, copy it from {self.source.name} by hand"
         return f"{text}. {self._how_to_add(needed)}"
 
 

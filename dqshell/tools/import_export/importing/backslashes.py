@@ -99,10 +99,10 @@ class _Signs:
         """
         if self._has_null and has_nulls and not self._are_escapes:
             raise InterfaceError(
-                "dqshell cannot tell whether \\N means NULL in this file, because its other backslashes are not "
-                "escapes",
-                advice="To read \\N as NULL, use `--null '\\N'`. To read \\N as text, use `--quote '\"'`, which "
-                "turns escapes off.",
+                "dqshell cannot tell whether \\N means NULL in this file, or is ordinary text like the file's other "
+                "backslashes",
+                advice="To read \\N as NULL, use `--null '\\N'`. "
+                "To read \\N as text, use `--quote '\"'`. With that option, a backslash has no special meaning.",
             )
         if not self._is_quoted and self._column == b"\t" and self._are_uncertain:
             raise _uncertain()

@@ -151,13 +151,21 @@ class ColumnChoice:
         other = unnamed[0] if len(unnamed) == 1 and len(fields) == len(known) else "COLUMN"
         names = ",".join(like[0] if len(like) == 1 else other for like in meant)
         problem = f"line {line} looks like a header, but does not match the columns of {self._table.shown}"
-        way_on = f"To read the file by its header, use:\n  {shell_command('--skip', '1', '--columns', names)}"
+        way_on = (
+            "To skip the header, and to name the columns yourself, use:\n  "
+            f"{shell_command('--skip', '1', '--columns', names)}"
+        )
         if self._plan.updates:  # it would overwrite rows from the wrong fields
             advice = f"If it is a row, name the columns with `--columns NAME,...`. {way_on}"
             raise InterfaceError(f"{problem}, so nothing was imported", advice=advice)
         warning = f"{problem}. It is read as a row, and all fields go into the columns by position"
         self._console.tell("warning", warning, shown=True)
-        self._console.tell("hint", f"If it is a header, check the rows that this import writes. {way_on}", shown=True)
+        self._console.tell(
+            "hint",
+            "If it is a header, check the rows that this import writes, and remove wrong rows before you import "
+            f"again. {way_on}",
+            shown=True,
+        )
 
     def _columns_named(self, known: Columns | None, names: Sequence[str], source: ImportSource) -> Columns:
         """Return the columns with these names, or all columns if there are no names. Creates a missing table."""

@@ -86,8 +86,8 @@ class BehindMargin(Records):
         fields = self._records.fields(record)
         if any(fields[: self._margin]):
             raise DataError(
-                "the record has a value in one of the file's first columns, which are empty in the header (give that "
-                "column a name in the header)"
+                "the record has a value in a column that has no name in the header (name that column in the header, "
+                "or remove the value)"
             )
         return fields[self._margin :]
 

@@ -106,7 +106,13 @@ def _reporting_damage(records: Iterator[Record], name: str) -> Iterator[Record]:
         raise
     except Exception as error:
         reason = str(error).removesuffix(" The cell will be treated as an error.")
-        raise InterfaceError(f"{name} cannot be read as a spreadsheet: {reason}") from None
+        raise InterfaceError(
+            f"{name} cannot be read as a spreadsheet: {reason}",
+            advice=(
+                "The file may be damaged. Save it again with a spreadsheet program, as xlsx or CSV, and import that "
+                "file."
+            ),
+        ) from None
 
 
 def _read(source: ImportSource, name: str, skip_lines: int, width: int, listener: Listener) -> Iterator[Record]:
