@@ -106,6 +106,12 @@ class OperationalError(DatabaseError):
     """The statement has failed for a reason outside of its SQL, such as a full disk."""
 
 
+# From 1.18.3 on, a node that loses the leadership waits for its statements. This goes with any advice to transfer.
+NOT_WHILE_IT_RUNS = (
+    "Do not move the leadership while the node may be running a long statement, because the node would stop answering"
+)
+
+
 def how_to_wait() -> str:
     """The first part of the advice for Busy.
 
@@ -129,7 +135,7 @@ class Busy(OperationalError):
             f"{how_to_wait()} If the transaction never ends, because its client is gone, end it with "
             f"`{shell_command('dqshell', 'transfer')}`. "
             "From dqlite 1.18.3 on, restart the former leader afterwards. "
-            "With one voter, or on 1.18.2, do not transfer, but restart the leader instead."
+            f"With one voter, or on 1.18.2, do not transfer, but restart the leader instead. {NOT_WHILE_IT_RUNS}."
         )
     )
 
@@ -159,8 +165,8 @@ class Interrupted(OperationalError):
 # A server cannot be told to stop a statement before its first row. Up to 1.18.2, it does nothing else in the meantime.
 # If the user tries again, the next leader is blocked, too.
 GOES_ON = "the node may go on running the statement"
-# Follows GOES_ON on those releases.
-ANSWERS_NOTHING = "the node answers nothing else until the statement ends or you restart the node"
+# The advice that goes with GOES_ON on those releases.
+ANSWERS_NOTHING = "The node answers nothing else until the statement ends or you restart the node."
 
 
 def interrupted(
@@ -309,12 +315,14 @@ def how_to_find_out(
     database: str = "DATABASE",
     node: str | None = None,
     is_only_voter: bool = False,
+    transfer_may_block: bool = False,
 ) -> str:
     """The advice after an unknown outcome; docs/guides/scripts.md explains each step. `command` is `shell_command`.
 
     `may_arrive`: the node may still lead, and the request may be in the network, in a proxy, or unread in its socket.
     `is_only_voter` is true whenever the node must be restarted in place of a transfer: with one voter, or on dqlite
-    1.18.2.
+    1.18.2. `transfer_may_block`: the node may be running the statement, and would answer nothing after a transfer. The
+    statement has the write lock then, so a first test write shows its end.
     """
     lead = "The change was not repeated. To find out whether it was applied, run:"
     steps = [command("dqshell", "health", "--write", "--", database)]
@@ -323,13 +331,22 @@ def how_to_find_out(
             "The change was not repeated, but may still take effect. To find out, restart "
             f"{node or 'the leader'}, and run:"
         )
+    elif may_arrive and node and transfer_may_block:
+        lead = (
+            "The change was not repeated, but may still take effect. Do not move the leadership yet, because the "
+            "node would stop answering while it runs the statement. First repeat this test write until it succeeds:\n"
+            f"  {steps[0]}\n"
+            f"If the statement never ends, restart {node}, which may need `kill -9`. When the test write has "
+            "succeeded, make sure that the request cannot arrive late:"
+        )
+        steps.insert(0, command("dqshell", "transfer", "--away-from", node))
     elif may_arrive and node:
         lead = "The change was not repeated, but may still take effect. To find out, run:"
         steps.insert(0, command("dqshell", "transfer", "--away-from", node))
     elif may_arrive:  # nothing is known about the node, not even its release
         lead = (
             "The change was not repeated, but may still take effect. With one voter, or on dqlite 1.18.2, restart "
-            "the leader in place of the transfer below. To find out, run:"
+            f"the leader in place of the transfer below. {NOT_WHILE_IT_RUNS}. To find out, run:"
         )
         steps.insert(0, command("dqshell", "transfer"))
     return "\n  ".join([lead, *steps]) + "\nOnce that test write has succeeded, look for your change with a SELECT."

@@ -267,6 +267,8 @@ class Console(Listener):
                 return
         settings = copy(self.settings)
         settings.nullvalue = ""  # our own tables have no NULL that must be told from the text "NULL"
+        if self.fits_tables:
+            settings.numbers = settings.numbers or "right"
         with self.formatted(settings):
             renderer = self.renderer(fits=False, red=red)
         renderer.columns(list(columns))

@@ -260,12 +260,12 @@ class PromptConsole(Console):
 def _for_this_release(error: Interrupted, session: Session) -> Error:
     """Reword the error for an interrupted statement that may still run, with what this release of dqlite does.
 
-    GOES_ON and ANSWERS_NOTHING are the general details that the new advice replaces. With RUNS_ALONE, a node answers
+    GOES_ON and ANSWERS_NOTHING are the general words that the new advice replaces. With RUNS_ALONE, a node answers
     nothing else during a statement. With WAITS_FOR_STATEMENTS, it stops answering if it loses the leadership meanwhile.
     """
-    if set(error.details) - {GOES_ON, ANSWERS_NOTHING}:  # keep an error that has other details, too
+    if set(error.details) - {GOES_ON}:  # keep an error that has other details, too
         return error
-    advice = error.advice
+    advice = error.advice_without(ANSWERS_NOTHING)
     if not is_discarding():  # while a result is being discarded, the background gives this advice
         state = ", and may answer nothing meanwhile" if session.kind.may(RUNS_ALONE) else ""
         if session.kind.may(WAITS_FOR_STATEMENTS):

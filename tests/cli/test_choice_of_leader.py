@@ -172,6 +172,21 @@ def test_after_an_undrain_without_a_restart_the_next_drain_says_what_it_relies_o
     assert done.stderr == Facts("warning", first, "shutting down")
 
 
+@pytest.mark.parametrize(("voters", "condition"), [(3, "neither"), (5, "at most 1 of")])
+def test_a_drain_says_how_many_undrained_voters_it_needs_and_warns_once(
+    fresh_cluster: ClusterFactory, voters: int, condition: str
+) -> None:
+    cluster = fresh_cluster(voters, STEADY_LATENCY_MS)
+    allowing_checks(cluster)
+    first, second, last = cluster.addresses[:3]
+    for node in (first, second):
+        assert run(cluster, "drain", "--yes", "--no-proof", node).code == 0
+        assert run(cluster, "undrain", "-q", node).code == 0
+    done = run(cluster, "drain", "--yes", last)
+    assert (done.code, done.stdout) == (0, Facts(f"can go down only if {condition}", first, second)), done
+    assert done.stderr.count("shutting down") == 1
+
+
 def test_a_second_administrator_is_told_to_wait(three: Sandbox, monkeypatch: pytest.MonkeyPatch) -> None:
     _, first, second = by_role(three)
     monkeypatch.setenv("SUDO_USER", "alice")

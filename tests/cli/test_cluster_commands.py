@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import json
+import re
 from time import monotonic
 from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.cli.program import Running, dqshell, within
+from tests.addresses import NOBODY
+from tests.cli.program import Running, dqshell, on_terminal, within
 from tests.conftest import UNHURRIED_MS
 from tests.driver.nodes import leader_of, leads, wait_until
 from tests.facts import Facts
@@ -261,3 +263,9 @@ def test_options_stand_before_or_behind_the_command(command: str, cluster: Sandb
     words = [command] + (["--yes"] if command == "transfer" else [])
     for arguments in ([*options, *words], [*words, *options], [*options[:2], *words, *options[2:]]):
         assert within(*arguments).code == 0
+
+
+def test_numbers_are_aligned_to_the_right_only_on_a_terminal(cluster: Sandbox) -> None:
+    nodes = ("-s", ",".join([*cluster.addresses, NOBODY]), "nodes")  # NOBODY has no latency
+    assert len(re.findall(r"\|  +\d+\.\d+ \|", on_terminal(*nodes).stdout)) == len(cluster.addresses)
+    assert len(re.findall(r"\| \d+\.\d+  +\|", within(*nodes, "-f", "table").stdout)) == len(cluster.addresses)

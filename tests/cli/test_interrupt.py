@@ -63,6 +63,7 @@ def test_while_the_first_row_is_awaited_for_which_the_node_may_go_on(fresh_clust
         _, done = running.seconds_to_finish()
     assert done.code == 130
     assert "may go on running the statement" in done.stderr
+    assert "goes on with" not in done.stderr, "that is not certain, and is said once"
     assert ("answers nothing else" in done.stderr) == (server_version() <= (1, 18, 2))
 
 

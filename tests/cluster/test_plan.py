@@ -8,6 +8,7 @@ import pytest
 
 from dqshell.cluster.planning.choice import best_leader, substitute
 from dqshell.cluster.planning.plan import AddStep, AssignStep, Plan, TransferStep, add, assign, drain, remove, undrain
+from dqshell.cluster.planning.remedy import remedy
 from dqshell.cluster.status.quorum import Member, QuorumState
 from dqshell.wire.messages import SPARE, STANDBY, VOTER
 from tests.facts import Facts
@@ -235,6 +236,19 @@ def test_a_plan_is_told_step_by_step_with_the_arithmetic() -> None:
         "after:  3 voters, 3 online, quorum 2: works, tolerates 1 more failure",
         "while it is down: 3 voters, 3 online, quorum 2: works, tolerates 1 more failure",
     ]
+
+
+def test_absent_nodes_are_named_together_and_their_absence_is_told_once() -> None:
+    members = [Member(number, f"n{number}", VOTER, online=number < 4, leads=number == 1) for number in range(1, 6)]
+    members.append(Member(6, "n6", SPARE, online=False))
+    plan = assign(members, members[-1], VOTER)
+    assert plan.dangers == [
+        Facts("quorum", "lost", "n4, n5 and n6 do not answer"),
+        Facts("n6 cannot catch up"),
+        Facts("unsafe to add a voter"),
+    ]
+    assert (str(plan.dangers).count("answer"), remedy(plan)) == (1, "Start n4, n5 and n6 first.")
+    assert drain(members, members[1]).dangers == [Facts("n4 and n5 do not answer")]
 
 
 def marked(members: list[Member], *ids: int) -> list[Member]:

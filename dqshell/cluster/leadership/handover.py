@@ -43,6 +43,7 @@ from ..status.probe import once_led
 from ..status.quorum_check_result import CHECK_THE_NETWORK, likely_causes
 from ..status.target import Target
 from .old_leader import HandoverRisk, TransferWithheld, preparing, report_kept_writes, report_silence
+from .transfer_guards import may_be_lost
 
 _log = Logger(__name__)
 
@@ -114,9 +115,11 @@ def hand_over(
         connection, members = until_answered.enter_context(borrow(network, old, Connection.cluster))
         release = identify(connection)
         _wait_until_informed(new, members, reusing)
-        handover = until_answered.enter_context(preparing(plan.view, release, network, listener, policy))
+        handover = until_answered.enter_context(preparing(plan.view, release, network, policy))
         if handover.risk and old in plan.may_stay:
             raise TransferWithheld(handover.risk, advice=handover.remedy)
+        for database in handover.unfinished:
+            listener.notice(may_be_lost(database))
         deadline = Deadline(target.patience)
         refusal = None
         may_have_moved = False

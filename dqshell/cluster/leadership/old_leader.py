@@ -66,12 +66,14 @@ class HandoverRisk:
     remedy           what would end the risk, as advice
     has_transaction  a write transaction would stay open on it
     lock             on 1.18.2, the connection that holds the write lock
+    unfinished       the databases whose open write transactions the handover would roll back
     """
 
     risk: str = ""
     remedy: str = ""
     has_transaction: bool = False
     lock: Connection | None = None
+    unfinished: Sequence[str] = ()
 
     def transfer(self, connection: Connection, server_id: int, timeout: float) -> None:
         """As `connection.transfer`."""
@@ -90,9 +92,7 @@ def without_database(leaders: Sequence[str], view: View, network: Network, polic
 
 
 @contextmanager
-def preparing(
-    view: View, release: Releases, network: Network, listener: Listener, policy: Policy
-) -> Iterator[HandoverRisk]:
+def preparing(view: View, release: Releases, network: Network, policy: Policy) -> Iterator[HandoverRisk]:
     """Let the writes on the leader, which runs this `release`, end. Raises NotLeader.
 
     `blocked` is the name of a database whose writer has not ended. With `policy.needs_proof`, a skipped quorum check
@@ -104,15 +104,16 @@ def preparing(
         with ExitStack() as connections:
             yield _shut_writers_out(view, network, policy, connections)
         return
-    with between_writes(leader, databases_to_await(view, network, policy), network, listener) as blocked:
+    with between_writes(leader, databases_to_await(view, network, policy), network) as writers:
+        blocked = next(iter(writers.blocked), "")
+        risk = remedy = ""
         danger = f"a handover could make {leader} stop answering"
         # The transaction may only be idle, and a guess must not make a command refuse.
         if release.may(WAITS_FOR_STATEMENTS) and blocked and not policy.needs_proof:
-            yield HandoverRisk(f"{danger} while a long write transaction is open in {blocked!r}", _AFTER_TRANSACTION)
+            risk, remedy = f"{danger} while a long write transaction is open in {blocked!r}", _AFTER_TRANSACTION
         elif release.may(WAITS_FOR_STATEMENTS) and is_discarding():
-            yield HandoverRisk(f"{danger} while the query that you interrupted is still running", _AFTER_QUERY)
-        else:
-            yield HandoverRisk()
+            risk, remedy = f"{danger} while the query that you interrupted is still running", _AFTER_QUERY
+        yield HandoverRisk(risk, remedy, unfinished=writers.unfinished)
 
 
 def _shut_writers_out(view: View, network: Network, policy: Policy, connections: ExitStack) -> HandoverRisk:

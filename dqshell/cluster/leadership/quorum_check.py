@@ -41,7 +41,7 @@ from ..planning.approval import ApprovalLapsed
 from ..planning.choice import leader_class, possible_leaders
 from ..planning.plan import AssignStep, Members, Plan, TransferStep
 from ..planning.policy import Policy
-from ..status.quorum import Member, majority
+from ..status.quorum import Member, absences, majority
 from ..status.quorum_check_result import CHECK_THE_NETWORK, QuorumCheckResult, WithheldCheck
 from ..status.target import Target
 from .leadership_round import LONG_REST_SECONDS, SHORT_REST_SECONDS, LeadershipRound
@@ -176,14 +176,13 @@ def why_impossible(members: Members, node: Member) -> str:
     avoided = [f"{one.address} {one.avoided}" for one in others if one.avoided]
     if avoided:
         return f"the check must make other voters the leader, and {listed(avoided)}"
-    unfit = [_why_unfit(one) for one in members if one.role == VOTER and one.id != node.id]
+    voters = [one for one in members if one.role == VOTER and one.id != node.id]
+    unfit = [*absences(one for one in voters if not one.online), *(_why_unfit(one) for one in voters if one.online)]
     return ", and ".join(["the check needs more voters", *filter(None, unfit)])
 
 
 def _why_unfit(voter: Member) -> str:
-    """Why this voter cannot take part in a check; "" if it can."""
-    if not voter.online:
-        return voter.absence
+    """Why this online voter cannot take part in a check; "" if it can."""
     if voter.drained:
         return f"{voter.address} is drained"
     return f"{voter.address} is marked for a restart" if voter.needs_restart and not voter.leads else ""

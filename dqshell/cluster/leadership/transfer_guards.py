@@ -3,7 +3,7 @@
 A transfer cuts off the write transaction that is open on the leader. So `between_writes` first waits up to 5 s for the
 write lock, and holds it while the leadership moves:
 
-    with between_writes("10.0.0.1:9001", ["shop"], network, listener):
+    with between_writes("10.0.0.1:9001", ["shop"], network):
         ...  # ask for the transfer
 
 On some releases of dqlite, a node can win an election and then answer no query. transfer.py asks `is_stuck` after each
@@ -15,6 +15,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from enum import Enum, auto
+from typing import NamedTuple
 
 from ...driver import Connection, Listener, Network
 from ...driver.node.cut_results import is_discarding
@@ -47,6 +48,13 @@ class LockAttempt(Enum):
     TAKEN = auto()
     CONTENDED = auto()  # others have committed, but we never got the lock between their transactions
     BLOCKED = auto()  # we did not get the lock, and nobody has committed meanwhile
+
+
+class Writers(NamedTuple):
+    """The databases whose write transactions have not ended in time."""
+
+    unfinished: Sequence[str]
+    blocked: Sequence[str]  # those of them that one transaction has blocked all the time
 
 
 def release_of(address: str, network: Network) -> Releases | None:
@@ -100,7 +108,7 @@ def report_choice_of_database(view: View, network: Network, policy: Policy, list
 
 
 @contextmanager
-def between_writes(leader: str, databases: Sequence[str], network: Network, listener: Listener) -> Iterator[str]:
+def between_writes(leader: str, databases: Sequence[str], network: Network) -> Iterator[Writers]:
     """Enter when the write transactions in these databases have ended, or after some seconds.
 
     We take the write lock ourselves, and keep it during the transfer. So no write in that database is cut off halfway.
@@ -108,12 +116,11 @@ def between_writes(leader: str, databases: Sequence[str], network: Network, list
     cannot know the outcome. Never fails: the transfer can do without the lock.
 
     Only one database is locked, because its writers would be held up while we waited for the lock of a second one. We
-    choose the first database that gets commits, or else the first that is not blocked. Yields the name of a database
-    that one transaction has blocked all the time, or "". Do not use this on dqlite 1.18.2 (see old_leader.py).
+    choose the first database that gets commits, or else the first that is not blocked. Do not use this on dqlite
+    1.18.2 (see old_leader.py).
     """
     in_use, blocked = _watch_writers(leader, databases, network) if len(databases) > 1 else ([], [])
-    for database in blocked:
-        listener.notice(_may_be_lost(database))
+    unfinished = list(blocked)
     chosen = next((one for one in [*in_use, *databases] if one not in blocked), "")
     with ExitStack() as stack:
         if chosen:
@@ -122,10 +129,10 @@ def between_writes(leader: str, databases: Sequence[str], network: Network, list
                 connection.open(chosen)
                 lock = ask_for_lock(connection, WRITERS_WAIT_SECONDS)
                 if lock is not LockAttempt.TAKEN:
-                    listener.notice(_may_be_lost(chosen))
+                    unfinished.append(chosen)
                 if lock is LockAttempt.BLOCKED:
                     blocked.append(chosen)
-        yield next(iter(blocked), "")
+        yield Writers(unfinished, blocked)
 
 
 def _watch_writers(leader: str, databases: Sequence[str], network: Network) -> tuple[list[str], list[str]]:
@@ -152,7 +159,8 @@ def _watch_writers(leader: str, databases: Sequence[str], network: Network) -> t
     return in_use, blocked
 
 
-def _may_be_lost(database: str) -> str:
+def may_be_lost(database: str) -> str:
+    """The notice for a transfer that goes ahead although this database has an unfinished writer."""
     return (
         f"a client's write transaction in {database!r} has not ended within {WRITERS_WAIT_SECONDS:g} s. dqshell "
         "waits no longer, so a handover may roll that transaction back"

@@ -12,14 +12,14 @@ looks for those of others. So at least one finds the other, and stops.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from time import time
 
 from ...errors import NOTHING_CHANGED, Cancelled, Error, NoLeader, Refused
 from ...shell_command import shell_command
 from ...system.log import Logger
-from ...wording import ago
+from ...wording import ago, listed
 from ..membership.cluster_admin import ClusterAdmin
 from ..planning import drain_records
 from ..planning.approval import ApprovalLapsed
@@ -28,7 +28,7 @@ from ..planning.drain_records import DrainRecord
 from ..planning.plan import AssignStep, Members, Plan
 from ..status.drain_marker import DrainMarker
 from ..status.kept_connections import forget_connections
-from ..status.quorum import Member, QuorumState
+from ..status.quorum import Member, QuorumState, absences
 
 _log = Logger(__name__)
 
@@ -144,7 +144,7 @@ def _judge(admin: ClusterAdmin, plan: Plan, node: Member) -> DrainResult:
     dangers += _changes_since_last_step(admin, plan)
     if dangers and not admin.force:
         were_online = {one.id for one in plan.before if one.online and one.id != node.id}
-        dangers[:0] = [one.absence for one in members if one.id in were_online and not one.online]
+        dangers[:0] = absences(one for one in members if one.id in were_online and not one.online)
         raise Error(
             f"{node.address} is drained, but must not go down, because the cluster has changed during the drain: "
             f"{'; '.join(dangers)}",
@@ -171,8 +171,8 @@ def _changes_since_last_step(admin: ClusterAdmin, plan: Plan) -> list[str]:
     return []
 
 
-def perhaps_shutting_down(members: Members) -> dict[str, str]:
-    """The nodes that were undrained a short while ago without having restarted, each with a sentence that says so.
+def perhaps_shutting_down(members: Members) -> dict[str, float]:
+    """The nodes that were undrained a short while ago without having restarted, each with the seconds since then.
 
     Without its marker, nothing tells whether such a node has restarted since, never will, or is about to.
     """
@@ -180,8 +180,19 @@ def perhaps_shutting_down(members: Members) -> dict[str, str]:
     for member in members:
         when = drain_records.early_undrain(member, members)
         if when is not None and time() - when < _MAX_SHUTDOWN_SECONDS and member.online and not member.drained:
-            found[member.address] = (
-                f"{member.address} was undrained {ago(time() - when)}, without having restarted, so it may still be "
-                "shutting down"
-            )
+            found[member.address] = time() - when
     return found
+
+
+def about_shutting_down(nodes: Mapping[str, float]) -> str:
+    """One sentence about these nodes of `perhaps_shutting_down`."""
+    names, when = listed(list(nodes)), ago(min(nodes.values()))
+    if len(nodes) == 1:
+        return f"{names} was undrained {when}, without having restarted, so it may still be shutting down"
+    return f"{names} were undrained without having restarted, the last one {when}, so they may still be shutting down"
+
+
+def warning_of_shutdown(nodes: Mapping[str, float]) -> str:
+    """That sentence, and what to do."""
+    machine = "its machine" if len(nodes) == 1 else "one of their machines"
+    return f"{about_shutting_down(nodes)}. If {machine} is rebooting, wait until the node is back"

@@ -22,7 +22,7 @@ from ..membership.cluster_admin import ClusterAdmin, still_present
 from ..readiness.application import APPLICATION_WAIT_SECONDS
 from ..status import application_members
 from ..status.quorum import Member
-from .drain import perhaps_shutting_down
+from .drain import about_shutting_down, perhaps_shutting_down
 
 _POLL_SECONDS = 0.5
 
@@ -104,7 +104,7 @@ def _objections(admin: ClusterAdmin, node: Member) -> Iterator[str]:
         elif other.drained:
             yield f"{other.address} was {other.marker or 'drained on this machine, and not undrained'}"
         elif other.address in shutting_down:
-            yield shutting_down[other.address]
+            yield about_shutting_down({other.address: shutting_down[other.address]})
         elif state is not None and state.is_offline:
             yield f"the application counts {other.address} as offline"
         elif state is not None and state.absence:

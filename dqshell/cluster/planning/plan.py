@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from ...driver import ROLE_NAMES, SPARE, VOTER
 from ...wording import counted, listed, plural
-from ..status.quorum import Member, QuorumState, without_drained
+from ..status.quorum import Member, QuorumState, absences, without_drained
 from .choice import best_leader, leader_class, substitute
 
 Members = Sequence[Member]
@@ -57,7 +57,8 @@ class AssignStep:
     def dangers(self, members: Members) -> list[str]:
         """Reasons not to do the step now; empty if there are none."""
         if self.role == VOTER:
-            return [*self._dangers_to_quorum(members), *self._dangers_of_promotion(members)]
+            to_quorum = self._dangers_to_quorum(members)
+            return [*to_quorum, *self._dangers_of_promotion(members, are_named=bool(to_quorum))]
         return [*self._dangers_to_leader(members), *self._dangers_to_quorum(members)]
 
     def _dangers_to_leader(self, members: Members) -> list[str]:
@@ -78,11 +79,16 @@ class AssignStep:
             return [f"the quorum would be lost, because {_why_no_quorum(after)}"]
         return []
 
-    def _dangers_of_promotion(self, members: Members) -> list[str]:
-        found = [f"{one.absence}, so it cannot catch up" for one in members if one.id == self.id and not one.online]
-        down = [member.absence for member in members if member.role == VOTER and not member.online]
-        if down:
-            found.append(f"it is unsafe to add a voter while another voter is missing ({', and '.join(down)})")
+    def _dangers_of_promotion(self, members: Members, are_named: bool) -> list[str]:
+        """`are_named`: another danger says already which members are absent, and why."""
+        found = [
+            f"{one.address} cannot catch up" if are_named else f"{one.absence}, so it cannot catch up"
+            for one in members
+            if one.id == self.id and not one.online
+        ]
+        if down := absences(member for member in members if member.role == VOTER and not member.online):
+            which = "" if are_named else f" ({', and '.join(down)})"
+            found.append(f"it is unsafe to add a voter while another voter is missing{which}")
         return found
 
 
@@ -195,7 +201,7 @@ class Plan:
     def dangers(self) -> list[str]:
         """Reasons not to carry out the plan, as known now, without duplicates.
 
-        If one reason is "X, so Y", the plain "X" of another step is left out.
+        If an absent node is added and promoted, only the promotion reports its absence.
         """
         found: list[str] = []
         if (self.steps or self.leaves is not None) and _relies_on_replaced(self.before):
@@ -208,7 +214,7 @@ class Plan:
         if any(member.id == self.leaves and member.leads for member in self.after):  # any voter may win the election
             unfit = [member.address for member in self.after if member.needs_restart and member.id != self.leaves]
             found += [f"{address} must be restarted before it leads again" for address in unfit]
-        explained = {danger.partition(", so ")[0] for danger in found if ", so " in danger}
+        explained = {member.absence for member in self.new_voters}
         return [danger for danger in dict.fromkeys(found) if danger not in explained]
 
     @property
@@ -429,16 +435,11 @@ def _relies_on_replaced(members: Members) -> bool:
 
 def _why_no_quorum(members: Members, leaves: int | None = None) -> str:
     """Which voters are missing, apart from the node `leaves`."""
-    reasons = []
-    for member in members:
-        if member.role != VOTER or member.id == leaves:
-            continue
-        if not member.online:
-            reasons.append(member.absence)
-        elif member.drained_by_others:
-            reasons.append(member.maintenance)
-        elif member.drained:
-            reasons.append(f"{member.address} was drained and may go down")
+    voters = [one for one in members if one.role == VOTER and one.id != leaves]
+    reasons = absences(one for one in voters if not one.online)
+    reasons += [one.maintenance for one in voters if one.online and one.drained_by_others]
+    if drained := [one.address for one in voters if one.online and one.drained and not one.drained_by_others]:
+        reasons.append(f"{listed(drained)} {plural(len(drained), 'was', 'were')} drained and may go down")
     return ", and ".join(reasons) or f"the cluster has only {counted(QuorumState(members).voters, 'voter')}"
 
 

@@ -21,6 +21,7 @@ from itertools import combinations
 from typing import NamedTuple
 
 from ...driver import VOTER
+from ...wording import listed
 from ..status.quorum import Member
 from .plan import AddStep, Members, Plan
 
@@ -115,7 +116,7 @@ def _fewest_actions(plan: Plan) -> Sequence[_Action]:
     for cure in _CURES:
         concerned = [one.address for one in voters if cure.concerns(one)]
         if concerned:
-            names = " and ".join(concerned)
+            names = listed(concerned)
             if cure.takes_down and len(concerned) > 1:
                 names += " (one at a time)"
             actions.append(_Action(cure.text.format(names), cure.effect))

@@ -14,11 +14,19 @@ leaves the decision to its caller.
 from __future__ import annotations
 
 from ...driver import Listener, Session
-from ...driver.quirks.releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, KINDS, Releases, identify
+from ...driver.quirks.releases import (
+    HANGS_ON_CUT_RESULTS,
+    KEEPS_TRANSACTIONS,
+    KINDS,
+    WAITS_FOR_STATEMENTS,
+    Releases,
+    identify,
+)
 from ...driver.routing.advice.absent import run_health_on
 from ...driver.routing.cluster_cache import Databases
 from ...driver.routing.database_names import which_databases
 from ...errors import Abandoned, Busy, DatabaseError, Interrupted, NoLeader, Refused
+from ...errors.classes import NOT_WHILE_IT_RUNS
 from ...shell_command import shell_command
 from ...system import clock
 from ...system.log import Logger
@@ -151,9 +159,10 @@ def _how_to_end_it(leader: str, release: Releases, may_restart: bool) -> str:
             "1.18.2"
         )
     transfer = shell_command("dqshell", "transfer", "--away-from", leader)  # harmless if it is run a second time
+    caution = f"{NOT_WHILE_IT_RUNS}. " if release.may(WAITS_FOR_STATEMENTS) else ""
     advice = (
         ". End the transaction in the program that began it, or transfer the leadership, which rolls the "
-        f"transaction back. For the transfer, run `{transfer}`"
+        f"transaction back. {caution}For the transfer, run `{transfer}`"
     )
     if release.may(HANGS_ON_CUT_RESULTS):
         when = "" if may_restart else "once the cluster tolerates a failure, and "

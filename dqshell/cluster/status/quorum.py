@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any
 
 from ...driver import VOTER
 from ...driver.node import restart_marker
-from ...wording import counted
+from ...wording import counted, listed, plural
 
 if TYPE_CHECKING:
     from .drain_marker import DrainMarker
@@ -82,13 +82,7 @@ class Member:
     @property
     def absence(self) -> str:
         """A sentence that says why it is not online."""
-        if self.replaced:
-            return f"an empty or different node runs in place of the member {self.address}"
-        if self.cut_off:
-            return f"{self.address} answers, but does not follow the leader"
-        if self.unusable:
-            return f"{self.address} answers, but cannot be asked"
-        return f"{self.address} does not answer"
+        return absences([self])[0]
 
     @property
     def how_to_get_back(self) -> str:
@@ -153,6 +147,27 @@ class QuorumState:
         if not self.voters:
             return f"{self.counts}: NO QUORUM, no member is a voter"
         return f"{self.counts}: NO QUORUM, {-self.tolerates} more must come back"
+
+
+def absences(members: Iterable[Member]) -> list[str]:
+    """Why these members are not online, with one sentence for all that have the same reason."""
+    groups: dict[tuple[str, str], list[str]] = {}
+    for member in members:
+        groups.setdefault(_absence_of_one_and_several(member), []).append(member.address)
+    return [plural(len(names), *forms).format(listed(names)) for forms, names in groups.items()]
+
+
+def _absence_of_one_and_several(member: Member) -> tuple[str, str]:
+    if member.replaced:
+        return (
+            "an empty or different node runs in place of the member {}",
+            "empty or different nodes run in place of the members {}",
+        )
+    if member.cut_off:
+        return "{} answers, but does not follow the leader", "{} answer, but do not follow the leader"
+    if member.unusable:
+        return "{} answers, but cannot be asked", "{} answer, but cannot be asked"
+    return "{} does not answer", "{} do not answer"
 
 
 def without_drained(members: Iterable[Member], leaves: int | None = None) -> list[Member]:

@@ -54,7 +54,7 @@ from ...driver import ROLE_NAMES, SPARE, VOTER
 from ...driver.routing.database_names import names_at, which_databases
 from ...errors import ConfigurationError, Error, Refused
 from ...shell_command import shell_command
-from ...wording import counted, listed
+from ...wording import counted, listed, plural
 from ..framework.call import Call
 from ..framework.interactive_admin import InteractiveAdmin, member, no_proof_option
 from ..framework.options import change_options
@@ -109,7 +109,7 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> CommandRe
         reboot_gate.check_that_it_is_proven(admin, node)
     _warn_of_offline_members(admin, node)
     MemberVersions(admin.view, admin.target, admin.console).warn_if_half_done([node.address])
-    uncertain = _warn_of_uncertain_voters(admin, plan)
+    condition = _warn_of_uncertain_voters(admin, plan)
     is_marked = node.marker is not None or (node.drained and not node.answers)
     marking = [] if is_marked else [f"mark {node.address} as drained"]
     if admin.dry_run:
@@ -122,7 +122,7 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> CommandRe
         return foreseen
     plan = admin.approve_loss(plan, _question(admin, plan, node), node, no_proof)
     result = draining.drain(admin, plan, node, DrainMarker.new(), reboot_gate.check_once_marked if strict else None)
-    text = f"{node.address} is drained, {_verdict(result, uncertain)}"
+    text = f"{node.address} is drained, {_verdict(result, condition)}"
     if admin.console.on_terminal:
         admin.console.detail(f"right now: {result.quorum_state}")
         text += f". When it is back, run:\n  {shell_command('dqshell', 'undrain', node.address)}"
@@ -223,34 +223,30 @@ def _warn_of_offline_members(admin: InteractiveAdmin, node: Member) -> None:
             admin.console.warning(f"{application.title} counts {other.address} as offline. Wait until it is back")
 
 
-def _warn_of_uncertain_voters(admin: InteractiveAdmin, plan: Plan) -> list[str]:
-    """Warn of voters that may be shutting down, and return their addresses.
+def _warn_of_uncertain_voters(admin: InteractiveAdmin, plan: Plan) -> str:
+    """Warn of voters that may be shutting down, and return the condition under which the drained node can go down.
 
     These were undrained a short while ago without having restarted. They matter only if the quorum depends on them
-    while the drained node is down; otherwise the list is empty.
+    while the drained node is down; otherwise there is no condition.
     """
     doubts = draining.perhaps_shutting_down(plan.before)
     uncertain = [one.address for one in plan.meanwhile if one.role == VOTER and one.online and one.address in doubts]
-    without_them = [one.changed(online=False) if one.address in uncertain else one for one in plan.meanwhile]
-    if QuorumState(without_them).works:
-        return []
-    for address in uncertain:
-        admin.console.warning(
-            f"{doubts[address]}. If its machine is rebooting, wait until the node is back, or the cluster will lose "
-            "its quorum"
-        )
-    return uncertain
+    tolerated = max(QuorumState(plan.meanwhile).tolerates, 0)
+    if len(uncertain) <= tolerated:
+        return ""
+    warning = draining.warning_of_shutdown({address: doubts[address] for address in uncertain})
+    admin.console.warning(f"{warning}, or the cluster {'may' if tolerated else 'will'} lose its quorum")
+    if tolerated:
+        return f"at most {tolerated} of {listed(uncertain)} {plural(tolerated, 'is', 'are')} about to restart"
+    if len(uncertain) == 1:
+        return f"{uncertain[0]} is not about to restart"
+    return f"neither {' nor '.join(uncertain)} is about to restart"
 
 
-def _verdict(result: draining.DrainResult, uncertain: Sequence[str]) -> str:
+def _verdict(result: draining.DrainResult, condition: str) -> str:
     if not result.is_proven:
         return "but it is not proven that the others can commit without it, so stopping the node might stop the cluster"
-    if uncertain:
-        return (
-            f"and can go down only if {' or '.join(uncertain)} is not about to restart (that voter was undrained "
-            "recently, and may still be shutting down)"
-        )
-    return "and can go down"
+    return f"and can go down only if {condition}" if condition else "and can go down"
 
 
 @click.command(cls=Command, changes=True)

@@ -46,7 +46,7 @@ from ...cluster.planning.summary import about_steps, about_tolerance
 from ...cluster.readiness.write_probe import check_writes_without
 from ...cluster.status.absences import how_a_vote_returns, how_to_wait_for_a_vote, if_gone_for_good
 from ...cluster.status.node import Node, View
-from ...cluster.status.quorum import Member, QuorumState
+from ...cluster.status.quorum import Member, QuorumState, absences
 from ...cluster.status.quorum_check_result import UNLESS_RESTARTED
 from ...cluster.status.target import Target
 from ...config.settings import ChosenSettings
@@ -399,8 +399,8 @@ class InteractiveAdmin(ClusterAdmin):
             text = f"{what}; {quorum_state}"
             if self.console.on_terminal:
                 self.console.detail(f"right now: {quorum_state}")
-                absences = [one.absence for one in after if one.role == VOTER and not one.online]
-                text = f"{what}. But {listed(absences)}." if absences else f"{what}."
+                missing = absences(one for one in after if one.role == VOTER and not one.online)
+                text = f"{what}. But {', and '.join(missing)}." if missing else f"{what}."
         return self.result(text, steps=[*self.taken, *last_steps], before=before, after=after, **fields).wrapped()
 
     def result(

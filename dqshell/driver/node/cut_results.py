@@ -327,8 +327,7 @@ class _Rest:
             problem = f"a result was cut off, because {why}. {_HARM}. To end the query"
         elif self._is_small:
             problem = (
-                f"{node} goes on with the query, and may crash if others write more than 30 MB before it ends. If "
-                "the query never ends"
+                f"{node} may crash if others write more than 30 MB before the query has ended. If the query never ends"
             )
         else:
             problem = (

@@ -11,13 +11,13 @@ from functools import partial
 from typing import TypeVar
 
 from ...errors import Busy
-from ...errors.classes import how_to_wait
+from ...errors.classes import NOT_WHILE_IT_RUNS, how_to_wait
 from ...shell_command import shell_command
 from ...system.deadline import Deadline
 from ...wire.messages import ServerInfo
 from ..node.advice import is_only_voter
 from ..node.connection import Connection
-from .releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, Releases
+from .releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, WAITS_FOR_STATEMENTS, Releases
 
 _T = TypeVar("_T")
 
@@ -68,6 +68,8 @@ def how_to_get_the_lock(leader: str, members: Sequence[ServerInfo], kind: Releas
         return f"{how_to_wait()} If the transaction never ends, because its client is gone, restart {leader}."
     afterwards = f", and restart {leader} afterwards" if kind.may(HANGS_ON_CUT_RESULTS) else ""
     cure = f"move the leadership to end the transaction{afterwards}:\n  {shell_command('dqshell', 'transfer')}"
+    if kind.may(WAITS_FOR_STATEMENTS):
+        cure += f"\n{NOT_WHILE_IT_RUNS}."
     if not members:
         cure += f"\nIf there is no other voter, only restart {leader}."
     return f"{how_to_wait()} If the transaction never ends, because its client is gone, {cure}"

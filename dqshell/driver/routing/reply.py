@@ -16,12 +16,11 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from ...errors import GOES_ON, NoAnswer, TimedOut
-from ...errors.classes import ANSWERS_NOTHING
 from ...system import clock
 from ...system.log import Logger
 from ...wire.rows import Form, Page, Rows, compiled
 from ...wire.values import Value
-from ..quirks.releases import CRASHES_ON_LATE_READERS, RUNS_ALONE
+from ..quirks.releases import CRASHES_ON_LATE_READERS
 from .link import Link
 from .network import Listener
 
@@ -84,8 +83,7 @@ class ReplyTimeout:
         else:
             return wait
         if left <= 0:
-            error = TimedOut(f"no answer within {limit:g} s", node=self._link.address).amended(detail=GOES_ON)
-            raise error.amended(detail=ANSWERS_NOTHING) if self._link.kind.may(RUNS_ALONE) else error
+            raise TimedOut(f"no answer within {limit:g} s", node=self._link.address).amended(detail=GOES_ON)
         return max(min(wait, left), 0.001)
 
     def _check_after_gap(self, silent: float) -> None:

@@ -18,7 +18,10 @@ tells whether it was committed (exactly_once/token.py). `_once` manages the toke
 
 from __future__ import annotations
 
+from typing import TypeVar
+
 from ...errors import (
+    GOES_ON,
     Abandoned,
     Busy,
     DatabaseError,
@@ -43,7 +46,7 @@ from ...sqltext.statement import ROLLBACK
 from ...system.log import Logger
 from ..node.connection import Connection
 from ..quirks import partial_effects
-from ..quirks.releases import RUNS_ALONE
+from ..quirks.releases import RUNS_ALONE, WAITS_FOR_STATEMENTS
 from ..quirks.write_lock import how_to_get_the_lock
 from ..quirks.wrong_types import is_wrong_type
 from ..routing.lost_locks import needs_restart
@@ -56,6 +59,7 @@ from .transaction import RUN_AGAIN
 
 _log = Logger(__name__)
 
+_AnyError = TypeVar("_AnyError", bound=Error)
 
 _STOPPED_WAITING = "interrupted while waiting for the answer"
 
@@ -106,7 +110,14 @@ class Settlement:
             state.drop_if_closed(error)
         if not verdict.survives or isinstance(verdict, TimedOut):
             state.link.take_cause()  # the verdict says why the connection ended, so the next one needs no notice
-        return verdict
+        return self._with_caution(verdict)
+
+    def _with_caution(self, error: _AnyError) -> _AnyError:
+        """Begin the advice with a caution, if the statement may go on, and its node then does nothing else."""
+        if GOES_ON not in error.details or error.caution or not self._state.link.kind.may(RUNS_ALONE):
+            return error
+        advice = f"{ANSWERS_NOTHING}\n{error.advice}".rstrip()
+        return error.amended(advice=advice, caution=ANSWERS_NOTHING, asks_for_rollback=error.asks_for_rollback)
 
     def _judge(self, error: DatabaseError, commits: bool) -> DatabaseError:
         verdict = judge(error, self._sender.statement, self._state.transaction, commits)
@@ -117,7 +128,10 @@ class Settlement:
 
     def _how_to_find_out(self, node: str | None, may_arrive: bool) -> str:
         link = self._state.link
-        return how_to_find_out(shell_command, may_arrive, link.database, node, needs_restart(link.members, link.kind))
+        by_restart = needs_restart(link.members, link.kind)
+        # A COMMIT is short. And if it was lost, its transaction keeps the lock, so no test write would succeed.
+        transfer_may_block = not self._sender.statement.control and link.kind.may(WAITS_FOR_STATEMENTS)
+        return how_to_find_out(shell_command, may_arrive, link.database, node, by_restart, transfer_may_block)
 
     def _after_busy(self, verdict: Busy) -> Busy:
         """Add advice on how to get the write lock, and the cause if it is known. Subclasses of Busy get none."""
@@ -247,8 +261,7 @@ class Settlement:
             advice = advice or self._how_to_find_out(node, may_arrive=True)
             return Abandoned(_STOPPED_WAITING, node=node, statement=sql, advice=advice)
         is_running = self._sender.phase is not Phase.UNSENT
-        error = interrupted(state.transaction.loss, node=node, statement=sql, runs=is_running)
-        return error.amended(detail=ANSWERS_NOTHING) if is_running and state.link.kind.may(RUNS_ALONE) else error
+        return self._with_caution(interrupted(state.transaction.loss, node=node, statement=sql, runs=is_running))
 
     def after_unexpected(self, error: Exception) -> Error:
         """The outcome after an unexpected exception, for example an answer that does not fit into memory."""

@@ -75,27 +75,27 @@ def test_only_a_node_on_1_18_2_must_not_lead_again(sim, kind):
 def test_a_transfer_holds_the_write_lock(sim, kind):
     sim.kind = kind
     sim.fail("BEGIN IMMEDIATE", BUSY, BUSY)
-    with between_writes(N1, ["db"], sim.network, sim.told):
+    with between_writes(N1, ["db"], sim.network) as writers:
         assert (sim.is_locked, sim.count("BEGIN IMMEDIATE"), len(sim.clock.pauses)) == (True, 3, 2)
-    assert (sim.is_locked, sim.told.notices) == (False, [])
+    assert (sim.is_locked, writers.unfinished) == (False, [])
 
 
 def test_a_transfer_goes_on_after_five_seconds_of_another_transaction(sim):
     sim.kind = V1_18_2
     sim.fail("BEGIN IMMEDIATE", *[BUSY.but(then=lambda: sim.clock.sleep(1))] * 9)
-    with between_writes(N1, ["db"], sim.network, sim.told):
-        assert (round(sim.clock.elapsed), sim.told.notices, sim.count("ROLLBACK")) == (5, [Facts("db")], 0)
+    with between_writes(N1, ["db"], sim.network) as writers:
+        assert (round(sim.clock.elapsed), writers.unfinished, sim.count("ROLLBACK")) == (5, ["db"], 0)
 
 
 @pytest.mark.parametrize("databases", [[], ["db"]])
 def test_a_transfer_does_without_the_lock_if_it_has_no_database_or_cannot_get_it(sim, databases):
     sim.fail("BEGIN IMMEDIATE", CRASH)
-    with between_writes(N1, databases, sim.network, sim.told):
+    with between_writes(N1, databases, sim.network):
         assert (sim.count("OPEN"), sim.is_locked) == (len(databases), False)
 
 
 def test_an_error_of_the_transfer_is_not_swallowed_and_releases_the_lock(sim):
-    with pytest.raises(errors.NotLeader), between_writes(N1, ["db"], sim.network, sim.told):
+    with pytest.raises(errors.NotLeader), between_writes(N1, ["db"], sim.network):
         raise errors.NotLeader("no")
     assert not sim.is_locked
 

@@ -58,7 +58,7 @@ def is_refused(sim, sql):
 
 
 def risk_of_a_transfer(sim):
-    with preparing(voters(3).view, sim.kind, sim.network, sim.told, Policy()) as handing:
+    with preparing(voters(3).view, sim.kind, sim.network, Policy()) as handing:
         return handing.risk
 
 

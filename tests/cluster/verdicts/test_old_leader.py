@@ -269,6 +269,15 @@ def test_a_long_write_in_any_known_database_spares_a_newer_leader_and_is_awaited
     assert scene.sim.count("BEGIN IMMEDIATE") - begins == 3  # one for each database, and the lock of the other
 
 
+@pytest.mark.parametrize(("words", "hands_over"), [(["drain", "--yes", N3], False), (["transfer", "--yes"], True)])
+def test_a_rollback_is_announced_only_if_the_leader_hands_over(scene, words, hands_over):
+    scene.know("db", "other")
+    scene.releases = dict.fromkeys(scene.releases, NEWEST)
+    scene.block(after=1)
+    said = scene.program(*words).stderr
+    assert (bool(scene.transfers), said == Facts("'db'", "roll that transaction back")) == (hands_over, hands_over)
+
+
 def test_a_configured_database_is_the_only_one_that_a_transfer_opens(scene):
     scene.know("db", "other")
     scene.releases = dict.fromkeys(scene.releases, V1_18_1)

@@ -26,9 +26,13 @@ from tests.driver.simulated import (
     N1,
     N2,
     N3,
+    NEWEST,
     NOT_LEADER,
+    OLDEST,
     STUCK,
     SYNTAX,
+    V1_18_1,
+    V1_18_2,
     Fault,
 )
 from tests.driver.verdicts.test_failures import INSERT, MANY_ROWS, SELECT, failure, session_of
@@ -50,6 +54,34 @@ def test_a_write_that_may_still_arrive_needs_a_transfer_before_the_test_write(
     sim.fail(sql, fault)
     advice = failure(session, sql).advice
     assert (advice, TRANSFER in advice) == (Facts(TEST_WRITE), may_still_arrive)
+
+
+@pytest.mark.parametrize("fault", [STUCK, CTRL_C, DROPPED], ids=["time limit", "ctrl-c", "dropped"])
+@pytest.mark.parametrize(
+    ("kind", "script", "sql", "steps"),
+    [
+        (NEWEST, [], INSERT, [TEST_WRITE, TRANSFER, TEST_WRITE]),
+        (NEWEST, ["BEGIN", INSERT], "COMMIT", [TRANSFER, TEST_WRITE]),
+        (V1_18_2, [], INSERT, [TEST_WRITE]),
+        (V1_18_1, [], INSERT, [TRANSFER, TEST_WRITE]),
+    ],
+)
+def test_a_transfer_that_would_block_the_node_comes_after_the_end_of_the_write(sim, fault, kind, script, sql, steps):
+    sim.kind = kind
+    session = session_of(sim, *script)
+    sim.fail(sql, fault)
+    assert [line.strip() for line in failure(session, sql).advice.splitlines() if line.startswith("  ")] == steps
+
+
+@pytest.mark.parametrize("fault", [STUCK, CTRL_C], ids=["time limit", "ctrl-c"])
+@pytest.mark.parametrize("script", [[], ["BEGIN"]])
+def test_that_an_old_node_answers_nothing_else_is_said_in_the_hint(sim, script, fault):
+    sim.kind = OLDEST
+    session = session_of(sim, *script)
+    sim.fail(SELECT, fault)
+    error = failure(session, SELECT)
+    assert ("nothing else" in error.message, error.asks_for_rollback) == (False, bool(script))
+    assert for_a_script(error, "").advice == Facts("answers nothing else", "restart")
 
 
 @pytest.mark.parametrize(("second", "step"), [(SPARE, f"restart {N1}"), (VOTER, TRANSFER)])

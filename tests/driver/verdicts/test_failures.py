@@ -9,6 +9,7 @@ import pytest
 from dqshell import errors
 from dqshell.driver.sessions.transaction import RUN_AGAIN, TransactionState
 from dqshell.errors import Effect, Error, Outcome
+from dqshell.errors.classes import ANSWERS_NOTHING
 from dqshell.wire.messages import Failure
 from tests.driver.simulated import (
     BUSY,
@@ -193,7 +194,8 @@ def test_a_failure_of_the_cluster_inside_a_transaction_loses_all_of_it(sim, name
     sim.fail(sql, FAULTS[name])
     error = failure(session, sql)
     assert (type(error), error.outcome, error.exit_code) == (errors.TransactionLost, Outcome.NOT_APPLIED, 4)
-    assert (error.effects, error.advice) == ((Effect.TRANSACTION_LOST,), errors.TransactionLost.advice)
+    caution = f"{ANSWERS_NOTHING}\n" if name == "stuck" else ""
+    assert (error.effects, error.advice) == ((Effect.TRANSACTION_LOST,), caution + errors.TransactionLost.advice)
     assert (session.transaction.is_lost, sim.count(sql), sim.rows) == (True, 1, [])
 
 

@@ -30,7 +30,7 @@ from ...readiness.application import wait_until_online
 from ...status.absences import how_a_vote_returns
 from ...status.quorum import Member
 from ...status.quorum_check_result import IF_CUT_OFF
-from ..drain import perhaps_shutting_down
+from ..drain import perhaps_shutting_down, warning_of_shutdown
 from ..undrain import Undrain, has_lent_vote
 from .schedule import Schedule, as_restarted, foresee, order_nodes, plan_drain
 from .state import RunState, TurnPhase
@@ -88,8 +88,8 @@ class Planner:
         others = self._others(members)
         if not skips_absent:
             _demand_all_up(others, "--force leaves such nodes out, as long as the quorum holds.")
-        for sentence in perhaps_shutting_down(others).values():
-            admin.listener.warning(f"{sentence}. If its machine is rebooting, wait until the node is back")
+        if uncertain := perhaps_shutting_down(others):
+            admin.listener.warning(warning_of_shutdown(uncertain))
         self.absent = {one.address for one in others if not one.online or one.drained}
         online = [one.address for one in members if one.online]
         self.lead_once = {address for address in online if must_not_lead_again(address, admin.target.network)}
