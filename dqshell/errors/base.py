@@ -190,10 +190,6 @@ class Error(Exception):
         """Whether the message says that nothing of the transaction was applied."""
         return any(effect in NOTHING_OF_TRANSACTION_APPLIED for effect in self.effects)
 
-    def advice_without(self, caution: str) -> str:
-        """The advice without its caution, if the caution is this one."""
-        return self.advice[len(caution) :].lstrip() if self.caution == caution else self.advice
-
     @property
     def has_own_advice(self) -> bool:
         """Whether it was given advice, in place of that of its class."""

@@ -169,6 +169,11 @@ GOES_ON = "the node may go on running the statement"
 ANSWERS_NOTHING = "The node answers nothing else until the statement ends or you restart the node."
 
 
+def advice_without(error: Error, caution: str) -> str:
+    """The error's advice without its caution, if the caution is this one."""
+    return error.advice[len(caution) :].lstrip() if error.caution == caution else error.advice
+
+
 def interrupted(
     loss: str, *, but: str = "", node: str | None = None, statement: str | None = None, runs: bool = False
 ) -> Interrupted:

@@ -22,7 +22,7 @@ from ..driver.node.cut_results import is_discarding
 from ..driver.quirks.releases import RUNS_ALONE, WAITS_FOR_STATEMENTS
 from ..driver.sessions.further_rows import MeasuredDelete
 from ..errors import Abandoned, Error, Interrupted, ProgrammingError
-from ..errors.classes import ANSWERS_NOTHING, GOES_ON
+from ..errors.classes import ANSWERS_NOTHING, GOES_ON, advice_without
 from ..output.console import NO, Console, SeenEnough, safe
 from ..output.recent import RecentStatement
 from ..output.report import InputPlace
@@ -265,7 +265,7 @@ def _for_this_release(error: Interrupted, session: Session) -> Error:
     """
     if set(error.details) - {GOES_ON}:  # keep an error that has other details, too
         return error
-    advice = error.advice_without(ANSWERS_NOTHING)
+    advice = advice_without(error, ANSWERS_NOTHING)
     if not is_discarding():  # while a result is being discarded, the background gives this advice
         state = ", and may answer nothing meanwhile" if session.kind.may(RUNS_ALONE) else ""
         if session.kind.may(WAITS_FOR_STATEMENTS):

@@ -11,7 +11,7 @@ statement was not run, and keeps the other effects, such as a lost transaction.
 from __future__ import annotations
 
 from ..errors import GOES_ON, Effect, Error, Interrupted
-from ..errors.classes import ANSWERS_NOTHING
+from ..errors.classes import ANSWERS_NOTHING, advice_without
 from ..output.console import Declined
 
 
@@ -21,7 +21,7 @@ def not_run(error: Error) -> Error:
         return Declined("the statement was not run", statement=error.statement)
     if not (isinstance(error, Interrupted) or GOES_ON in error.details):
         return error
-    advice = error.advice_without(ANSWERS_NOTHING)
+    advice = advice_without(error, ANSWERS_NOTHING)
     plain = type(error)(error.reason, node=error.node, advice=advice or None)
     effects = [effect for effect in error.effects if effect is not Effect.INCOMPLETE_RESULT]
     return plain.amended(Effect.NOT_RUN, *effects, asks_for_rollback=error.asks_for_rollback)

@@ -22,7 +22,8 @@ def test_only_a_node_that_runs_statements_alone_is_said_to_answer_nothing(sim, f
     session = sim.session()
     session.limits.statement = 1
     sim.fail(SELECT, fault)
-    message = failure(session, SELECT).message
+    error = failure(session, SELECT)
+    message = f"{error.message}\n{error.advice}"
     assert (message, "answers nothing" in message, "1.18" in message) == (Facts("go on running"), is_blocked, False)
 
 

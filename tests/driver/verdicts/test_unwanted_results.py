@@ -80,7 +80,11 @@ def test_a_result_without_an_end_is_cut_off_and_its_node_is_marked(sim, session,
 
 @pytest.mark.parametrize(
     ("sql", "seconds", "warnings"),
-    [(SELECT, 3, [Facts("had sent no rows yet")]), (COUNT, 2, [Facts(N1, "goes on")]), ("SELECT 1", 0, [])],
+    [
+        (SELECT, 3, [Facts("had sent no rows yet")]),
+        (COUNT, 2, [Facts(N1, "before the query has ended")]),
+        ("SELECT 1", 0, []),
+    ],
 )
 def test_the_first_row_is_waited_for_only_as_long_as_it_matters(sim, session, sql, seconds, warnings):
     interrupt(sim, session, sql, FOR_EVER)
