@@ -66,12 +66,14 @@ class HandoverRisk:
     remedy           what would end the risk, as advice
     has_transaction  another client's write transaction would stay open on the leader
     lock             on 1.18.2, the connection that holds the write lock
+    unfinished       the databases whose open write transactions the handover would roll back
     """
 
     risk: str = ""
     remedy: str = ""
     has_transaction: bool = False
     lock: Connection | None = None
+    unfinished: Sequence[str] = ()
 
     def transfer(self, connection: Connection, server_id: int, timeout: float) -> None:
         """Ask the leader to hand over to `server_id`. If we hold a `lock`, its connection is used instead.
@@ -93,9 +95,7 @@ def without_database(leaders: Sequence[str], view: View, network: Network, polic
 
 
 @contextmanager
-def preparing(
-    view: View, release: Releases, network: Network, listener: Listener, policy: Policy
-) -> Iterator[HandoverRisk]:
+def preparing(view: View, release: Releases, network: Network, policy: Policy) -> Iterator[HandoverRisk]:
     """Wait for the writes on the leader to end, and yield the risk of a handover inside the block. Raises NotLeader.
 
     `release` is the leader's release of dqlite. `is_discarding()` is true while a query that the user has interrupted
@@ -109,14 +109,15 @@ def preparing(
         with ExitStack() as connections:
             yield _shut_writers_out(view, network, policy, connections)
         return
-    with between_writes(leader, databases_to_await(view, network, policy), network, listener) as blocked:
+    with between_writes(leader, databases_to_await(view, network, policy), network) as writers:
+        blocked = next(iter(writers.blocked), "")
+        risk = remedy = ""
         danger = f"a handover could make {leader} stop answering"
         if release.may(WAITS_FOR_STATEMENTS) and blocked and not policy.needs_proof:
-            yield HandoverRisk(f"{danger} while a long write transaction is open in {blocked!r}", _AFTER_TRANSACTION)
+            risk, remedy = f"{danger} while a long write transaction is open in {blocked!r}", _AFTER_TRANSACTION
         elif release.may(WAITS_FOR_STATEMENTS) and is_discarding():
-            yield HandoverRisk(f"{danger} while the query that you interrupted is still running", _AFTER_QUERY)
-        else:
-            yield HandoverRisk()
+            risk, remedy = f"{danger} while the query that you interrupted is still running", _AFTER_QUERY
+        yield HandoverRisk(risk, remedy, unfinished=writers.unfinished)
 
 
 def _shut_writers_out(view: View, network: Network, policy: Policy, connections: ExitStack) -> HandoverRisk:
