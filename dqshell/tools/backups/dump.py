@@ -320,14 +320,18 @@ class _Copy:
         """Refuse a DUMP that is not known to be safe."""
         if shape.danger:
             prove = shell_command("dqshell", "health", "--prove")
-            advice = (
-                f"First run the shell command at the end of this hint. Then check with `{prove}` that the voters have "
-                f"caught up (it cannot check a stand-by), and try again.\n{shape.cure(self._database)}"
-            )
-            if self._options.may_lock:  # not for `compare`, to which a copy of only the leader is of no use
+            cure = shape.cure(self._database)
+            if self._options.may_lock:
                 advice = (
                     "Use the command `backup` instead, and let it choose the node. It can copy from the leader in a "
-                    f"safe way.\nIf you need a copy from this very node, there is a longer way. {advice}"
+                    "safe way.\nIf you need a copy from this very node, first run the shell command at the end of this "
+                    f"hint. Then check with `{prove}` that the voters have caught up (it cannot check a stand-by), and "
+                    f"try again.\n{cure}"
+                )
+            else:  # as for `compare`, to which a copy of only the leader is of no use
+                advice = (
+                    f"If you only want to know whether a voter lags behind, run:\n  {prove}\n"
+                    f"That command cannot check a stand-by. To compare the data, make copies safe first.\n{cure}"
                 )
             raise self._refusal(shape.danger, advice)
 
