@@ -201,6 +201,10 @@ class Error(Exception):
         name = type(self).__name__
         return name if self.code is None else f"{name} (code {self.code})"
 
+    def _worded_details(self) -> tuple[str, ...]:
+        """The details as the message has them. A class may add what its outcome means for one of them."""
+        return self.details
+
     def _draw_conclusions(self) -> None:
         """Derive the outcome, the exit code, `stays` and the message from the other facts."""
         if Effect.PART_IN_DOUBT in self.effects:
@@ -212,7 +216,7 @@ class Error(Exception):
             self.stays = True
         # The exception of a signal handler keeps its arguments (see driver/node/signals.py).
         has_own_args = self.args != (self.message,)
-        self.message = describe(self.context, self.reason, self.details, self.effects, self.partial)
+        self.message = describe(self.context, self.reason, self._worded_details(), self.effects, self.partial)
         if not has_own_args:
             self.args = (self.message,)
 

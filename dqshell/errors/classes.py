@@ -155,6 +155,9 @@ class Interrupted(OperationalError):
     exit_code = ExitCode.INTERRUPTED
     survives = False
 
+    def _worded_details(self) -> tuple[str, ...]:
+        return tuple(f"{one}, but without changing any data" if one == GOES_ON else one for one in self.details)
+
 
 # A server cannot be told to stop a statement before its first row. Up to 1.18.2, it does nothing else in the meantime.
 # If the user tries again, the next leader is blocked, too.
@@ -263,6 +266,7 @@ class NotLeader(NotApplied):
     """The node has refused the request, because it is not the leader. Nothing was run."""
 
     meaning = "the node does not lead the cluster any more"
+    advice = "The node did not carry out the request. It is safe to run it again."
 
 
 class LeadershipMoving(NotApplied):
@@ -285,8 +289,8 @@ class ReadCutOff(NotApplied):
     """A read was under way when the connection was lost: nothing was changed, and the result is incomplete."""
 
     advice = (
-        "The statement was not retried, because it may be what stopped the node. Run the statement again if the "
-        "node's log shows another cause, or no crash."
+        "The statement was not retried, because it may be what stopped the node. Read the node's log. Run the "
+        "statement again only if it did not crash the node."
     )
 
 
@@ -320,8 +324,8 @@ def how_to_find_out(
     steps = [command("dqshell", "health", "--write", "--", database)]
     if may_arrive and is_only_voter:
         lead = (
-            "The change was not repeated, but may still take effect. To find out, restart "
-            f"{node or 'the leader'}, and run:"
+            "The change was not repeated, but may still take effect, because the request may arrive late. To rule "
+            f"that out, restart {node or 'the leader'}. Then run:"
         )
     elif may_arrive and node:
         lead = "The change was not repeated, but may still take effect. To find out, run:"

@@ -100,14 +100,32 @@ class Partial(NamedTuple):
     left: str = ""
 
 
+_MAX_CHAINED_CLAUSES = 2  # more are split into sentences
+
+
 def describe(
     context: str, reason: str, details: tuple[str, ...], effects: tuple[Effect, ...], partial: Partial | None
 ) -> str:
     """The message of an error with these facts: first what happened, then what became of the work."""
     clauses = [f"{context}: {reason}" if context else reason, *details]
     # That a statement was applied is its outcome, which a report adds to every message.
-    clauses += [effect.value for effect in effects if effect is not Effect.APPLIED]
+    unsaid = {Effect.APPLIED}
+    if Effect.TRANSACTION_LOST in effects:  # which says the same
+        unsaid.add(Effect.TRANSACTION_ROLLED_BACK)
+    clauses += [effect.value for effect in effects if effect not in unsaid]
+    if len(clauses) > _MAX_CHAINED_CLAUSES:
+        clauses = [clauses[0] + "".join(map(_as_next_sentence, clauses[1:]))]
     if partial is not None:
         parts = {"done before": partial.done, "unknown": partial.unknown, "not done": partial.left}
         clauses += [f"{label}: {part}" for label, part in parts.items() if part]
     return joined(*clauses)
+
+
+def _as_next_sentence(clause: str) -> str:
+    """A clause with the punctuation before it. Names, and the phrases that the manual quotes, get no capital."""
+    if clause == Effect.TRANSACTION_LOST.value:
+        return f". Now {clause}"
+    first_word = clause.partition(" ")[0]
+    if first_word in ("a", "earlier", "the", "this") and clause != Effect.INCOMPLETE_RESULT.value:
+        return f". {clause[0].upper()}{clause[1:]}"
+    return f". {clause}" if first_word == "dqshell" else f"; {clause}"

@@ -525,13 +525,13 @@ def test_what_would_end_nodes_is_refused_with_its_line(into: Into) -> None:
     data = "1,true,\n2,maybe,\n3,,1.5\n4,,x\n"
     done = into.run(data)
     assert done.code == 1
-    assert "line 2: 'maybe' in column active: BOOLEAN takes true or false" in done.stderr
+    assert "line 2: 'maybe' in column 'active': BOOLEAN takes true or false" in done.stderr
     done = into.run(data, "--skip", "1", "--reject", str(into.directory / "bad"))
     assert "1 row imported" in done.stderr
     rejected = [json.loads(line) for line in (into.directory / "bad").read_text().splitlines()]
     assert [(each["line"], each["reason"].partition(":")[0]) for each in rejected] == [
-        (2, "'maybe' in column active"),
-        (3, "'1.5' in column at"),
+        (2, "'maybe' in column 'active'"),
+        (3, "'1.5' in column 'at'"),
     ]
     assert into.sql("SELECT id FROM t").split() == ["'1'", "'4'"]
 

@@ -176,7 +176,7 @@ def test_values_go_into_typed_columns_as_they_are_meant(into: Into) -> None:
         "1,NULL,'31.12.2024',1,'',NULL\nNULL,'1.234,50',NULL,0,'x','y'\n3,2.5,NULL,NULL,'z',''\n"
     )
     done = into.run("4,1,2024-01-01,perhaps,x,y\n")
-    assert "line 1: 'perhaps' in column active: BOOLEAN takes true or false" in done.first
+    assert "line 1: 'perhaps' in column 'active': BOOLEAN takes true or false" in done.first
 
 
 def test_the_first_bad_lines_are_shown_with_their_reasons(into: Into) -> None:

@@ -63,7 +63,8 @@ def _overview() -> Iterator[tuple[str, str]]:
         yield f"  {exit_code:>5}  ", meaning
     yield "", "\nCodes of server failures (`dqshell errors CODE` explains one):"
     for number in known_codes():
-        yield f"  {number:>5}  ", f"{name_of(number)}: {_summary(next(iter(meanings_of(number))))}"
+        summary = _summary(next(iter(meanings_of(number)))) if number else "The request had no SQL to run."
+        yield f"  {number:>5}  ", f"{name_of(number)}: {summary}"
 
 
 def _summary(kind: type) -> str:
@@ -92,6 +93,8 @@ def _explanations(code: int) -> Iterator[tuple[str, str]]:
         if condition:
             title += f", {condition}"
         yield "", f"{title}:"
+        if condition:
+            yield "  ", "In this case, the code does not have its usual meaning."
         yield "  ", (getdoc(kind) or "").replace("\n\n", "\n")
         yield "  ", f"statement: {kind.outcome.value}; exit code {int(kind.exit_code)}; class {kind.__name__}"
         if kind.advice:

@@ -11,7 +11,7 @@ from ...shell_command import shell_command
 from ...wire.messages import VOTER, ServerInfo
 
 # See releases.WAITS_FOR_STATEMENTS.
-KEEP_THE_LEADER = "Do not move the leadership yet, because the node would then stop answering"
+KEEP_THE_LEADER = "Do not move the leadership yet, because the node would stop answering while it runs the statement"
 
 
 def is_only_voter(members: Sequence[ServerInfo]) -> bool:

@@ -68,10 +68,14 @@ def suspected(request: str, error: Error, *, is_routine: bool = False) -> ReadCu
     harm = "may have crashed the node, so no other node was asked"
     if isinstance(error, NoAnswer):
         harm = "may have stalled the node, so no other node was asked"
+    node = error.node or "the node"
+    doubt = (
+        "Such a request is normally harmless, so the node may have failed for another reason. " if is_routine else ""
+    )
     verdict = ReadCutOff(
         error.message,
         node=error.node,
-        advice=f"Nothing was changed. Check with `{shell_command('dqshell', 'nodes')}` whether the node runs. "
+        advice=f"Nothing was changed. {doubt}Check with `{shell_command('dqshell', 'nodes')}` whether {node} runs. "
         "If the node is down, read its log before you try again.",
     )
     return verdict.amended(detail=f"{request} {harm}", may_have_crashed=True, was_routine=is_routine)

@@ -150,7 +150,7 @@ class _Rest:
                 return True
             limit = self._limit()
             if self._spent >= limit or self._cleanup.overdue == connection.requests:
-                self._give_up(f"it did not end within {limit:g} s (see --wait)")
+                self._give_up(f"it did not end within a further {limit:g} s (see --wait)")
                 break
             self._show_progress(limit)
         return False
@@ -247,7 +247,7 @@ class _Rest:
         elif self._has_lock:
             danger = "keeps the database locked"
         else:
-            danger = "may crash if more than 30 MB are written meanwhile"
+            danger = "may crash if any clients write more than 30 MB meanwhile"
         node = self._connection.address
         if self._is_check:
             what = f"your statement was not sent. {node} still runs a query that dqshell sent to check the statement"
@@ -328,8 +328,9 @@ class _Rest:
             )
         else:
             problem = (
-                f"dqshell has given up a query that had sent no rows yet, because {why}. {_HARM}. Only a query with "
-                "a result of at most 4 KB can end by itself. If the result may be larger, or the query never ends"
+                f"dqshell has stopped waiting for a query that had sent no rows yet, because {why}. {_HARM}. If the "
+                "query returns only a few rows (up to 4 KB), it can still end by itself. If it returns more, or never "
+                "ends"
             )
         _tell(self._listener.warning, f"{problem}, {self._cure}{self._against_a_transfer}")
 

@@ -345,7 +345,8 @@ class Exchange:
             self._close(error if isinstance(error, (ConnectionLost, NoAnswer)) else None)
             if isinstance(error, ConnectionLost) and reads:  # any of them may have crashed the node
                 raise error.amended(
-                    detail=f"dqshell had also sent {reads} later {plural(reads, 'query', 'queries')} in advance"
+                    detail=f"dqshell had also sent {reads} later {plural(reads, 'query', 'queries')} in advance, which "
+                    "may be the cause"
                 ) from None
             raise
         self._heard = True

@@ -50,10 +50,11 @@ class RestartMark(Enum):
 KEEPS_A_QUERY = "it keeps a query whose result was cut off, and may crash after some 30 MB of writes"
 
 
-def how_to_mend(node: str) -> str:
+def how_to_mend(node: str, after_transfer: bool = False) -> str:
     """The advice for a node that may have kept a lost commit. Its next snapshot would make that permanent."""
+    restart = f"Right after that, restart {node}" if after_transfer else f"Restart {node} now, before it leads again"
     return (
-        f"Restart {node} now, before it leads again. Then run `{shell_command('dqshell', 'compare')}`: "
+        f"{restart}. Then run `{shell_command('dqshell', 'compare')}`: "
         "if that node differs, it has stored these changes permanently, and must be replaced"
     )
 

@@ -201,7 +201,7 @@ class DeclaredTypes:
         if sql not in self._result_names and long_names(sql) is None:
             if len(self._result_names) == _MAX_CACHE_ENTRIES:
                 self._result_names.clear()
-            with suspecting("dqshell's own query before the statement"):
+            with suspecting("a query that dqshell sent to look up the statement's columns"):
                 names = self._long_names_of_star(connection, sql)
                 if names is None and typed.may_be_returned_by(sql):
                     names = self._ask_for_names(connection, sql)

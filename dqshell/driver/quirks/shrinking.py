@@ -70,7 +70,7 @@ def how_to_rule_out_lag() -> str:
     Only the quorum check shows that, because a node gets the leadership only if it has the whole log.
     """
     prove = shell_command("dqshell", "health", "--prove")
-    return f"To check first that the voters have caught up, run `{prove}`. A stand-by cannot be checked"
+    return f"To check that the voters have caught up, run `{prove}`. That command cannot check a stand-by"
 
 
 class Shape(NamedTuple):
@@ -130,7 +130,7 @@ class Shape(NamedTuple):
         """The advice that makes DUMP safe."""
         effect = "ends auto_vacuum, and adds" if self.auto_vacuum else "adds"
         return (
-            f"The shell command below makes copies safe: it {effect} 4.2 MB of free pages. Afterwards, check that the "
-            "followers have caught up, because a copy can still crash a follower that lacks these pages."
+            f"The shell command below {effect} 4.2 MB of free pages. That makes copies safe, but a copy can still "
+            "crash a follower that has not caught up with this change."
             f"\n  {self.curing_command(database)}"
         )

@@ -58,7 +58,7 @@ class Fitted(dict["Value", "Value"]):
             return value
         takes = "true or false" if self._kind == "BOOLEAN" else "text or an integer"
         shown = "a BLOB" if isinstance(value, bytes) else f"{value!r:.60}"
-        raise DataError(f"{shown} in column {self._name}: {self._kind} takes {takes}")
+        raise DataError(f"{shown} in column {self._name!r}: {self._kind} takes {takes}")
 
 
 def _is_safe(value: Value, kind: str) -> bool:

@@ -207,7 +207,10 @@ def _create_statements(table: GuardedTable) -> list[str]:
         else:
             is_harmful = f"(typeof({new}) = 'real' OR typeof({new}) = 'blob')"  # IN would take five times as long
             takes = "text, an integer or NULL"
-        message = f"{table.name}.{column} is {kind} and takes {takes}; servers crash when they send another value"
+        message = (
+            f"{table.name}.{column} is {kind} and takes {takes}. The statement, or a trigger that it sets off, would "
+            "store another value, which could crash the node when it is read"
+        )
         refuse = f"THEN RAISE(ABORT, {text_literal(message)})"
         on_insert.append(f"WHEN {is_harmful} {refuse}")
         # Lets UPDATE repair a row that already has such a value.

@@ -25,6 +25,7 @@ from ...errors import (
     NoAnswer,
     NodeUnreachable,
     NoLeader,
+    NotLeader,
     NotSupportedError,
     OperationalError,
     ProgrammingError,
@@ -199,6 +200,8 @@ class Link:
             return ""
         cause = "" if self._is_told else self.lost
         role = "" if is_same else ", the new leader"
+        if is_same and cause.endswith(NotLeader.meaning):
+            role = ", which leads again"
         return joined(cause, f"reconnected to {self.address}{role}", then)
 
     def check_strangers(self) -> None:
@@ -490,6 +493,10 @@ def _died_while_opening(node: str, database: str) -> NodeUnreachable:
     danger = danger_of_name(database)
     advice = "Opening the database may have crashed the node. Check the node's log, then try again."
     if danger:
-        advice = f"No other node was tried, because of that name: {danger}."
+        reason, _, step = danger.partition("; ")
+        advice = (
+            f"This name may have crashed the node, so no other node was tried: {reason}. Check that the node still "
+            f"runs, and {step}."
+        )
     message = f"{node} closed the connection when the database {database[:40]!r} was opened"
     return NodeUnreachable(message, node=node, advice=advice).amended(may_have_crashed=True, was_routine=not danger)

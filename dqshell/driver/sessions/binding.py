@@ -10,6 +10,7 @@ from collections.abc import Mapping
 
 from ...errors import ProgrammingError
 from ...sqltext.parameters import parameter_names
+from ...sqltext.statement import Statement
 from ...wire.values import Encoded, Params, Value
 from ...wording import counted, plural
 
@@ -26,6 +27,8 @@ def bound(sql: str, params: Params | Mapping[str, Value]) -> Params:
         if not (hasattr(params, "__getitem__") and hasattr(params, "__len__")):
             raise ProgrammingError(f"parameters are a sequence or a mapping, not a {type(params).__name__}")
     if len(params) != len(wanted):
+        if not params and Statement(sql).verb == "CREATE":
+            raise ProgrammingError("the definition contains a parameter, such as ?, which has no value")
         given = f"{counted(len(params), 'value')} {plural(len(params), 'was', 'were')} given"
         raise ProgrammingError(f"the statement has {counted(len(wanted), 'parameter')}, and {given}")
     return params

@@ -68,7 +68,7 @@ class Cascades:
             if fold(key.table) == table or key.on_delete not in CHANGING_ACTIONS or not key.fits_parent:
                 continue
             try:
-                with suspecting("dqshell's own query before the statement"):
+                with suspecting("a query that dqshell sent to check the statement's foreign keys"):
                     if self._query(with_clause + referred_row(key, rows), params):
                         reached.add(key.table)
             except ProgrammingError:  # the table is missing, or the statement is wrong; the server will say so

@@ -163,8 +163,8 @@ class IdleTransaction:
             then = "Nothing of it was applied. Run BEGIN again, or ROLLBACK to continue without a transaction"
         else:
             then = (
-                "The transaction had only read, so dqshell begins it again with your next statement, unless "
-                "another client has written in the meantime"
+                "The transaction had only read. If another client writes before your next statement, that statement "
+                "fails. Otherwise, dqshell begins the transaction again for you"
             )
         if link.is_open:
             link.listener.idle(f"the transaction was rolled back, because {reason}. {then}")
@@ -224,7 +224,10 @@ class IdleTransaction:
             self._version = None
             return
         connection.exec(ROLLBACK)
-        transaction.was_undone(f"{self._reason}; the data that it had read may have changed; see idle_timeout")
+        transaction.was_undone(
+            f"{self._reason}, and the data that it had read may have changed since; the setting idle_timeout "
+            "controls such rollbacks"
+        )
         if statement.writes:
             raise BusySnapshot("database is locked", code=517, node=connection.address)  # SQLITE_BUSY_SNAPSHOT
         raise transaction.refuse(statement, "")

@@ -348,6 +348,8 @@ class LargeCommits:
             self._damaged = ""
             return
         raise Refused(
-            f"{node} leads, and may have kept a commit that failed; a write there may damage the data on all nodes",
-            advice=f"Run `{shell_command('dqshell', 'transfer', '--away-from', node)}`. {how_to_mend(node)}.",
+            f"the leader {node} may still have the changes of a failed commit, which the other nodes do not have. A "
+            "write on this leader may damage the data on all nodes",
+            advice=f"Run `{shell_command('dqshell', 'transfer', '--away-from', node)}`. "
+            f"{how_to_mend(node, after_transfer=True)}.",
         )

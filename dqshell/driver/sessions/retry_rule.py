@@ -156,9 +156,13 @@ class RetryRule:
             _log.info("the statement %s have stopped %s", "may" if suspect.grounds else "cannot", suspect.node)
         if not suspect.grounds:
             return ""
+        grounds = f"The statement {suspect.grounds}"
+        if suspect.grounds.startswith("may "):  # an estimate of its work
+            grounds = f"By dqshell's worst-case estimate, the statement {suspect.grounds}"
+            if any(Statement(sql).changes_rows for sql, _ in suspect.parts):
+                grounds += ". That includes any triggers and foreign keys that the statement sets off"
         return (
-            f"The statement was not retried, because it may have stopped {suspect.node}. "
-            f"The statement {suspect.grounds}. "
+            f"The statement was not retried, because it may have stopped {suspect.node}. {grounds}. "
             "Check the SQL before you run it again, because it could stop the next leader, too. "
             f"If {suspect.node} does not come back, kill its process and start it again."
         )

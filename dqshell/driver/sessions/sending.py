@@ -231,7 +231,7 @@ class Sender:
         These are "routine": no node is known to die of them. But if a second leader dies, too, its error is raised.
         """
         if isinstance(error, ConnectionLost) and not may_ask_another(error):
-            error = suspected("dqshell's own query before the statement", error, is_routine=True)
+            error = suspected("a request that dqshell sent to prepare for the statement", error, is_routine=True)
         if isinstance(error, NotSent) or not died_in_routine(error):
             return
         connection.close()  # the request may have used another one

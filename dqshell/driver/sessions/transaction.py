@@ -28,6 +28,7 @@ from ...sqltext.statement import BEGIN, COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, 
 from ...system import clock
 
 RUN_AGAIN = "It is safe to run the whole transaction again."
+_MAKE_ROOM = "But first check the free space on the leader's disk, and the limit of PRAGMA max_page_count."
 
 
 class TransactionState(Enum):
@@ -283,7 +284,10 @@ class Transaction:
         else:
             error = TransactionLost(f"the transaction was lost ({reason})")
         if statement.control == COMMIT:
-            return error.amended(Effect.NOTHING_OF_IT_APPLIED, advice=RUN_AGAIN)
+            advice = RUN_AGAIN
+            if "disk is full" in self.undone:
+                advice += f" {_MAKE_ROOM}"
+            return error.amended(Effect.NOTHING_OF_IT_APPLIED, advice=advice)
         return error.amended(Effect.NOTHING_OF_IT_APPLIED, Effect.NOT_RUN)
 
     # Statements that the server gets.

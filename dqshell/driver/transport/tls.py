@@ -226,7 +226,11 @@ class Client:
                 hint = "Name the key's file with --key." if cert == key else None
                 raise ConfigurationError(f"{where}: no private key in it", advice=hint) from None
             else:
-                problem = f"{where}: no private key that can be read ({_openssl_text(error)})"
+                raise ConfigurationError(
+                    f"{where}: no private key that can be read (OpenSSL says: {_openssl_text(error)})",
+                    advice="Check the key that --key, the environment or the configuration file gives. It must be a "
+                    "complete private key in PEM format.",
+                ) from None
             raise ConfigurationError(problem) from None
 
     def _load_trusted(self, tls: Tls) -> None:
@@ -366,7 +370,7 @@ class Client:
             NodeUnreachable(
                 f"TLS: the node rejected our certificate ({alert.replace('_', ' ').lower()})",
                 node=address,
-                advice=_join_hint(*both, *dates, "Use the certificate and the key that the nodes share."),
+                advice=_join_hint(*dates, "Use the certificate and the key that the nodes share.", *both),
             ),
             Mismatch(("rejects", "reject"), rejected, " ".join(dates) or remedy),
         )

@@ -33,8 +33,8 @@ def conflict(text: str, first: str = "") -> Finding:
     """The finding that there may be two clusters. `first`: the sentences about what cannot wait."""
     inspect = remote_command("dqshell", "inspect", "DIR1", "DIR2", "...")
     step = (
-        f"{first} Start nothing. First copy the data directory of every node to one machine, and "
-        f"compare the copies there:\n  {inspect}\n{HOW_TO_CHOOSE}"
+        f"{first} Start nothing, even if the quorum is missing. First copy the data directory of every node to one "
+        f"machine, and compare the copies there:\n  {inspect}\n{HOW_TO_CHOOSE}"
     )
     return Finding(text, step.lstrip(), fact=Fact.CONFLICT)
 
@@ -45,6 +45,10 @@ def conflicts_in(lists: Lists) -> list[Finding]:
     for one, other in permutations(current, 2):
         if _contradicts(one, lists[one], lists[other]):
             sides = f"{one} lists {_described(lists[one])}, but {other} lists {_described(lists[other])}"
+            ours, theirs = voters_in(lists[one]), voters_in(lists[other])
+            extra = [voter for voter in ours if voter not in theirs]
+            if extra and len(extra) < len(ours):  # the lists look alike
+                sides += f". Only the first list has {listed(extra)} as {plural(len(extra), 'a voter', 'voters')}"
             return [conflict(f"the lists of members conflict, so there may be two clusters: {sides}")]
     return []
 

@@ -125,8 +125,8 @@ class Outage:
         for stranger in sorted(self.led):
             if not keys(self.members).isdisjoint(keys(self.strangers[stranger])):
                 text = (
-                    f"{stranger} now belongs to a cluster with other members, from which the other nodes that "
-                    "answer may have been removed"
+                    f"the node {stranger} now belongs to a cluster with other members than dqshell expected. Nodes of "
+                    "the expected cluster may have been removed from it"
                 )
                 health = shell_command("dqshell", "health", "-s", stranger)
                 return [

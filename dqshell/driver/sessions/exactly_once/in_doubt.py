@@ -80,8 +80,7 @@ class Doubts:
             )
         return (
             "Do not run the transaction again yet. To find out whether it was applied, run "
-            f"`{shell_command('dqshell', 'settle')}` as soon as the cluster has a leader. "
-            "The next session that uses --exactly-once also reports the outcome."
+            f"`{shell_command('dqshell', 'settle')}` as soon as the cluster has a leader."
         )
 
     def keep(self, doubt: Doubt) -> None:

@@ -122,16 +122,22 @@ def _read(path: str) -> list[Doubt]:
             f"Run `{shell_command('dqshell', 'settle')}` as a user who may read the file.",
         )
         advice = directories.how_to_mend(error) or advice
+        if isinstance(error, IsADirectoryError):
+            advice = "dqshell stores only files in that folder. Move this directory out of the folder."
     except state_file.DamagedState:
         problem = (
             "the file is damaged, or is not a record of a transaction in doubt. dqshell cannot settle a "
             "transaction from this file"
         )
-        advice = (
-            f"The file's name has the form SESSION-NUMBER{_SUFFIX}. The transaction was applied if "
-            f"`{shell_command('dqshell', 'sessions', 'DATABASE')}` shows that number as applied for that session. "
-            "When you know the outcome, move the file out of its folder."
-        )
+        session, _, number = os.path.basename(path).removesuffix(_SUFFIX).rpartition("-")
+        advice = "Look at the file, and then move it out of its folder."
+        if session and number.isdecimal():
+            advice = (
+                f"By its name, the file is about transaction {number} of the session {session}. Run "
+                f"`{shell_command('dqshell', 'sessions', 'DATABASE')}` for the database that you wrote to. The "
+                f"transaction was applied if that shows {number} as applied for this session. When you know the "
+                "outcome, move the file out of its folder."
+            )
     raise ConfigurationError(f"cannot read {directories.newest(path)}: {problem}", advice=advice)
 
 

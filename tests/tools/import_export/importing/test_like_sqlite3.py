@@ -168,8 +168,8 @@ def test_texts_become_what_they_mean_in_a_boolean_or_a_date(shell: Shell, here: 
     (here / "flags.csv").write_text("true,\nmaybe,5\n,2026-01-31\n0,1.5\n")
     shell.run("CREATE TABLE t (ok BOOLEAN, at DATE);\n.import --csv flags.csv t\n")
     errors = shell.errors
-    assert "flags.csv:2: INSERT failed: 'maybe' in column ok: BOOLEAN takes true or false\n" in errors
-    assert "flags.csv:4: INSERT failed: '1.5' in column at: DATE takes text or an integer\n" in errors
+    assert "flags.csv:2: INSERT failed: 'maybe' in column 'ok': BOOLEAN takes true or false\n" in errors
+    assert "flags.csv:4: INSERT failed: '1.5' in column 'at': DATE takes text or an integer\n" in errors
     assert shell.run(".mode quote\nSELECT * FROM t;\n") == "1,NULL\nNULL,'2026-01-31'\n"
 
 
