@@ -61,6 +61,7 @@ class IdleTransaction:
         self._watched = 0.0  # the time at which the transaction began to which `_others` belongs
         self._version: object = None  # PRAGMA data_version of the snapshot that was given up; None if there is none
         self._reason = ""
+        self._is_by_limit = False  # whether `act` made the last rollback, and not a suspension
 
     def restart_clock(self) -> bool:
         """Note that a statement has ended, so that the idle time begins anew. Returns `may_expire`."""
@@ -158,6 +159,7 @@ class IdleTransaction:
             return
         reason = self._danger() if limit is None else f"it was idle for {limit:g} s"
         self.release(reason)
+        self._is_by_limit = True
         self._ran = self._active = clock.monotonic()
         if self._state.transaction.is_lost:
             then = "Nothing of it was applied. Run BEGIN again, or ROLLBACK to continue without a transaction"
@@ -185,7 +187,7 @@ class IdleTransaction:
         if connection is None:
             return
         _log.info("rolling the transaction back, because %s", reason)
-        self._reason, self._others = reason, None
+        self._reason, self._others, self._is_by_limit = reason, None, False
         with connection.aside():
             try:
                 self._roll_back(connection)
@@ -224,10 +226,8 @@ class IdleTransaction:
             self._version = None
             return
         connection.exec(ROLLBACK)
-        transaction.was_undone(
-            f"{self._reason}, and the data that it had read may have changed since; the setting idle_timeout "
-            "controls such rollbacks"
-        )
+        setting = "; see the setting idle_timeout" if self._is_by_limit else ""
+        transaction.was_undone(f"{self._reason}, and the data that it had read may have changed since{setting}")
         if statement.writes:
             raise BusySnapshot("database is locked", code=517, node=connection.address)  # SQLITE_BUSY_SNAPSHOT
         raise transaction.refuse(statement, "")
