@@ -366,7 +366,9 @@ class Application:
         commands = dict.fromkeys(filter(None, (self.service(place).with_quorum().restart for place in places)))
         if not commands:
             return f"restart {self.title} {order}"
-        choice = ", with the line that suits its installation" if len(commands) > 1 else ""
+        choice = f". Run only the one line that suits how {self.title} is installed" if len(commands) > 1 else ""
+        if choice and any(command.startswith("snap ") for command in commands):
+            choice += " (as a snap, or not)"
         return "\n  ".join([f"restart {self.title} {order}{choice}:", *commands])
 
     def about_roles(self) -> str:

@@ -84,8 +84,8 @@ class _MicroK8s(Kubernetes):
             "args/kube-apiserver",
             "args/kubelet",
         ),
-        elsewhere="the contents of volumes and images, add-ons' own files, and the files in var/lock/ whose names "
-        "do not begin with no-",
+        elsewhere="the contents of volumes and images, add-ons' own files, and the files in var/lock/ "
+        "(only `var/lock/no-*` is saved)",
     )
 
     def _whole_snap(self) -> Service:

@@ -154,8 +154,8 @@ class Microcluster(Application):
         if nodes == 1:  # it would answer "Cannot leave a cluster with 1 members"
             spare = self.dqshell("add", "--id", "2", "--force", "--yes", member.address)
             why = (
-                f"The command first adds the missing member as a spare, because {self.title} refuses a removal from a "
-                "cluster of one node"
+                f"The removal fails while the cluster has only one node. So the line below first lists {member.name} "
+                f"as a second node, a spare, and then lets {self.title} remove it"
             )
             return f"go to the cluster's only node. {why}. Run:\n  {spare} && {remove}"
         return self.how_to_run(remove, "another member")

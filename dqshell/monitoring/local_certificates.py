@@ -87,7 +87,7 @@ def _check_own(
     if not trusted:
         findings.unchecked.append(f"{what}: no list of certificates was found")
     elif own.sha256 not in trusted:  # under any name, because a renamed member's certificate keeps its old name
-        fault = f"{path} is not a certificate that {application.title} lists for its members in {place}"
+        fault = f"the certificate in {path} is not one that {application.title} lists for its members in {place}"
         fault += f". Its fingerprint is {own.sha256[:_FINGERPRINT_DIGITS]}"
         if expected := [fingerprint for fingerprint, owner in trusted.items() if owner == name]:
             fault += f", but {name} is listed with {expected[-1][:_FINGERPRINT_DIGITS]}"
@@ -123,7 +123,7 @@ def _how_to_get_trusted(view: View, application: Application, name: str, address
         cure = advise_restart(view, node, cure, is_fault_seen=True)
     remove = application.how_to_remove(name, address, is_lost=True)
     return (
-        f"The other members refuse a member with an unlisted certificate. {cure}\nRemove this member and let it join "
-        f"again only if the old key is lost, because {application.title} then forgets what runs on the member. To "
-        f"remove the member, {remove}"
+        f"The other members refuse a member with an unlisted certificate. {cure}\nThe last resort, only if the old "
+        f"key is lost, is to remove this member and let it join again. {application.title} then forgets what runs on "
+        f"the member. To remove the member, {remove}"
     )

@@ -167,7 +167,8 @@ class Report:
             text = _OPTIONS_OF_A_RESTART.sub(
                 " ... (the options are left out of this report; `health` shows the whole command)", text
             )
-            yield f"- {label}: {_escaped(' '.join(text.split()))}"
+            # This is no table, and an escaped `|` would spoil a command.
+            yield f"- {label}: {_escaped(' '.join(text.split()))}".replace("\\|", "|")
 
     def _nodes(self) -> Lines:
         nodes = self._view.nodes  # first, because it may fail
@@ -205,7 +206,7 @@ class Report:
     def _members_of_application(self) -> Lines:
         findings = self._examination.members
         if application := findings.application:
-            yield f"- in the table of {application.title}:"
+            yield f"- the members that {application.title} lists in its own database, with their names and addresses:"
         for member in findings.members:
             facts = [member.address, *(f"{name} {number}" for name, number in member.version.items())]
             if member.is_pending:

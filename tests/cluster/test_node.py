@@ -43,7 +43,7 @@ def test_a_blank_node_at_a_member_s_address_is_no_voter(
         for command in "drain", "remove":
             done = within("-s", servers, command, "--yes", other)
             assert done.code == 7
-            assert done.stderr == Facts(f"hint: Remove the old member {address}", "taken its address) first.")
+            assert done.stderr == Facts(f"hint: Remove the replaced member {address} first.")
         assert within("-s", servers, "remove", "--yes", address).code == 0
         done = within("-s", servers, "add", "--yes", "--id", "4242", "--role", "voter", address)
         assert (done.code, "3 voters, 3 online" in done.stdout) == (0, True), done
@@ -132,7 +132,7 @@ def test_add_finds_the_id_of_a_member_with_a_new_address(
         assert within("-s", servers, "remove", "--yes", node.address).code == 0
         done = within(*add)
         assert (done.code, done.stdout) == (0, Facts("3 voters, 3 online")), done
-        assert done.stderr == Facts("assuming", node.address, f"{node.id:x}")
+        assert done.stderr == Facts("suggests that it is the former member", node.address, f"{node.id:x}")
 
 
 @pytest.mark.parametrize(

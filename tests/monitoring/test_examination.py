@@ -210,6 +210,6 @@ def test_an_anonymous_report_hides_the_directory_and_the_members_in_findings(mac
     write(machine.home, "ann acme/info.yaml", f"ID: {node.id}\nAddress: {node.address}\n")
     write(machine.home, "ann acme/cluster.yaml", "")
     report = machine.dqshell("report", "--anonymous", "--directory", "ann acme").stdout
-    assert report == Facts("is empty", "is not a certificate")
+    assert report == Facts("is empty", "is not one that")
     hidden = "acme", "m1", "127.0.0.1", machine.home.name
     assert [line for line in report.splitlines() if any(word in line for word in hidden)] == []

@@ -192,7 +192,7 @@ def test_a_replaced_certificate_is_found_on_its_member_and_cured_as_advised(memb
     process = lxd_daemon(members.home, 2)  # it makes new ones, and may never get ready
     try:
         wait_until((home / "server.key").exists, "LXD has made no new certificate")
-        wait_until(lambda: "is not a certificate" in members.dqshell("health", on=2).stdout, "it was not noticed")
+        wait_until(lambda: "is not one that" in members.dqshell("health", on=2).stdout, "it was not noticed")
         said = members.dqshell("health", on=2).stdout
         assert said == Facts("server.crt", "m2 is listed with", "back", "systemctl restart lxd")
     finally:

@@ -278,8 +278,8 @@ class LeadershipRound:
         _log.info("quorum check: %s took %.0f ms to hand over, which is too long", first, delay)
         del self.findings.heard[first]
         self._listener.notice(
-            f"{first} was slow to hand over the leadership, so the quorum check does not count that node unless it "
-            "leads once more. You need not do anything"
+            f"{first} was slow to hand over the leadership, so the quorum check may test that node again. "
+            "You need not do anything"
         )
 
     def _delay_of_last_transfer(self) -> float:

@@ -127,7 +127,8 @@ def _shut_writers_out(view: View, network: Network, policy: Policy, connections:
     # Do not connect to a marked leader: if it has an old reader, that may crash it (see releases.DIES_OF_READERS).
     if view.leader.restart_reason:
         return HandoverRisk(
-            _risk_of_handover(leader, "that node is marked for a restart"), f"Restart {leader} to allow the check."
+            _risk_of_handover(leader, f"an earlier command has found that {leader} needs a restart"),
+            f"Restart {leader} to allow the check.",
         )
     if is_discarding():
         return HandoverRisk(_risk_of_handover(leader, "the query that you interrupted is still running"), _AFTER_QUERY)
@@ -144,7 +145,7 @@ def _shut_writers_out(view: View, network: Network, policy: Policy, connections:
         if isinstance(error, NotLeader):
             raise
         return HandoverRisk(
-            _risk_of_handover(leader, f"dqshell cannot pause the writes ({error.message})"),
+            _risk_of_handover(leader, f"dqshell got an error when it tried to pause the writes: {error.message}"),
             f"To allow the check, fix the cause of that error on {leader}.",
         )
 
@@ -172,7 +173,8 @@ def _lock_all(leader: str, opened: dict[str, Connection]) -> HandoverRisk:
     kept = opened[in_use[0]] if in_use else locked[0]
     _release([connection for connection in locked if connection is not kept])
     if len(in_use) > 1:
-        why = f"the databases {listed([repr(database) for database in in_use])} get writes at the same time"
+        names = listed([repr(database) for database in in_use])
+        why = f"the databases {names} get writes at the same time, and dqshell can pause the writes of only one"
         return HandoverRisk(
             _risk_of_handover(leader, why),
             "To get the check, run the command when only one database gets writes.",
@@ -187,12 +189,12 @@ def _release(locked: Sequence[Connection]) -> None:
 
 
 def _risk_of_handover(leader: str, why: str) -> str:
-    return f"a handover could harm {leader} (dqlite 1.18.2) while {why}"
+    return f"{why}. In that situation, {leader} may crash or damage data after a handover (a bug of dqlite 1.18.2)"
 
 
 def _no_database(leader: str) -> HandoverRisk:
     return HandoverRisk(
-        _risk_of_handover(leader, "no database is known in which dqshell could pause the writes"),
+        _risk_of_handover(leader, "no database is known by name, so dqshell cannot pause the writes"),
         "To allow the check, name the database in DQSHELL_DATABASE.",
     )
 
@@ -214,8 +216,8 @@ def report_kept_writes(old: str, handover: HandoverRisk, network: Network, liste
             )
     elif handover.risk:
         listener.warning(
-            f"restart {old} before it leads again. It was asked to hand over, although {handover.risk}. Without a "
-            "restart, the node may crash, or damage data"
+            f"restart {old} before it leads again, to keep the data safe. The node was asked to hand over, although "
+            f"{handover.risk}"
         )
 
 

@@ -185,13 +185,15 @@ def _why_unfit(voter: Member) -> str:
     """Why this online voter cannot take part in a check; "" if it can."""
     if voter.drained:
         return f"{voter.address} is drained"
-    return f"{voter.address} is marked for a restart" if voter.needs_restart and not voter.leads else ""
+    if voter.needs_restart and not voter.leads:
+        return f"{voter.address} cannot take part until you restart it"
+    return ""
 
 
 def not_proven(node: Member, why: str) -> str:
     return (
-        f"the quorum check is skipped, because {why}. So it is not proven that the other voters can commit without "
-        f"{node.address}"
+        f"the quorum check is skipped, because {why}. As a result, it is not proven that the other voters can commit "
+        f"without {node.address}"
     )
 
 
@@ -287,7 +289,11 @@ def _check_without(step: QuorumCheckStep, target: Target, listener: Listener, po
     problems = _problems(step)
     if leadership.withheld is not None and not problems:
         step.failure = not_proven(step.node, leadership.withheld.message)
-        raise _with_leader(TransferWithheld(f"not done: {step.failure}", advice=leadership.withheld.advice), findings)
+        message = (
+            f"not done: it is not proven that the other voters can commit without {step.node.address}. The quorum "
+            f"check is not safe now, because {leadership.withheld.message}"
+        )
+        raise _with_leader(TransferWithheld(message, advice=leadership.withheld.advice), findings)
     _log.info("the quorum check without %s has failed", step.node.address)
     if not leadership.is_given_up:
         leadership.end_on_best(findings.heard)

@@ -173,9 +173,10 @@ def consequences(leaders: Sequence[str], network: Network) -> str:
     if set(leaders).difference(keeping):
         sentences.append("Open transactions may be rolled back.")
     if keeping:
+        node = keeping[0] if len(keeping) == 1 else "that node"
         sentences.append(
-            f"Transactions that are open on {listed(keeping)} stay open (dqlite 1.18.2). If one of them is a write, "
-            "restart its node before that node leads again. dqshell warns you if it sees such a write."
+            f"Transactions on {listed(keeping)} stay open (a bug of dqlite 1.18.2). If a write stays open, "
+            f"restart {node} before it leads again. dqshell warns you if it sees such a write."
         )
     return " ".join(sentences)
 

@@ -101,9 +101,9 @@ def report_choice_of_database(view: View, network: Network, policy: Policy, list
     databases = databases_to_await(view, network, policy)
     if len(databases) > 1 and not must_not_lead_again(view.leader.address, network):
         listener.notice(
-            "dqshell can protect the writes of only one database during the handover. It takes the first of "
-            f"{listed([repr(one) for one in databases])} that is in use. To choose the database yourself, set "
-            "DQSHELL_DATABASE"
+            "the handover may roll back running writes, and dqshell can prevent that in only one of the databases "
+            f"{listed([repr(one) for one in databases])}. It prefers a database that is getting writes. To choose "
+            "the database yourself, set DQSHELL_DATABASE"
         )
 
 

@@ -90,8 +90,9 @@ def drain(
             take_back()
         else:
             admin.listener.notice(
-                f"the drain did not succeed, but {node.address} stays marked as drained. On this machine, either "
-                f"repeat the drain, or cancel it with `{shell_command('dqshell', 'undrain', node.address)}`"
+                f"the drain did not succeed, but {node.address} keeps its drain marker. From the machine where you ran "
+                f"this command, repeat the drain, or cancel it with "
+                f"`{shell_command('dqshell', 'undrain', node.address)}`"
             )
         raise
     drain_records.forget_early_undrain(node, plan.before)
@@ -137,7 +138,7 @@ def _judge(admin: ClusterAdmin, plan: Plan, node: Member) -> DrainResult:
     try:
         _, members = admin.members()
     except (NoLeader, Refused) as error:
-        message = f"{node.address} is drained, but must not go down: {error.message}"
+        message = f"{node.address} must not go down: {error.message}"
         raise Error(message, advice=_keep_running(node)) from None
     drained_before = {one.id for one in plan.before if one.drained and one.id != plan.leaves}
     dangers = Plan([one.changed(drained=one.id in drained_before) for one in members], [], node.id).dangers
@@ -146,8 +147,7 @@ def _judge(admin: ClusterAdmin, plan: Plan, node: Member) -> DrainResult:
         were_online = {one.id for one in plan.before if one.online and one.id != node.id}
         dangers[:0] = absences(one for one in members if one.id in were_online and not one.online)
         raise Error(
-            f"{node.address} is drained, but must not go down, because the cluster has changed during the drain: "
-            f"{'; '.join(dangers)}",
+            f"{node.address} must not go down. The cluster has changed during the drain: {_each_once(dangers)}",
             advice=_keep_running(node),
         )
     return DrainResult(admin.is_proven and not dangers, QuorumState(members))
@@ -156,6 +156,11 @@ def _judge(admin: ClusterAdmin, plan: Plan, node: Member) -> DrainResult:
 def _keep_running(node: Member) -> str:
     health = shell_command("dqshell", "health")
     return f"Keep {node.address} running. When `{health}` shows that the other nodes are in order, drain it again."
+
+
+def _each_once(dangers: list[str]) -> str:
+    """Join the dangers, without those that another one gives as its cause."""
+    return "; ".join(one for one in dangers if not any(other.endswith(f"because {one}") for other in dangers))
 
 
 def _changes_since_last_step(admin: ClusterAdmin, plan: Plan) -> list[str]:

@@ -29,7 +29,7 @@ from ..leadership.quorum_check import QuorumCheckStep, check_without
 from ..leadership.transfer_guards import databases_to_await
 from ..planning.approval import TRY_AGAIN, Approval, ApprovalLapsed
 from ..planning.choice import best_leader
-from ..planning.plan import AddStep, AssignStep, Plan, TransferStep
+from ..planning.plan import AddStep, AssignStep, Plan, TransferStep, in_prose
 from ..planning.policy import Policy
 from ..planning.recheck import probe_again, under_approval
 from ..readiness.write_probe import check_writes_without
@@ -67,7 +67,7 @@ def carry_out(
     policy = policy or Policy()
     approval = approval or Approval(plan, force=force)
     runner = _StepRunner(everyone, listener, policy, approval, force)
-    texts = [str(step) for step in plan.steps]
+    texts = [in_prose(step) for step in plan.steps]
     for number, step in enumerate(plan.steps):
         _log.info("step %d of %d: %s", number + 1, len(texts), step)
         begun = clock.monotonic()
@@ -82,7 +82,7 @@ def carry_out(
         _log.info("step %d is done: %s", number + 1, result)
         if isinstance(step, QuorumCheckStep) and not runner.is_proven:
             texts[number] = f"{result}, without the quorum check"
-        elif not isinstance(step, QuorumCheckStep):
+        elif not isinstance(step, QuorumCheckStep) and result != str(step):
             texts[number] = result
         approval.advance_to(number + 1)
         note(result)

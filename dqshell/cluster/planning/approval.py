@@ -40,7 +40,7 @@ from .differences import (
     differences,
     signs_of_another_cluster,
 )
-from .plan import AssignStep, Members, Plan, TransferStep
+from .plan import AssignStep, Members, Plan, TransferStep, in_prose
 
 _CHANGED = "The cluster has changed since this was planned"
 TRY_AGAIN = f"{_CHANGED}. Check the nodes, then try again."
@@ -119,7 +119,8 @@ class Approval:
             mattering = [one for one in found if one.change is not DifferenceKind.LEADS]
         if mattering:
             self.lapsed_by = mattering
-            message = f"not done: {self._task} was cancelled, because {', and '.join(map(str, mattering))}"
+            message = f"not done: dqshell has given up {self._task}, because the cluster has changed meanwhile. "
+            message += _sentences(mattering)
             if dangers:
                 message += f". Going on would be dangerous: {joined(*dangers)}"
             raise ApprovalLapsed(message, advice=TRY_AGAIN)
@@ -148,7 +149,7 @@ class Approval:
         advice = "Check the nodes, then try again."
         if all(one.now is not None and one.now.silent for one in found):  # our own request may keep them busy
             advice = error.advice
-        return error.amended(advice=f"{_CHANGED}: {joined(*map(str, found))}. {advice}".rstrip())
+        return error.amended(advice=f"{_CHANGED}. {_sentences(found)}. {advice}".rstrip())
 
     @property
     def _expected(self) -> Members:
@@ -162,7 +163,7 @@ class Approval:
     def _task(self) -> str:
         if self._leaving is not None:
             return f"the plan to drain {self._leaving.address}"
-        changes = [str(step) for step in self._steps_left.steps if not isinstance(step, TransferStep)]
+        changes = [in_prose(step) for step in self._steps_left.steps if not isinstance(step, TransferStep)]
         return f"the plan to {listed(changes)}" if changes else "the plan"
 
     @property
@@ -313,9 +314,14 @@ def check_same_cluster(then: Sequence[Member], now: Sequence[Member]) -> None:
     """Raise ApprovalLapsed if so many members are gone that these belong to another cluster."""
     if signs := signs_of_another_cluster(then, now):
         raise ApprovalLapsed(
-            f"not done: the cluster was rebuilt, or has lost most of its members: {joined(*map(str, signs))}",
-            advice=TRY_AGAIN,
+            f"not done: the cluster was rebuilt, or has lost most of its members. {_sentences(signs)}",
+            advice=f"{_CHANGED}. Go on only after you have checked that this is still the cluster that you mean.",
         )
+
+
+def _sentences(found: Sequence[MemberDifference]) -> str:
+    """One sentence for each difference, without the last full stop. Each begins with an address."""
+    return ". ".join(map(str, found))
 
 
 def _members_of(view: View) -> list[Member]:

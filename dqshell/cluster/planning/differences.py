@@ -60,8 +60,11 @@ class MemberDifference:
         if self.now is None:
             return f"{self.address} is no longer a member"
         if self.then is None:
-            return f"{self.address} has joined as a {role_name(self.now.role)}, with the id {self.now.id:x}"
-        if self.change is DifferenceKind.DOWN and (self.now.replaced or self.now.unusable):
+            base = " (hexadecimal)" if self.now.id > 9 else ""
+            return f"{self.address} has joined as a {role_name(self.now.role)}, with the id {self.now.id:x}{base}"
+        if self.change is DifferenceKind.DOWN and self.now.replaced:
+            return f"{self.address} has lost its data, or a different node has taken its address"
+        if self.change is DifferenceKind.DOWN and self.now.unusable:
             return f"{self.now.absence} now"
         what = {
             DifferenceKind.REPLACED: f"was replaced by another node (id {self.now.id:x} instead of {self.then.id:x})",
@@ -69,7 +72,7 @@ class MemberDifference:
             DifferenceKind.DOWN: "does not answer any more",
             DifferenceKind.CUT_OFF: "no longer follows the leader",
             DifferenceKind.BACK: "answers again",
-            DifferenceKind.DRAINED: f"was {self.now.marker or 'drained'}, and may go down",
+            DifferenceKind.DRAINED: f"was {self.now.marker or 'drained by another command'}, and may go down",
             DifferenceKind.LEADS: "leads now",
         }
         return f"{self.address} {what[self.change]}"

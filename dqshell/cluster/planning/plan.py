@@ -433,6 +433,11 @@ def _relies_on_replaced(members: Members) -> bool:
     return not QuorumState(members).works and any(member.replaced and member.role == VOTER for member in members)
 
 
+def in_prose(step: Step) -> str:
+    """The step for a message. It says that an id is hexadecimal, because the user may have typed it in decimal."""
+    return f"{step} (hexadecimal)" if isinstance(step, AddStep) and step.id > 9 else str(step)
+
+
 def _why_no_quorum(members: Members, leaves: int | None = None) -> str:
     """Which voters are missing, apart from the node `leaves`."""
     voters = [one for one in members if one.role == VOTER and one.id != leaves]

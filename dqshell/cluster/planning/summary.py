@@ -11,7 +11,7 @@ from __future__ import annotations
 from ...driver import VOTER
 from ...wording import counted, listed, plural
 from ..status.quorum import QuorumState
-from .plan import AddStep, AssignStep, Plan, TransferStep
+from .plan import AssignStep, Plan, TransferStep, in_prose
 
 
 def about_steps(plan: Plan, subject: str = "") -> list[str]:
@@ -23,9 +23,7 @@ def about_steps(plan: Plan, subject: str = "") -> list[str]:
                 sentences += [[f"move the leadership to {leaders}, to check that the other voters can commit"], []]
         else:
             is_removal = isinstance(step, AssignStep) and step.role is None
-            clause = f"remove {step.address} permanently" if is_removal else str(step)
-            if isinstance(step, AddStep) and step.id > 9:  # the user may have typed it in decimal
-                clause += " (hexadecimal)"
+            clause = f"remove {step.address} permanently" if is_removal else in_prose(step)
             sentences[-1].append(clause.replace(subject, "it") if step.address == subject else clause)
         subject = step.address
     texts = [", then ".join(clauses) for clauses in sentences if clauses]

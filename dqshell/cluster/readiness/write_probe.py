@@ -117,8 +117,8 @@ def check_writes_without(stopped: str, database: str, target: Target, listener: 
         problem = f"The test write has failed: {error.reason}"
     raise Refused(
         f"not done: it is not proven that the other voters can commit without {stopped}. {problem}",
-        advice=f"Start {stopped} if it is down, and check the disks of the other voters. --force goes on anyway, which "
-        "may stop all writes.",
+        advice=f"Check that the other voters answer, and check their disks. Start {stopped} if it is down, because the "
+        "cluster may need its vote. --force goes on anyway, which may stop all writes.",
     )
 
 

@@ -339,7 +339,10 @@ def _numbers(view: View, quorum_state: QuorumState) -> str:
     if _lacks_tunnels(view):
         return f"{quorum_state.counts}: there is no tunnel to the other nodes"
     if view.leader is None and view.majority_answers:
-        return f"{quorum_state.counts}: a majority answers, but there is no leader, so no voter counts as online"
+        return (
+            f"{quorum_state.counts}: a majority answers, but there is no leader, so the cluster serves no requests. "
+            "Without a leader, no voter counts as online"
+        )
     if view.authority is None:
         return view.no_members
     return str(quorum_state)
@@ -369,7 +372,7 @@ def _problems(view: View, max_latency: float | None, leaderless: float) -> Itera
 
 def _leadership_problem(view: View, leaderless: float) -> Finding | None:
     if view.authority is None:
-        return Finding("", fact=Fact.NO_LEADER)  # the summary says that no node knows of a cluster
+        return Finding("", fact=Fact.NO_LEADER)  # the summary says that no node has a list of members
     if error := view.out_of_reach():
         assert view.unreached_leader is not None
         return Finding(error.message, error.advice or "", view.unreached_leader.address, Fact.OUT_OF_REACH)

@@ -295,7 +295,7 @@ class View:
         if strangers := [node.address for node in self.nodes if node.is_stranger]:
             return f"no member answers; another cluster has taken over {listed(strangers)}"
         if any(node.is_online for node in self.nodes):
-            return "no node knows of a cluster: those that answer have no list of members"
+            return "only nodes without data answer, and they have no list of members"
         return "no node can be asked" if self.absent(self.nodes).unusable else "no node answers"
 
     def members(self) -> list[Member]:

@@ -197,7 +197,10 @@ def _identity_before_move(newcomer: Node, admin: InteractiveAdmin) -> int:
             advice="If you have moved that node, remove its old address with this command, and then add the node "
             f"again:\n  {shell_command('dqshell', 'remove', old.address)}",
         )
-    admin.tell(f"assuming that {newcomer.address} is the former member {old.address} with a new address")
+    admin.tell(
+        f"the data of {newcomer.address} suggests that it is the former member {old.address} with a new address, so "
+        "dqshell uses that member's id. If it is a different node, add it with --id and its own id"
+    )
     return old.id
 
 

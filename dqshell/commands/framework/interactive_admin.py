@@ -487,7 +487,10 @@ class InteractiveAdmin(ClusterAdmin):
         elif application.manages:
             why = f"would keep {node.address} in its own list, and may then refuse new members"
         how = application.how_to_remove(listed.name if listed else "", node.address, is_lost=not node.answers)
-        self._refuse_or_warn(application, why, f"Instead, {how}")
+        lead = "Instead"
+        if not application.manages:
+            lead = f"dqshell does not refuse, but it is better to let {application.title} remove the member. For that"
+        self._refuse_or_warn(application, why, f"{lead}, {how}")
 
     def _refuse_or_warn(self, application: Application, why: str, advice: str) -> None:
         """Raise Refused if the application would take a change back, or be broken by it. Otherwise, only warn."""
