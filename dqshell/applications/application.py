@@ -367,7 +367,7 @@ class Application:
         if not commands:
             return f"restart {self.title} {order}"
         choice = f". Run only the one line that suits how {self.title} is installed" if len(commands) > 1 else ""
-        if choice and any(command.startswith("snap ") for command in commands):
+        if choice and any(command.split()[0] == "snap" for command in commands):
             choice += " (as a snap, or not)"
         return "\n  ".join([f"restart {self.title} {order}{choice}:", *commands])
 

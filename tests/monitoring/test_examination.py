@@ -115,6 +115,7 @@ def test_all_five_agree(machine, kind):
     assert summary.startswith(f"**{found['state']}:")
     labels = {"problems": "problem", "warnings": "warning", "unchecked": "not checked"}
     expected = [f"- {labels[key]}: {markdown_cell(' '.join(text.split()))}" for key in labels for text in found[key]]
+    expected = [line.replace("\\|", "|") for line in expected]  # a command with `||` must stay as it is
     assert [line.replace("(health --", "(--") for line in remarks if not line.startswith("- hint:")] == expected
 
     *_, of_doctor = json.loads(machine.dqshell("doctor", "-f", "json").stdout)
