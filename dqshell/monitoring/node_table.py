@@ -57,8 +57,8 @@ def show_nodes(console: Console, target: Target) -> None:
     if view.leader is None:
         if view.authority is not None:
             console.notice(
-                f"no leader was found, so the members shown are those that {view.authority.address} lists. That list "
-                "may be old"
+                f"the members shown are those that {view.authority.address} lists, because dqshell could not ask a "
+                "leader. That list may be old"
             )
         raise _no_leader(view, console)
     if not view.leader_is_confirmed:

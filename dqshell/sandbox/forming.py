@@ -31,7 +31,7 @@ class PortTaken(SandboxError):
         super().__init__(
             f"port {port} of {HOST} is taken by another program",
             advice=f"To see which program, run `ss -ltnp 'sport = :{port}'`; "
-            "`dqshell sandbox up --port PORT` starts a sandbox on other ports.",
+            "`dqshell sandbox up --port PORT` uses other ports.",
         )
 
 

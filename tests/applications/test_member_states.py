@@ -74,7 +74,7 @@ def test_an_evacuated_member_is_not_chosen_to_lead(lxd):
     [
         ("UPDATE nodes SET state = 2 WHERE name = 'm2'", "is evacuated"),
         (f"UPDATE nodes SET heartbeat = {AGO.format(60)} WHERE name = 'm2'", "as offline"),
-        ("DROP TABLE nodes", "cannot be read"),
+        ("DROP TABLE nodes", "cannot read the members"),
     ],
 )
 def test_a_machine_may_not_reboot_while_lxd_misses_another_member(lxd, sql, objection):

@@ -110,7 +110,7 @@ def test_a_command_that_fails_is_never_hidden_and_a_person_can_stop_it(site, mon
     assert (done.code, states(done), questions[1]) == (1, ["pending"] * 3, Facts("exit code 3", "2 more nodes")), done
     assert site.roles_and_weights() == [("voter", 0)] * 3
     done = site.roll("-q", "--no-proof", "--exec", failing)
-    assert (done.code, done.stderr.count("warning: the command has failed with exit code 3")) == (0, 3), done
+    assert (done.code, done.stderr.count("warning: the restart command has failed with exit code 3")) == (0, 3), done
 
 
 @slow

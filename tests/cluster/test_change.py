@@ -364,7 +364,7 @@ def test_a_voter_that_hangs_is_given_up_in_time_and_may_still_catch_up(fresh_clu
         carry_out(plan, target, Notices())
     step = f"make {cluster.addresses[3]} a voter"
     if caught.value.exit_code is ExitCode.UNKNOWN:
-        assert f" s: {step}; " in caught.value.message
+        assert caught.value.message == Facts(step, "unconfirmed")
         assert caught.value.message.endswith("may still happen")
     else:  # the leader was the first to give up
         assert (caught.value.exit_code, f"refused to {step}" in caught.value.message) == (ExitCode.FAILED, True)

@@ -32,6 +32,7 @@ NOT_OPTIONS_OF_COMMANDS = (
     "applications.",  # of their own commands
     "tools.recovery.placing.",  # of mv and tar
     "render.settings.",  # of .mode and -f
+    "sql.habits.instead_of_function",  # of basenc
     "sql.other_dialects._ADVICE",  # of the import that it writes
     "sql.resuming.shell_lines.",  # of the programs that a script runs
 )
@@ -43,7 +44,7 @@ ONLY_IF_THE_COMMAND_HAS_IT = {
     ("commands.sql.offline.open_offline", "--at"),  # only if it was given
     ("tools.history.selection.warning_if_later", "--at"),  # likewise
     ("output.report._how_to_resume", "--resume-from"),  # only a script has a place to resume from
-    ("commands.framework.interactive_admin._taken_back", "--force"),  # `transfer` does not call it
+    ("commands.cluster.membership._assign", "--no-proof"),  # only if it was given
     ("cluster.membership.change._StepRunner._check_quorum", "--no-proof"),  # only `drain --strict` needs the check
     ("monitoring.examination._NOT_PROVEN", "--prove"),  # only `report` shows these, too, and names `health`
     ("monitoring.examination._NOT_WRITTEN", "--write"),

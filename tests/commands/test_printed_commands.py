@@ -44,7 +44,7 @@ ALLOWED: dict[str, str | tuple[str, ...]] = {
     "tools/recovery/recovery_steps.py": "next_steps",
     "tools/recovery/new_machine.py": "steps",  # the step before them leads to that machine
     "applications/application.py": "steps_for_lost",
-    "tools/recovery/causes.py": ("_refill_advice", "_process_advice"),  # they continue "the node of this machine"
+    "tools/recovery/causes.py": "_refill_advice",  # it continues "the node of this machine"
 }
 
 # Parts of the texts that only seem to have an unmarked command.

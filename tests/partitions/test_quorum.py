@@ -213,7 +213,7 @@ def test_a_failed_transfer_names_the_likely_causes(site: Site) -> None:
     _, _, c = site.by_role()
     site.mute(c)
     done = run(site, "transfer", "--yes", c.address, *SOON)
-    assert (done.code, done.stderr) == (5, Facts(f"{c.address} cannot connect", "lags behind")), done
+    assert (done.code, done.stderr) == (5, Facts("firewalls", f"{c.address} lags behind")), done
 
 
 @pytest.mark.slow

@@ -436,7 +436,7 @@ def _node_problem(node: Node, view: View, max_latency: float | None) -> Finding 
             "leader. If this lasts, check the network between the voters",
         )
     if node.role == VOTER and max_latency is not None and node.latency is not None and node.latency > max_latency:
-        return about(node, f"took {node.latency:.1f} ms to answer, more than {max_latency:g} ms (--max-latency)")
+        return about(node, f"took {node.latency:.1f} ms to answer, more than your limit of {max_latency:g} ms")
     return None
 
 

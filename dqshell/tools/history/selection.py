@@ -422,7 +422,8 @@ def entry_of(log: Log, database: str, text: str) -> tuple[int, str]:
     if may_be_lost:
         raise InterfaceError(
             f"the log is damaged, and may lack changes that were made up to the time {text!r}",
-            advice=f"The log has the entries {log.extent()}. To use the last readable entry, give `--at {log.last}`.",
+            advice=f"The log has the entries {log.extent()}. To use the last readable entry, give its number, "
+            f"{log.last}, in place of the time.",
         )
     return index, warning_if_later(log, database, index, time)
 

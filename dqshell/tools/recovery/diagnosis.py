@@ -148,7 +148,7 @@ class Diagnostician:
             if len(self._directory.members) > 1:  # inspect may advise a recovery on the other machines, too
                 condition = (
                     " Recover only once, on one machine. If other nodes still have data, also name copies of their "
-                    "directories in the command, and add their addresses to --keep."
+                    "directories in the command, and add their addresses to the nodes that it keeps."
                 )
             goal = "form a new cluster from the data that is still readable"
             address = self._member.address if self._member else "ADDRESS"

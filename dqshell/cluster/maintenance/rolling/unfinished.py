@@ -61,7 +61,7 @@ def _how_to_continue(state: RunState, in_turn: str) -> Finding:
         restart = state.turn.command if state.turn and state.turn.started else state.command
         words = ["--exec", restart] if restart else []
         if state.has_ready:
-            text += " That run had the option --ready, which you must add again."
+            text += " That run also had a command that checks for readiness, which you must add again."
     command = shell_command("dqshell", "rolling-restart", *words, *state.named)
     if state.has_agent and command.startswith("sudo "):
         command = _SUDO_WITH_AGENT + command.removeprefix("sudo")

@@ -75,7 +75,7 @@ def _with_dqshell(application: Application, kept: Sequence[str], sources: Sequen
         return f"stop the others, and run `{recover('DATA_DIR')}` on only one of their machines"
     stop = f"stop {listed(kept)}"
     if len(kept) > MAX_LISTED_NODES:
-        stop = f"stop all {len(kept)} nodes that --keep names below"
+        stop = f"stop all {len(kept)} nodes that the command below keeps"
     if len(sources) == 1:
         finds_directory = any(profile.name == name for profile in PROFILES)
         command = recover() if finds_directory else recover("DATA_DIR")

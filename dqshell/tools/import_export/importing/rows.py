@@ -358,7 +358,7 @@ def _check_text(text: bytes | str) -> None:
         invalid = text[error.start]
         byte = invalid if isinstance(invalid, int) else ord(invalid) & 0xFF  # surrogateescape's encoding
         raise DataError(
-            f"the byte 0x{byte:02x} is not valid UTF-8 (if the file has another encoding, add --encoding)"
+            f"the byte 0x{byte:02x} is not valid UTF-8 (if the file has another encoding, name it with --encoding)"
         ) from None
 
 
