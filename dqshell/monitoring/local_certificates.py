@@ -57,7 +57,7 @@ def add_certificate_faults(
 def _check_shared(findings: HealthFindings, view: View, path: str, address: str) -> None:
     """Report if the shared certificate's file has expired, or soon will. Raises ConfigurationError.
 
-    The file is not read if nodes have shown their certificates, and none of those has expired.
+    Nodes show this certificate to their clients, so the file is read only if none was shown, or one has expired.
     """
     days_left = [node.certificate_days for node in view.nodes if node.certificate_days is not None]
     if not days_left or min(days_left) < 0:

@@ -111,7 +111,7 @@ def _fill(data: bytes, start: int, width: int) -> tuple[int, bool]:
         room = width - column
         run = _RUN.match(data, end, end + 4 * (room + 1))  # a character has at most 4 bytes in UTF-8
         if run and _length(run.group()) <= room:
-            run = _RUN.match(data, end)
+            run = _RUN.match(data, end)  # in invalid UTF-8, so few characters may reach beyond that limit
         if run:
             characters = _length(run.group())
             if characters > room:

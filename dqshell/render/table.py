@@ -54,7 +54,7 @@ class ColumnRenderer(Renderer):
     `ends` says for each line whether it is the last one of its row.
     """
 
-    _nul = ""  # a cell ends at its first NUL
+    _nul = ""  # `lines` already ends a cell at its first NUL, so the base class need not look for one
     _blob_shown: int | None = None  # how many bytes of a blob are shown; None for all
     _start, _separator, _end = "", "  ", "\n"
 

@@ -95,7 +95,7 @@ def write_leaving_room(file: BinaryIO, piece: bytes) -> None:
     A tenth of the file's size stays free, up to a limit, so that a small file also fits on a disk that is nearly full.
     """
     disk = os.fstatvfs(file.fileno())
-    free = disk.f_frsize * (disk.f_bavail if os.geteuid() else disk.f_bfree)
+    free = disk.f_frsize * (disk.f_bavail if os.geteuid() else disk.f_bfree)  # root may use the reserved blocks, too
     spare = min((file.tell() + len(piece)) // 10, _MAX_SPARE_BYTES)
     if disk.f_blocks and free < len(piece) + spare:  # some file systems tell no size
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))

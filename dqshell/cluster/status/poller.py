@@ -97,7 +97,15 @@ class ClusterPoller:
         timeout = min(network.brief(_STEP_TIMEOUT_SECONDS), seconds)
         addresses = [*self._members, *self._target.addresses]
         if cluster.members:
-            view = ask_nodes(addresses, network, timeout, {}, wait_rule, cluster, self._with_releases)
+            view = ask_nodes(
+                addresses,
+                network,
+                timeout,
+                silence={},
+                wait_rule=wait_rule,
+                cluster=cluster,
+                with_releases=self._with_releases,
+            )
         else:
             view = probe_nodes(
                 addresses, network, timeout, wait_rule=wait_rule, with_releases=self._with_releases, cluster=cluster

@@ -324,7 +324,9 @@ def _extract_past(console: Console, directory: str, database: str, path: str, mo
         check = partial(check_file, main.partial, console.progress)
         check_copy(main, database, check, console.notice, "Try an earlier entry or time with --at.")
         written = log.bounds(index)[1]  # the latest time at which that entry can have been written
-        manifest = publish(main, note, console.progress, database, log.place.shown, f"entry {index}", written, examine)
+        manifest = publish(
+            main, note, console.progress, database, log.place.shown, role=f"entry {index}", at=written, examine=examine
+        )
         caveats = log.left_out()
     if warning:
         console.warning(warning)

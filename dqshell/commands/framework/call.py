@@ -369,18 +369,20 @@ class Call:
         """The names of known databases: those found earlier, and the configured one.
 
         Merely opening a wrong name can harm some releases of dqlite, so a name is normally checked first. The
-        configured name (`usual`) is opened without that check only if the user wants to work in that database
-        (`is_asked_for`), and it may be created. In any other case, the setting may be left over from another cluster. A
-        name after --database is always checked, because it may be mistyped like any argument.
+        configured name may be left over from another cluster, unless the user wants to work in that very database
+        (`is_asked_for`). This decides whether it is put into two lists:
 
-        The name of an application's database normally needs no check. The configured name loses that exception, and is
-        `doubted`, unless it `is_asked_for` or comes from a profile.
+        vouched  It is opened without a check. For that, it must be asked for, and creating it must be allowed. It must
+                 not come from --database, where it may be mistyped like any argument.
+        doubted  It is checked even if an application uses that name, which otherwise counts as existing. That applies
+                 if it is not asked for, and does not come from a profile, which has found the application itself.
         """
         usual = [self.database] if self.database else []
         is_meant = is_asked_for and self.chosen.origin("database") != "--database"
         doubted = [] if is_asked_for or self.chosen.origin("database").startswith("profile ") else usual
         must_not_create = self.chosen["create"] is False or self.values.get("dry_run")
-        return Databases(settings.databases(), usual, usual if is_meant and not must_not_create else [], doubted)
+        vouched = usual if is_meant and not must_not_create else []
+        return Databases(settings.databases(), usual=usual, vouched=vouched, doubted=doubted)
 
     def which_databases(self, wrong: str = "") -> str:
         """Advice for a user who has named no database, or a `wrong` one."""

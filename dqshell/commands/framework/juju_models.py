@@ -58,7 +58,10 @@ def read(application: Application, session: Session) -> list[JujuModel]:
 
 
 def of_cluster(application: Application, target: Target, console: Console) -> list[JujuModel]:
-    """The models of a running cluster. Raises Error."""
+    """The models of a running cluster. Raises Error.
+
+    `create=True` only overrides the setting create = false, which would refuse a database without tables.
+    """
     with target.session(application.database, console, readonly=True, create=True) as session:
         return read(application, session)
 

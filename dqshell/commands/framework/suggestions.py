@@ -280,7 +280,11 @@ def _is_an_argument(command: Command, name: str) -> bool:
 
 
 def _our_options(name: str, value: str) -> tuple[list[str], str]:
-    """The names of our options that another tool's option may stand for, and its value as they take it."""
+    """The names of our options that another tool's option may stand for, and its value as they take it.
+
+    The aliases of "servers" count only if the value consists of addresses. Those of "output" serve only
+    `_is_an_argument`, for a command that takes the file to write as an argument.
+    """
     if value in MODE_NAMES and name in _FORMAT:
         return ["format"], value
     if value == "wide" and name in ("o", "output"):

@@ -104,6 +104,7 @@ def _undeletion_from(call: Call, kine: Kine, path: str, words: Sequence[str]) ->
 
     If the object is missing or incomplete in the entries that were read, and the archive has earlier ones
     (`has_earlier`), the next attempt reads four times as many. `is_last` tells `undeletion` that none will follow.
+    ProgrammingError also leads to another attempt, because `_key` raises it for a resource that the source lacks.
 
     Kubernetes' compaction removes old rows from the table. `removals` has those that were recovered from the log, and
     `complete_after` returns the revision after which no row is missing. For a running cluster, `kine.mark` does that.

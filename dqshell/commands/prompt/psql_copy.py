@@ -49,6 +49,11 @@ _STREAMS = (*_RESULTS, "pstdin", "pstdout", "-", "'-'")
 
 
 def run_copy(shell: Shell, arguments: str) -> None:
+    """Copy in either direction. Raises Error.
+
+    With the setting `lossless`, a header is written even if there are no rows, as in psql, and csv writes blobs so that
+    they can be read back. tsv without a header does not need it, because tsv always writes blobs in hex.
+    """
     copy = re.fullmatch(_ARGUMENTS, arguments.rstrip("; "))
     if copy is None:
         _check_for_columns(shell, arguments)
@@ -139,7 +144,7 @@ def _copy_from(shell: Shell, target: str, path: str) -> None:
         )
         shell.commands["import"].run(shell, ["--schema", schema or "main", "--", path, name])
         return
-    loading = FileLoader(table, int(console.settings.headers), None)  # a header is one record to skip
+    loading = FileLoader(table, skipped=int(console.settings.headers), reject=None)  # a header is one record to skip
     is_in_transaction = session.transaction.in_progress
     with ImportSource.open(path) as source:
         # A large transaction would block all other writers, and endangers a node if the leader changes.
@@ -151,7 +156,7 @@ def _copy_from(shell: Shell, target: str, path: str) -> None:
                 _load(loading, table, source, console)
             except (Error, Cancelled) as cause:
                 raise _failure(cause, loading, is_atomic) from None
-    if not is_in_transaction:
+    if not is_in_transaction:  # the rows are committed, so a Ctrl-C from now on must report the copy as applied
         shell.position.if_interrupted = lambda: interrupted_behind(r"\copy")
     if not shell.reads_script:
         console.notice(f"{counted(loading.read - loading.skipped, 'row')} copied into {table.shown}")
@@ -166,7 +171,7 @@ def _load(loading: FileLoader, table: TargetTable, source: ImportSource, console
     columns = table.ordinary_columns() or []
     records = DelimitedRecords(source, Separators(console.settings.separator))
     records.has_nulls = True
-    rows = RowMaker(records, columns, "csv", None, table.required)
+    rows = RowMaker(records, columns, "csv", null=None, required=table.required)
     rows.skip(loading.skipped)
     loading.run(rows, source, console, columns=[quoted(name) for name, _ in columns], is_view=table.is_view)
 

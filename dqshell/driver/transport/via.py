@@ -55,7 +55,10 @@ class Via:
         return cls(routes)
 
     def as_members(self, addresses: Iterable[str]) -> list[str]:
-        """These addresses, with the local end of each tunnel replaced by the address of its member."""
+        """These addresses, with the local end of each tunnel replaced by the address of its member.
+
+        An address that is also that of a member with a tunnel stays as it is, and means that member.
+        """
         members = {address: member for member, address in self.routes.items() if address not in self.routes}
         return list(dict.fromkeys(members.get(address, address) for address in addresses))
 

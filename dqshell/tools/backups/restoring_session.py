@@ -71,7 +71,7 @@ class RestoringSession:
     def set(self, pragma: str) -> None:
         """Run a PRAGMA that only one transaction needs. The session does not report its loss after a reconnect."""
         setting = Statement(pragma)
-        setting.is_local = False  # the session keeps local settings, and sets them again on later connections
+        setting.is_local = False  # otherwise, the session would keep it, and set it again on later connections
         self._session.run(setting)
 
     def hurry(self, seconds: float) -> None:

@@ -112,7 +112,7 @@ def read_roster(query: Query, application: Application) -> Roster | None:
     if trust and has_columns(tables, trust.name, f"id {trust.fingerprint}"):
         roster.trust, roster.certificates = trust, _read_trusted(query, tables, trust)
     roster.strays = find_strays(query, application.identities.table, roster.members, roster.certificates)
-    if roster.trust and roster.has_certificates:
+    if roster.trust and roster.has_certificates:  # these tables were understood, so what they hold is not stray
         roster.strays = [stray for stray in roster.strays if stray.table not in roster.trust.columns]
     return roster
 

@@ -212,7 +212,7 @@ class NodeComparison:
         self._listener.notice(
             f"to tell whether {address} has different data or only lags behind, {about_test_write(self._database)}"
         )
-        target = self._target.reached_through(self._target.addresses)
+        target = self._target.reached_through(self._target.addresses)  # a copy, so that `wait` changes only here
         target.wait = target.network.timeout
         try:
             wait_until_caught_up(address, self._database, target, self._listener, first_page)
@@ -248,8 +248,15 @@ class NodeComparison:
             if leader is None:
                 take()
             else:
-                # The local function `take` is the callback `begun`: it copies the node right after the leader's copy.
-                leader.take(self._leader, self._database, self._progress, self._target, take, self._options)
+                # `begun` copies the node as soon as the leader has made its copy.
+                leader.take(
+                    self._leader,
+                    self._database,
+                    self._progress,
+                    leader_of=self._target,
+                    begun=take,
+                    options=self._options,
+                )
         return has_leader
 
 

@@ -96,7 +96,7 @@ class OfflineTransaction:
             reason = directory.damage[0].what if directory.damage else "its log changed in the meantime"
             advice = f"To see what can be done, run:\n  {shell_command('dqshell', 'inspect', place.shown)}"
             raise Refused(f"{place.shown} was not changed: {reason}", advice=advice)
-        check(NodeDirectory(place.path, place.shown, directory, owner_of(place.files), 0))
+        check(NodeDirectory(place.path, place.shown, directory, owner_of(place.files), id=0))
         log = recover_log(directory, members, encode_frames(self._database, self.pages))
         voters = sum(member.role == VOTER for member in members)
-        return replace(place.path, place.files, log, {}), voters
+        return replace(place.path, place.files, log, texts={}), voters

@@ -54,12 +54,12 @@ class NewMachine:
         program that dqshell does not know, the files of another member fit, too.
         """
         if saved is None or saved.application.files != application.files:
-            return cls(application, None, "")
+            return cls(application, saved=None, root="")
         if saved.address in ("", address):
             return cls(application, saved, application.root_for(saved.root, variables))
         if application is PLAIN:  # its members differ only in info.yaml, which a recovery writes
-            return cls(application, saved, "")
-        return cls(application, None, "", saved.address)
+            return cls(application, saved, root="")
+        return cls(application, saved=None, root="", other=saved.address)
 
     @property
     def lacks(self) -> list[str]:

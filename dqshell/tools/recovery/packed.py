@@ -96,14 +96,19 @@ class PackedFolder(Folder):
         return any(run[0].first < first <= run[-1].last + 1 for run in self.runs())
 
     def _choose_run(self, runs: list[list[ClosedSegment]]) -> int:
-        """The position of the run that has the wanted entries: the last one that does not begin after them."""
+        """The position of the last run that does not begin after the wanted entries; 0 if all do.
+
+        Entries cannot be applied across a gap. So if the wanted ones lie on both sides of one, only the later run is
+        shown, and `missing` tells of the gap.
+        """
         return max([position for position, run in enumerate(runs) if run[0].first <= self._range[1]], default=0)
 
     def names(self) -> list[str]:
         """The files that a node would have: the snapshot before the wanted entries, and all from there to the last.
 
-        `base` is the index of that snapshot, or 0 if there is none so early. Then the segments are shown up to the
-        run's first snapshot at least, because it tells what the pages contained that those entries do not write.
+        `base` is the index of that snapshot, or 0 if there is none so early. If it is 0, a later snapshot helps: a page
+        that no entry writes between 100 and 300 is the same at entry 100 as in a snapshot at 300. So the run's first
+        snapshot is shown, with all segments up to it, which tell which pages were written in between.
         """
         first, last = self._range
         runs = self.runs()

@@ -107,6 +107,9 @@ class MergeFinder:
 
         The row must still have the values that the undone transactions gave to the merged columns. `companions` are the
         columns that share a unique index or a foreign key with a merged column, and must be unchanged, too.
+
+        A row that is still as those transactions left it needs no merge. The exception is a row with a `conflict`:
+        another entry has changed it between two of the undone ones, and only a merge keeps that change.
         """
         columns = self.rows[row].columns
         # To set back a part of a unique value or of a foreign key could make one that never existed.
@@ -114,7 +117,7 @@ class MergeFinder:
         companions = {name for key in keys if columns.intersection(key) for name in key}
         expected = {**only(row.before, companions), **only(row.after, columns)}
         untouched = exists(table.name, is_row(table, row, expected))
-        if row.conflict:  # it was changed between the entries that are undone
+        if row.conflict:
             return untouched
         return f"{untouched} AND NOT {exists(table.name, is_as_left(table, row))}"
 

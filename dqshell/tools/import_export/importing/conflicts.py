@@ -238,7 +238,11 @@ class Conflicts:
         return [*steps, note(_words(notes))] if notes else steps
 
     def _may_mistake_for_empty(self, key: UniqueKey) -> bool:
-        """Whether a record that lacks this key arrives with empty texts for it, and not with NULL."""
+        """Whether a record that lacks this key arrives with empty texts for it, and not with NULL.
+
+        That cannot happen if the fields have types, as in JSON, or if the key is the rowid, which is never a text. In a
+        column that is NOT NULL (`required`), an empty field is an empty text even if the file `marks_empty_texts`.
+        """
         form = self._plan.form
         if not form.has_only_texts or (self._table.is_keyed_by_rowid and key is self._keys.keys[0]):
             return False
@@ -358,7 +362,7 @@ class Conflicts:
                 update += f" AND NOT {are_same(changes)}"
             yield update
             yield f"{_NEXT_RECORD} WHERE changes()"
-        if not changes or self._has_triggers:
+        if not changes or self._has_triggers:  # the row may exist although no UPDATE has changed it
             yield f"{_NEXT_RECORD} FROM {table} WHERE {match}"
 
     def _refusals_of_cascades(self, match: str, changes: dict[str, str]) -> Iterator[str]:

@@ -247,7 +247,7 @@ class _TextRowMaker(RowMaker):
     ) -> None:
         # sqlite3 inserts texts into every column. So do we, except where the declared type would make servers crash.
         kinds = [(name, kind if needs_fitting(kind) else "TEXT") for name, kind in columns]
-        super().__init__(records, kinds, "csv", None)
+        super().__init__(records, kinds, "csv", null=None)
         self._warn = warn
         self._line = 0  # of the last record
 
