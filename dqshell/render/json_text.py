@@ -31,7 +31,7 @@ class Json(Renderer):
     have.
     """
 
-    _nul = "\\u0000"
+    _nul = "\\u0000"  # as in sqlite3, a text is cut at a NUL, but not in lossless output (`keeps_nul`)
     _null = "null"
     keeps_nul = True
     _sanitizes = False
@@ -97,7 +97,7 @@ class Json(Renderer):
 class JsonLines(Json):
     r"""jsonl: one object per line. A blob is written as hex digits; with `lossless`, \x comes before them."""
 
-    _nul = ""
+    _nul = ""  # no text is cut at a NUL, which is written as \u0000
     _format = "jsonl"
     _first = _last = _between = ""
     _end = "}\n"

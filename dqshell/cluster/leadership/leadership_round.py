@@ -244,7 +244,7 @@ class LeadershipRound:
         try:
             self._probe_and_record()
         except NoLeader as error:
-            if not self.is_given_up or self.withheld is not None:
+            if not self.is_given_up or self.withheld is not None:  # then no failed election of ours is the cause
                 raise
             raise error.amended(detail=f"{address} was not elected", advice=self.findings.advice(address)) from None
 

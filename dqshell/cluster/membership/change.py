@@ -80,6 +80,7 @@ def carry_out(
                 raise
             raise with_progress(error, texts[:number], texts[number:]) from None
         _log.info("step %d is done: %s", number + 1, result)
+        # A later error lists `texts` as done, so they must say what really happened. A passed check keeps its text.
         if isinstance(step, QuorumCheckStep) and not runner.is_proven:
             texts[number] = f"{result}, without the quorum check"
         elif not isinstance(step, QuorumCheckStep):
@@ -101,7 +102,9 @@ def with_progress(error: Error | Cancelled, done: Sequence[str], left: Sequence[
     if left and isinstance(error, Error) and error.outcome is Outcome.UNKNOWN:
         in_doubt, *left = left
         inner = inner._replace(unknown=joined(inner.unknown, in_doubt))
-    return partly_done(error, Partial(joined(*done, inner.done), inner.unknown, joined(inner.left, *left)))
+    return partly_done(
+        error, Partial(done=joined(*done, inner.done), unknown=inner.unknown, left=joined(inner.left, *left))
+    )
 
 
 class _StepRunner:

@@ -169,6 +169,9 @@ def how_to_stop(view: View, problems: Sequence[Finding]) -> Iterator[Finding]:
 
     The command is given in two cases: other nodes reject this machine, or a recovery may be needed because a majority
     is down. It depends on how the application is installed, which only its `home` on this machine tells.
+
+    No recovery is in view if a node is merely stopped, without a fault (Fact.STOPPED), because it can be started
+    again. Nor is one if an absent voter may still be running, which `about_those_not_down` tells.
     """
     application = view.application
     if view.leader_is_confirmed or application is None or not application.home:

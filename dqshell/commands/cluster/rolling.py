@@ -146,7 +146,7 @@ def _run(call: Call, admin: InteractiveAdmin, rolling: RollingRestart, before: M
         rolling.run()
     except (Error, Cancelled):
         admin.console.waiting("")
-        call.show(_node_rows(admin, rolling, before, None))
+        call.show(_node_rows(admin, rolling, before, after=None))
         raise
 
 

@@ -60,8 +60,9 @@ def dump(call: Call, *words: str, leader: bool, output: str, unsafe: bool) -> Co
             raise error.amended(advice=f"{error.advice} {_kinds_of_copies(call, words)}".lstrip()) from None
     named = next(iter(words if leader else words[1:]), None)
     database = chosen_database(call, named, "dump", node or "--leader", "DATABASE", *typed_options(call, "output"))
-    options = CopyOptions(call.console, call.readonly, call.known_databases(is_asked_for=named is not None))
-    files = dump_files(call.console, call.target, database, node, options, output, unsafe=unsafe)
+    known = call.known_databases(is_asked_for=named is not None)
+    options = CopyOptions(listener=call.console, readonly=call.readonly, databases=known)
+    files = dump_files(call.console, call.target, database, node, options, directory=output, unsafe=unsafe)
     rows = [{"file": path, "size": size} for path, size in files]
     return CommandResult(rows, ("file", "size"), [f"{path} {size}" for path, size in files])
 

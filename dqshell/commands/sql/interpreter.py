@@ -477,6 +477,9 @@ class Interpreter:
 
         `retry_rule.suspect` is an earlier statement that may have hung its node. While that node is missing, a script
         that goes on after errors may not run another long statement.
+
+        If a typed statement was never sent, the error may be about a query of our own before it. `not_run` removes what
+        it says about that query, so that the user does not take it for the fate of the statement.
         """
         session = self.session
         session.creation.behind = behind  # they help to decide whether a missing database is created
@@ -561,7 +564,7 @@ class Interpreter:
         that only a part of the work was done, such as a write whose result was not shown.
         """
         was_done = isinstance(error, Interrupted) and error.outcome is Outcome.APPLIED and not error.stays
-        may_be_last = self._in_script and not behind and self._depth < 2
+        may_be_last = self._in_script and not behind and self._depth < 2  # more may follow a nested script
         if was_done and may_be_last and has_ended(self._input):
             self._held_interrupt = error, place
             return True
@@ -595,6 +598,7 @@ class Interpreter:
             self.session.close()
         except Cancelled:
             pass  # everything is done
+        # The code of .quit overrides the failures before it, but not one that has come to light in this method.
         if self.chosen_exit_code is not None and self.failures.count == earlier_failures:
             return self.chosen_exit_code
         return self.failures.exit_code

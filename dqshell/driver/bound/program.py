@@ -199,7 +199,7 @@ class Program:
             return sum(map(self._count, restarts or starts))
         outer = self._blocks[: self._blocks.index(block)]
         entries = self._runs_of_innermost([other for other in outer if other.has(block.first)])
-        if block.kind == "subroutine":
+        if block.kind == "subroutine":  # besides the calls, the code before it may run straight into it
             return entries + sum(map(self._count, self._find("Gosub", p1=block.register)))
         return self._rounds(block, entries)
 

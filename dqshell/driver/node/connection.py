@@ -496,6 +496,9 @@ class Connection(Exchange, ABC):
     def _question(self, expected: type[messages.AnyResponse], request: messages.Request) -> messages.AnyResponse:
         """Send a request that changes nothing, so a lost answer leaves nothing in doubt.
 
+        A lost answer therefore raises NodeUnreachable in place of OutcomeUnknown. So does a request that was NotSent,
+        but only if the node has never answered.
+
         If the node has never answered, the error names the handshake, which is sent with the first request, and has a
         guess why.
 

@@ -113,6 +113,9 @@ class _Rest:
         """Discard the results, or leave that to a thread, and close the socket.
 
         A first signal, such as Ctrl-C, is postponed until this is done. A second one stops the discarding.
+
+        If the connection closes because of an interrupt (`was_interrupted`), that was the first one, and it is already
+        being raised. So the second is not raised as well, unless it is a SystemExit.
         """
         was_interrupted = isinstance(sys.exc_info()[1], (KeyboardInterrupt, Interrupted))
         postponed: BaseException | None = None
@@ -302,7 +305,8 @@ class _Rest:
         connection = self._connection
         if failure.may_have_crashed and not connection.is_relayed:
             return  # the node has ended, and its queries with it
-        # A silent node that has sent no rows yet learns that it was deposed before it sends any.
+        # A silent node that has sent no rows yet learns that it was deposed before it sends any, and ends the query.
+        # On a release that goes on instead, only a result that is too small to be cut does no harm.
         goes_on = self._cleanup.goes_on_when_deposed and not all(map(has_small_result, connection.unread_queries))
         if connection.is_streaming or self._has_lock or goes_on:
             _tell(

@@ -65,7 +65,8 @@ class ValueTriggers:
         if not self._to_renew:
             return
         try:
-            self._create(connection, [typed.guarded[table] for table in self._to_renew], False, reply_timeout)
+            tables = [typed.guarded[table] for table in self._to_renew]
+            self._create(connection, tables, is_open=False, reply_timeout=reply_timeout)
         except Busy:
             # On newer servers, creating triggers needs the write lock. A transaction that will only read must not wait
             # for that lock. If the transaction does write, `before_write` creates the triggers.

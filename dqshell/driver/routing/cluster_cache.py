@@ -125,7 +125,8 @@ class Remembered:
         """The members in the newest line about these servers.
 
         There is one exception: a cluster may still list a server that has since been seen in another cluster. Then
-        the members of that other cluster are returned.
+        the members of that other cluster are returned. For example, the server has moved from cluster X to Y, and a
+        command has found Y through it. Even if a newer line about X still lists that server, the result is Y.
 
         `newest` is the newest line that mentions one of the servers, perhaps only as a member. `direct` is the newest
         line that was written when the user had named these servers.

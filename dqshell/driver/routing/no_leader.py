@@ -82,7 +82,9 @@ def failed_search(
     blank = {member.address for member in members if member.role == VOTER}.difference(census.own)
     lists = {address: census.own.get(address, []) for address in answers if address not in {*blank, *census.strangers}}
     leaders = {address: verdict.leader.address for address, verdict in answers.items() if verdict.leader}
-    outage = Outage(members, lists, errors, leaders, census.strangers, census.in_other_clusters, seconds, via)
+    outage = Outage(
+        members, lists, errors, leaders, census.strangers, led=census.in_other_clusters, seconds=seconds, via=via
+    )
 
     roles = {member.address: role_name(member.role) for member in members}
     report = [_answer_of(address, roles.get(address), verdict) for address, verdict in verdicts.items()]
@@ -94,6 +96,7 @@ def failed_search(
     elif outage.is_majority(present):
         tally = f"{present} of {voters} voters answered: a majority, which has not elected a leader yet"
     else:
+        # "Unreachable" would be wrong if something answers at a voter's address, but cannot be used as that voter.
         some_answer = set(outage.strangers) & set(outage.voters) or outage.absent(outage.voters).unusable
         tally = f"{voters - present} of {voters} voters {'not online' if some_answer else 'unreachable'}: no majority"
     return no_leader_error(f"{headline}: {tally}", report, outage)

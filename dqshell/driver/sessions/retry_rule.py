@@ -129,7 +129,8 @@ class RetryRule:
             return
         self._note_lost_changes(had_changes)
         values = params if isinstance(params, (list, tuple)) else ()
-        suspect = Suspect(connection.address, (), values, (), self._changes if had_changes else Changes())
+        changes = self._changes if had_changes else Changes()
+        suspect = Suspect(connection.address, parts=(), params=values, sent_along=(), changes=changes)
         if error.may_have_crashed and self._unsafe:
             suspect.grounds = "was sent without the checks for what crashes a node"
             self.suspect = suspect
@@ -174,7 +175,8 @@ class RetryRule:
         if suspect is None or statement.control or not self.objection():
             return
         changes = self._changes if had_changes else Changes()
-        reason = _why_long(self._link, Suspect(suspect.node, [(statement.sql, 1)], (), (), changes))
+        upcoming = Suspect(suspect.node, parts=[(statement.sql, 1)], params=(), sent_along=(), changes=changes)
+        reason = _why_long(self._link, upcoming)
         if not reason:
             return
         if self._answers_again(suspect.node):

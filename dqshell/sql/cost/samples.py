@@ -104,7 +104,7 @@ class Samples:
 
         `share` shrinks the sample if the tests are long. `counts` has the rows that passed and the rows that were
         tested, for each end. If long values have cut the sample short, each test is also tried alone, and the smallest
-        estimate wins.
+        estimate wins. The `1 AND` turns the value of a single test into a truth value, so that its sum is a count.
         """
         size = self._sizes[table]
         if not tests:
@@ -220,7 +220,7 @@ def _spread(totals: dict[str, float], size: int) -> Spread:
     average = rows * scale / values
     # A value that is frequent at both ends is taken to be frequent in the whole table.
     in_sample = totals["pairs"] / rows**2 * different
-    across = 4 * totals["pairs across"] / rows**2 * values
+    across = 4 * totals["pairs across"] / rows**2 * values  # each end has half of the rows, hence the 4
     scattered = totals["scattered pairs"] / _SCATTERED_ROWS**2 * size / average
     return Spread(values, average, max(in_sample, across, scattered))
 

@@ -69,6 +69,7 @@ def check_archive(
         if len(problems.texts) > problems_before:
             continue
         part = part_of(files, run)
+        # The first snapshot may be that of the entry just before the run, which does not count as a part of it.
         yield min(max(bases[0], first), last), last, part.since, part.until
 
 

@@ -159,7 +159,7 @@ def fetch(
         _confirm_leader(connection, leader_of, progress)
     try:
         copy = _Copy(connection, database, (main, wal), progress, begun, options or CopyOptions())
-        sizes = copy.run(leader_of is not None, unsafe, rows_to, has_it)
+        sizes = copy.run(must_lead=leader_of is not None, unsafe=unsafe, rows_to=rows_to, has_it=has_it)
     except OutcomeUnknown as error:
         incomplete = error.amended(detail="the copy was incomplete, and was deleted")
         if not may_ask_another(error):
@@ -397,7 +397,9 @@ class _Copy:
         database was perhaps vacuumed, and is so small that a reader may have kept that VACUUM in the WAL.
         `shape.danger` says why DUMP may crash the node, or is "".
 
-        `copy_pages_if_idle` takes no lock, and gives up as soon as somebody commits. The way is then chosen anew.
+        `copy_pages_if_idle` takes no lock, and gives up as soon as somebody commits. That commit has run the
+        checkpoint, so DUMP is used if the database still `is_large`. A leader that cannot send pages gets DUMP, too,
+        unless there is a `danger`. In that case, its rows are copied if `rows_to` allows it, or the copy is refused.
         """
         leader = self._connection
         main = self._files[0]
@@ -416,7 +418,7 @@ class _Copy:
             if shape.is_large or not (has_pages or (shape.danger and rows_to)):
                 self._refuse_if_unsafe(shape)
                 return None
-            with_lock = shape.pages >= CHECKPOINT_PAGES
+            with_lock = shape.pages >= CHECKPOINT_PAGES  # a database of that size gets here only with auto_vacuum
             if with_lock:
                 self._announce_lock(shape)
                 leader.timeout = self._preparing

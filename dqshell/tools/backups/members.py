@@ -125,7 +125,7 @@ class MemberCheck:
         if live is None and UNFINISHED in content_of(session):  # an earlier restore has saved and dropped the list
             _, *saved = next(iter(ask(session, f"SELECT * FROM {UNFINISHED}")), [""])
             if saved and os.path.isfile(str(saved[0])):
-                with SqliteFile(str(saved[0]), str) as old:
+                with SqliteFile(str(saved[0]), progress=str) as old:  # `str` shows no progress
                     live = read_roster(old.query, self._application)
         if live is None:
             return None
@@ -197,6 +197,9 @@ class MemberCheck:
 
         A `release` is that of the newest member, as a tuple: the version of the schema comes first, and that of the API
         last. `saved.schema` is the version of the file's own schema, or 0 if that is unknown.
+
+        If it is known, it counts in place of the file's newest member, because the application upgrades its data only
+        when all members are upgraded. If even the oldest member is ahead of the data, its version counts.
         """
         ours, theirs = live.release, saved.release
         if self._application.identities:  # a newer API is no obstacle, because `_keep_identities` lowers that version

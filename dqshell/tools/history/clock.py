@@ -83,7 +83,7 @@ class EntryClock:
         elif self._known_time:  # spread the entries evenly between the last known time and the end of their segment
             fraction = (event.index - self._known_entry) / max(self._log.ends[segment] - self._known_entry, 1)
             return self._known_time + (end - self._known_time) * fraction
-        return self._known_time or end
+        return self._known_time or end  # the exact time from above; or, if no time is known, the end of the segment
 
     def _new_times(self, change: Change, begin: float, end: float) -> dict[_Column | None, float]:
         """Return the times that a change has written into columns that may be clocks."""

@@ -126,7 +126,7 @@ class SqlDump:
             if not isinstance(part, str):
                 for whole in self._queries(reader, part):
                     self._write_rows(part, whole, write)
-            elif part != _COMMIT or not self._damage:
+            elif part != _COMMIT or not self._damage:  # after damage, `run` ends the dump with ROLLBACK
                 write(part)
 
     def _queries(self, reader: Queryable, rows: _Rows) -> list[WholeTexts]:
@@ -267,7 +267,7 @@ class SqlDump:
         settings.table = rows.table
         settings.lossless = True
         if rows.has_rowid:
-            settings.headers = True
+            settings.headers = True  # each INSERT names its columns, because it could not set the rowid otherwise
         renderer = Insert(settings, write)
         renderer.keeps_line_breaks = "newlines" in self._options
         result = whole.run()

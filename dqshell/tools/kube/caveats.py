@@ -86,7 +86,11 @@ class Caveats:
         self._claims: dict[ObjectKey, str] = {}  # the volume of each
 
     def note(self, stored: StoredObject) -> None:
-        """Look at an object as it is stored."""
+        """Look at an object as it is stored.
+
+        A Job or pod that has started counts as unfinished, because manifests.py leaves the finished ones out. A pod
+        with the restartPolicy Always is not meant to finish. A Job has no such field in its own spec.
+        """
         key, obj = stored.key, stored.object
         spec = dig(obj, "spec", of=dict)
         match key.resource.name:

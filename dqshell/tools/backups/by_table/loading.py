@@ -26,8 +26,9 @@ from .choice import ChosenTable, count_rows, objects_of, the_table
 class TableLoader(BackupLoader):
     """Does for the `chosen` tables what the loader `whole` would do for the database.
 
-    The file, `source`, lists only these tables and their indexes and triggers by now (see `SqliteFile.narrow`). A
-    chosen table has the rows of the file as `stored`, and its present objects in the database as `live`.
+    The file, `source`, lists only these tables by now, with the indexes and triggers that they will have (see
+    `SqliteFile.narrow`). So for an existing table, `source.triggers` has its present triggers, not those in the file.
+    A chosen table has the rows of the file as `stored`, and its present objects in the database as `live`.
     `check_references` raises Refused if a foreign key dangles at the end.
     """
 
@@ -85,7 +86,7 @@ class TableLoader(BackupLoader):
         for table in self._chosen:
             if table.exists:
                 table.rows_before = count_rows(live, table.name)
-            if table.stored.definition.definition.has_autoincrement:
+            if table.stored.definition.definition.has_autoincrement:  # the table's entry in the schema, then its SQL
                 counters[table.name] = max(_counter(live, table.name), _counter(self.source.query, table.name))
         return counters
 

@@ -158,7 +158,10 @@ def _records(lines: Sequence[str], separators: Separators, above: int = 0) -> li
 
 
 def _detect_delimiter(lines: Sequence[str], quote: str, width: int, listener: Listener) -> str:
-    """The character that separates the fields; a comma unless there is evidence for another one."""
+    """The character that separates the fields; a comma unless there is evidence for another one.
+
+    If commas make as good a table as another character, they win, unless all are like those in "1,5" and "Doe, Jane".
+    """
     likely = _likely_delimiters(lines, quote, width)
     if not likely and lines and re.fullmatch(r'"[^"]*"( "[^"]*")+', lines[0]):
         raise InterfaceError(

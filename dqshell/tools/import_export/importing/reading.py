@@ -130,7 +130,7 @@ def _is_tsv(head: bytes, form: FileForm, width: int) -> bool:
     If only its name says so, it must also have tabs, unless a single column is expected, or it does not look like a
     table with another separator either.
     """
-    if form.format != "tsv" or form.quote is not None:
+    if form.format != "tsv" or form.quote is not None:  # --quote asks for the rules of csv, without escapes
         return False
     if not form.is_guessed:
         return True

@@ -124,7 +124,7 @@ class ObjectState:
         if self.key.path == VOLUMES.path:
             return POLICY, FINALIZERS  # a plan never restores the policy, and the finalizers depend on the policy
         if self.object.get("type") == "kubernetes.io/service-account-token":
-            return (("data", "ca.crt"),)
+            return (("data", "ca.crt"),)  # a controller keeps the cluster's present CA certificate there
         return ()
 
 

@@ -67,7 +67,8 @@ def without_deletion(value: bytes) -> bytes:
         value = with_field(value, ("spec", "finalizers"), ["kubernetes"])
         value = with_field(with_field(value, STATUS, None), (*STATUS, "phase"), "Active")
     elif obj["kind"] == "CustomResourceDefinition" and not value.startswith(PROTOBUF):
-        # The API server refuses new objects as long as their definition has this condition.
+        # The API server refuses new objects as long as their definition has this condition. In protobuf, it cannot be
+        # removed, because the table of types lacks this kind.
         conditions = [one for one in records(obj, *STATUS, "conditions") if one.get("type") != "Terminating"]
         value = _with_json_field(value, (*STATUS, "conditions"), conditions or None)
     return value
