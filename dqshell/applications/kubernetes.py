@@ -72,7 +72,7 @@ class _MicroK8s(Kubernetes):
     default_failure_domain = 1  # from its args/ha-conf
     control_plane = ("microk8s.daemon-k8s-dqlite", "microk8s.daemon-kubelite")
     files = MemberFiles(
-        _BACKEND,
+        data=_BACKEND,
         public=(*app_files(_BACKEND), "certs/*.crt", "certs/*.template", "var/lock/no-*"),
         secret=(f"{_BACKEND}/*.key", "certs/*.key", "credentials/*", "args/**"),  # arguments may have passwords
         needed=(f"{_BACKEND}/cluster.crt", f"{_BACKEND}/cluster.key", "certs/ca.crt", "certs/ca.key"),
@@ -137,5 +137,7 @@ class _Canonical(Kubernetes):
 
 K8S_DQLITE = "/var/snap/k8s/common/var/lib/k8s-dqlite"
 
-MICROK8S = _MicroK8s("microk8s", "MicroK8s", "microk8s", ("/var/snap/microk8s/current/var/kubernetes/backend",))
-K8S = _Canonical("k8s", "Canonical Kubernetes", "k8s", (K8S_DQLITE,), keeps="what Kubernetes keeps")
+MICROK8S = _MicroK8s(
+    "microk8s", "MicroK8s", tool="microk8s", directories=("/var/snap/microk8s/current/var/kubernetes/backend",)
+)
+K8S = _Canonical("k8s", "Canonical Kubernetes", tool="k8s", directories=(K8S_DQLITE,), keeps="what Kubernetes keeps")

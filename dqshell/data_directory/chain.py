@@ -69,6 +69,7 @@ def chain(files: Folder, snapshot: int, without: Collection[str] = ()) -> Chain:
     opened = open_segments(names)
     unplaced: list[str] = []
     # If the closed segments end before the snapshot, they count only if the open ones close that gap.
+    # With `cut_off`, the open ones cannot close it, because they come after those later segments.
     if used and used[-1].last < snapshot:
         if not cut_off and not _lead_to_snapshot(files, opened, used[-1].last, snapshot):
             unplaced, opened = [name for name in opened if read_contents(files, name).items], []

@@ -79,7 +79,7 @@ def predict_start(
             loaded = node.load()  # the first attempt may have put the corrupt file aside
     except _Fails as error:
         return PredictedStart(error.file)
-    return PredictedStart("", max([node.snapshot, *loaded]), _first_wrong(loaded, node.snapshot, directory))
+    return PredictedStart(last=max([node.snapshot, *loaded]), wrong=_first_wrong(loaded, node.snapshot, directory))
 
 
 def _first_wrong(loaded: Mapping[int, Fingerprint], snapshot: int, directory: DataDirectory) -> int:

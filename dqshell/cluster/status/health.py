@@ -177,7 +177,7 @@ class Health:
                 yield from _labelled("problem", problem, on_terminal)
         yield from (("hint", hint if on_terminal else on_one_line(hint)) for hint in hints)
         for warning in warnings:
-            is_said = warning.fact is Fact.DRAINED and warning.node not in drains
+            is_said = warning.fact is Fact.DRAINED and warning.node not in drains  # in place of its absence
             if not is_said and (with_minor or not warning.is_minor):
                 yield from _labelled("warning", warning, on_terminal)
 
@@ -235,7 +235,7 @@ class Health:
             problems = [one.text if one.fact is Fact.ABSENT else str(one) for one in self._problems]
             parts.append(first_of(problems, may_wrap))
             parts += [first_of([one.text], may_wrap) for one in self._problems[1:] if one.text in self._caveats]
-            if len(problems) > 1:
+            if len(problems) > 1:  # if a needed restart is the only problem, it is in the line already
                 parts += [f"{address} must be restarted" for address in self._to_restart]
             warnings = [warning for warning in warnings if warning.text in self._caveats]
         if warnings:
@@ -290,6 +290,7 @@ def _quorum_state(view: View, proof: QuorumCheckResult | None) -> QuorumState:
     """Count the votes that help to commit.
 
     A voter that failed to take the leadership in the quorum check (`proof`) does not count, although it answers.
+    Without a leader, all voters that answer are counted if there is certainly no quorum, or if too few can be asked.
     """
     if view.leader is None and (_cannot_ask_enough(view) or not _quorum_is_unknown(view)):
         return answering(view)  # these numbers tell how many must come back

@@ -331,7 +331,10 @@ class _Caveats:
         return ExitCode.OK
 
     def _tell_reach(self, console: Console) -> None:
-        """Say from where on old values are certain. Raises Error if a damaged snapshot has made some unknown."""
+        """Say from where on old values are certain. Raises Error if a damaged snapshot has made some unknown.
+
+        `reach_of` goes by the names and times of files, so it would call a history with unreadable entries complete.
+        """
         if not self._unreadable and (reach := reach_of(self._log.files)):
             console.notice(str(reach))
         if self._has_unknown:

@@ -120,8 +120,10 @@ def prepare_transaction(
     """Prepare the transaction of --transaction for a dot-command that is about to run in it.
 
     The transaction is begun if the command works in it. An `offline` command does not, because it never uses the
-    session's connection. If the transaction is lost, a second attempt would repeat only its statements, and not this
-    command. `run_only_once` forbids that second attempt where the result could then differ.
+    session's connection. Nor does `.read`, which only runs other items.
+
+    If the transaction is lost, a second attempt would repeat only its statements, and not this command.
+    `run_only_once` forbids that second attempt where the result could then differ.
     """
     treatment = describe(CommandUse(shell, Ledger(), command, words, shell.script))
     if treatment is Treatment.RECOMPUTE and transaction.has_begun:

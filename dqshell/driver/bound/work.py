@@ -186,7 +186,7 @@ class Work:
         assert statement.target is not None
         words = [folded_name(word) for word in tokens(statement.sql, statement.target.end)]
         columns = takewhile(lambda word: word != ")", words) if words[:1] == ["("] else ()
-        is_command = name in columns and "delete" not in words
+        is_command = name in columns and "delete" not in words  # the command 'delete' removes only one row
         if is_command or not self._tables.is_search_index(table):
             raise Unbounded(f"nothing limits the work of {name!r}")
 

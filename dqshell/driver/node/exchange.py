@@ -398,7 +398,8 @@ class Exchange:
 
         Returns the seconds of silence to go on with. If packets still move, the link is only slow, so for a
         `reply_timeout` the count starts at 0 again. `is_sent` says that the whole request has been sent. If the silence
-        lasts after that, an inquiry tests on other connections whether the answer was lost (see silence.py).
+        lasts after that, an inquiry tests on other connections whether the answer was lost (see silence.py). No
+        inquiry is begun if the fixed `timeout` ends the wait before the next check.
         """
         silence = self._silence = self._silence or Silence(
             self._stream.tcp, self._step, min(silent, CHECK_INTERVAL_SECONDS)

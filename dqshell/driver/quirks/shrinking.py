@@ -92,8 +92,9 @@ class Shape(NamedTuple):
     def from_row(cls, row: Sequence[object]) -> Shape:
         """Read the answer to SHAPE."""
         pages, page_size, auto_vacuum, version, is_marked, objects = (int(str(value)) for value in row)
-        is_blank = not (version or is_marked)
-        shape = cls(pages, page_size, bool(auto_vacuum), is_blank, version % _VERSIONS_PER_LEAP == objects, version)
+        is_blank = not (version or is_marked)  # `is_marked`: it has a user_version or an application_id
+        was_never_vacuumed = version % _VERSIONS_PER_LEAP == objects
+        shape = cls(pages, page_size, bool(auto_vacuum), is_blank, was_never_vacuumed, schema_version=version)
         _log.debug("DUMP of this database is %s", f"dangerous: {shape.danger}" if shape.danger else "safe")
         return shape
 

@@ -159,7 +159,7 @@ class ForeignKeys:
         if len(self._declared) > _MAX_REMEMBERED_TABLES:
             self._declared.clear()
         lists_columns = next(tokens(statement.sql, target.end), "") == "("
-        if lists_columns or statement.makes_temporary:
+        if lists_columns or statement.makes_temporary:  # a lasting table made with AS SELECT may be a mere archive
             self._declared.add(table)
         self._note_copy(statement)
 
@@ -241,6 +241,10 @@ class ForeignKeys:
             self._dropped[table] = losing
 
     def _check_delete(self, connection: Connection, statement: Statement, params: Params) -> None:
+        """Refuse a DELETE that costs rows of other tables, of which the session has made no copy.
+
+        One with RETURNING is not checked: `of_delete` turns the text after FROM into a query, which cannot have that.
+        """
         if not _table_in_main(statement.target) or statement.returning:
             return
         cascades = self._cascades(connection)

@@ -254,6 +254,8 @@ class Run:
     def _after_failure(self, error: Error) -> None:
         """Protect the statements that follow, if they rely on this one.
 
+        They are stopped after a BEGIN has failed, and after a lost connection or a time limit has kept a temporary
+        object from being made. A mistake in the SQL, such as `BEGIN IMMEDIATELY`, stops nothing, as in SQLite.
         An error `survives` if it leaves the connection usable.
         """
         self._log_outcome(error)

@@ -142,7 +142,7 @@ class QueryOutline:
         self._results[label] = traced_compound(results)
         compares_rows = any(word_at(part, 0) != "ALL" for _, part in parts[1:])  # every operator but UNION ALL does
         for select in selects:
-            select.limit = selects[-1].limit
+            select.limit = selects[-1].limit  # the LIMIT of a compound query stands in its last SELECT
             select.needs_all_rows |= compares_rows
         return selects
 
@@ -186,12 +186,12 @@ class QueryOutline:
         self, clause: list[TreeNode], select: Select, scope: _Scope, filters: list[list[TreeNode]]
     ) -> list[TreeNode]:
         """Read a FROM clause, add the expressions in it to `filters`, and return its copy."""
-        outside = scope.inner()
+        outside = scope.inner()  # for a subquery in this clause, which cannot see the aliases of the other sources
         parts = split(clause, (",", "JOIN", "ON", "USING"))
         for keyword, nodes in parts:
             if not nodes:
                 continue
-            if keyword == "ON":
+            if keyword == "ON":  # its nodes may end with the first words of the next join, such as LEFT
                 filters.append([node for node in nodes if node.word not in _JOIN_KINDS])
             elif keyword == "USING":
                 columns = map(column_name, items(nodes[0].inside))

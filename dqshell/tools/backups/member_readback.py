@@ -37,7 +37,7 @@ def edit_and_check(
     if fault := _uncopyable_certificates(source, saved, live):
         return fault
     if not edits:
-        return _lacking_identity(saved, saved, live)
+        return _lacking_identity(restored=saved, saved=saved, live=live)  # the backup is restored as it is
     dangled = {}
     for table in source.stored_tables:
         with suppress(Error):  # SQLite cannot check a key whose parent has no unique index; such a key never worked

@@ -172,6 +172,7 @@ class Restore:
             self._old_size = int(str(self._session.value(f"SELECT old_size FROM {self.unfinished[0]}") or 0))
 
     def _replaced_size(self) -> int:
+        """The bytes that the restore replaces. A restore of single tables overrides this."""
         return self._old_size
 
     def _why_no_swap(self) -> str:
@@ -183,7 +184,7 @@ class Restore:
                 "is too large"
             )
         both = self._old_size + self.source.size
-        if both > max(MAX_OLD_AND_NEW_BYTES, self._size):
+        if both > max(MAX_OLD_AND_NEW_BYTES, self._size):  # if both fit into its present size, it does not grow
             return (
                 f"the old and the new content together would make {self.database} grow too large "
                 f"({readable_size(both)}, and dqshell's fixed limit is {readable_size(MAX_OLD_AND_NEW_BYTES)})"
@@ -197,7 +198,10 @@ class Restore:
             self.no_swap = f"you have chosen --save-first for {self.database}"
 
     def growth(self, will: str = "will") -> Iterator[str]:
-        """How large a restore in batches leaves the database, and what stays of the old content."""
+        """How large a restore in batches leaves the database, and what stays of the old content.
+
+        Nothing is said with auto_vacuum=FULL, because each commit then removes the free pages.
+        """
         if not self.in_batches or not self.replaces or self._auto_vacuum == _AUTO_VACUUM_FULL:
             return
         # Free pages are used first. The file's rows may need fewer pages than they have there.
@@ -343,7 +347,9 @@ class Restore:
     def _load(self, saved: str) -> None:
         try:
             if self.in_batches:
-                batches = BatchedRestore(self.loading, self.replaces, self._force, bool(self.no_swap), saved)
+                batches = BatchedRestore(
+                    self.loading, self.replaces, self._force, empties=bool(self.no_swap), saved=saved
+                )
                 batches.run(self._old_size, self._makes_tokens)
             else:
                 self._session.commit(self._replace_at_once, again=self._session.exactly_once)

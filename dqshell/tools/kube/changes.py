@@ -197,7 +197,7 @@ class ObjectFilter:
         if len(self.resources) != 1 or not self.name:
             return None
         [resource] = self.resources
-        if resource.is_namespaced is False:
+        if resource.is_namespaced is False:  # None means that only the keys tell
             return resource.key("", self.name)
         if resource.is_namespaced and self.namespace:
             return resource.key(self.namespace, self.name)

@@ -165,9 +165,9 @@ def _rate_by_leases(kine: Kine, revision: int, is_running: bool) -> float | None
     """The writes per second before this revision; None if the leases do not tell.
 
     A renewal is a write to a Lease, which records its time. Revisions are numbered without gaps, so two renewals tell
-    the rate between them, even after a compaction. They are up to _RATE_SPAN_REVISIONS apart. The search for the first
-    one begins no earlier than `kine.mark()`, up to which compaction has removed rows, unless that leaves fewer than 100
-    revisions.
+    the rate between them, even after a compaction. They are up to _RATE_SPAN_REVISIONS apart. Compaction has removed
+    rows up to `kine.mark()`, so the search for the first one begins there at the earliest. But it always begins at
+    least 100 revisions before the last one.
     """
     last = nearest_renewal(kine, revision, -1)
     if last is None or (is_running and abs(time() - last.time) > _MAX_RENEWAL_AGE_SECONDS):

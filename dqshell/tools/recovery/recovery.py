@@ -145,7 +145,10 @@ class Recovery:
 
     @property
     def is_written(self) -> bool:
-        """Whether an earlier run has already made the target what this plan would make it."""
+        """Whether an earlier run has already made the target what this plan would make it.
+
+        If the member's files are to be put back, the target must still have MEMBER, because the next steps unpack it.
+        """
         target = self.target
         if self.source is not target or target.recovered_with != self.after:
             return False
@@ -492,6 +495,7 @@ def _merit(home: NodeDirectory) -> tuple[bool, bool, LogPosition, bool]:
     """The sort key that makes a directory the better source, with the most important criterion first.
 
     Sound data comes before new data: no node starts from a damaged snapshot, and wrong pages would spread to all.
+    The pages of a deleted database count against a directory, because no node can load a snapshot that has them.
     """
     directory = home.directory
     has_deleted_pages = any(snapshot.half_deleted for snapshot in directory.snapshots)

@@ -267,9 +267,11 @@ class RollingRestart:
         """Whether to plan again, because the members have changed. Applications move roles at any time.
 
         `lapsed_by` has the changes that have ended the plan's approval. Without any, the step has simply failed, and is
-        not repeated. The `final` changes forbid a new plan, too: another drain, and for a plan that moves the
-        leadership, a node that was lost or has come back, because each attempt stops the writes. A voter that this run
-        has restarted does not count if it is only cut off from the leader, because it may be catching up.
+        not repeated. The `final` changes forbid a new plan, too. Another drain is always final.
+
+        If the plan moves the leadership, each attempt stops the writes, so a node that was lost or has come back is
+        final, too. It does not count that a voter which this run has restarted is cut off from the leader, because
+        that voter may still be catching up.
         """
         lapsed_by = self._admin.approval_of(plan).lapsed_by
         restarted = self._admin.policy.restarted
@@ -352,6 +354,7 @@ class RollingRestart:
             )
 
     def _keep_state(self) -> None:
+        """Save the state after a failure. `former_leaders` alone are worth saving, because they must not lead again."""
         state = self._state
         if state.turn is None and not state.restarted and not state.former_leaders:
             state.forget()  # the next run has nothing to go on with

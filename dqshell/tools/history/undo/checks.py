@@ -220,7 +220,8 @@ class Checks:
     def _check_children(self, table: CurrentTable, reference: Reference, row: UndoneRow) -> Iterator[Check]:
         """Check that no newer row refers to a row that the undo deletes, or replaces by its predecessor.
 
-        `remains` has the undone rows that will have this key after the undo.
+        `remains` has the undone rows that will have this key after the undo. If there is none, or if the key may pass
+        to a different row, this row can be undone only together with its undone `children`.
         """
         key = values_of(row.after, reference.to)
         if key is None or reference.child in self._plan.created:
@@ -230,7 +231,7 @@ class Checks:
         if not remains or _may_be_another(table, row):
             self._depend(row, children)
         if not row.is_replaced and (remains or row.before):
-            return  # this check is only for a row that the undo replaces, or deletes without giving its key to another
+            return  # the undo only updates this row, or another row takes over its key, and with it its children
         parent = identifier(reference.parent)
         same = " AND ".join(  # the parent's collation counts
             f"p.{identifier(to)} = c.{identifier(column)}"

@@ -128,7 +128,7 @@ class ColumnChoice:
         if has_mark(source.path, HEADERLESS):
             return known, [first]
         if not _are_columns(names, known):
-            if not self._plan.skip:
+            if not self._plan.skip:  # with --skip, this record is not imported, so a header does no harm
                 self._check_for_header(first[0], names, known)
             return known, [first]
         self._console.caveat("the first record names the columns, so it is not imported, as with -H")
@@ -193,7 +193,7 @@ class ColumnChoice:
         """
         check_column_count(len(names))
         names, _ = column_names(names)
-        types, obstacles = self._types(names, source, by_record or self._plan.header)
+        types, obstacles = self._types(names, source, has_header=by_record or self._plan.header)
         statement = create_table(self._table.sql, names, types)
         if by_record:
             self._loader.create_table(statement)

@@ -79,6 +79,7 @@ class Draft:
             return
 
         def new_value(value: bytes) -> bytes:
+            # `value` is empty if the deletion has ended meanwhile. The object is then created as the plan has seen it.
             return edit(without_deletion(value or present.value))
 
         self._add(WriteAction.CANCEL, replace(present, value=new_value(present.value)), present, new_value)

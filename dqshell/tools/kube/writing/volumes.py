@@ -67,6 +67,9 @@ def protection(draft: Draft, may_erase: bool) -> VolumeProtection:
     """Protect the volumes that the draft concerns. Raises Error.
 
     With `may_erase`, a volume that does not keep its claim is left unprotected, unless the draft has a step for it.
+
+    `result.retained` has the volumes whose old policy the user may want to set again. So it leaves out those that the
+    plan deletes, and those in `draft.to_retain`, which had Retain in the backup.
     """
     result = VolumeProtection()
     present = {volume.name: volume for volume in states(draft.kine, draft.kine.heads(VOLUMES.prefix))}
@@ -149,6 +152,9 @@ class AffectedClaims:
 
         If the uid in the volume's claimRef is not that of the claim, the volume belonged to an earlier claim of the
         same name, and so has lost it.
+
+        Kubernetes deletes a claim whose owners are all gone. If the plan itself writes that claim, the user wants it,
+        so its fate is CLAIM_ENDS. Unlike LOSES_CLAIM, that never leads to advice on how to erase the volume.
         """
         draft, name = self._draft, claim_of(volume)
         claim = draft.written.get(name) if name in draft.steps else self._claims.get(name)
