@@ -98,7 +98,7 @@ class MisplacedFiles:
                         f"{folder}/", ASIDE, "this subfolder has files of a log, but nodes do not read subfolders"
                     )
                     loose += paths
-            except PermissionError:
+            except PermissionError:  # it may have more than the log, so a recovery must warn of it
                 self._note(
                     f"{folder}/",
                     NEWER,
@@ -204,7 +204,10 @@ class MisplacedFiles:
             self._note(name, ASIDE, "this file is a segment of a log, but nodes do not read subfolders")
 
     def _check_packed(self, segment: ClosedSegment) -> None:
-        """Go by the name of a segment that was compressed, for example to make room on a full disk."""
+        """Go by the name of a segment that was compressed, for example to make room on a full disk.
+
+        One in a subfolder may be another node's. So it is damage only if it begins with an entry that the log needs.
+        """
         if segment.last <= self._directory.last.index:
             return
         what = f"the file has {entries(segment.first, segment.last)}"

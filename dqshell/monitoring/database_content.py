@@ -73,7 +73,7 @@ def _read(
     is_configured_cluster = context.chosen.origin("servers") != "--servers"
     is_needed = bool(scope.database or scope.write_to) or is_of_application or is_configured_cluster
     try:
-        if reason := why_not_open(database, context, view, bool(scope.database), is_needed):
+        if reason := why_not_open(database, context, view, is_named=bool(scope.database), is_needed=is_needed):
             if scope.database and not is_of_application:
                 raise ConfigurationError(reason, advice=which_databases(names_at(context.target.addresses), database))
             return Membership(network.application, unchecked=reason, is_unread=True)
@@ -101,8 +101,9 @@ def why_not_open(
     To tell whether the database exists, a node may have to send a copy of it. That must not happen in every run, so it
     is done only if the answer can be cached, or if the database `is_named` in the command.
 
-    `is_needed` says that the database is expected in this cluster. Then a leader of 1.18.3 or later is asked even while
-    a member of an unknown release is down. Without it, a negative answer may only mean that no node was asked.
+    `is_needed` says that the database is expected in this cluster. A leader of 1.18.3 or later can tell only by opening
+    the name, and a missing one may then crash a member with an older release. That risk is taken only with `is_needed`
+    (see `has_database`). So without it, a negative answer may only mean that the leader was not asked.
     """
     network, policy = context.target.network, context.policy()
     command = shell_command("dqshell", "health", "--", database)

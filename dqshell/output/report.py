@@ -161,7 +161,7 @@ def _needs_statement(error: Error, place: InputPlace | None) -> bool:
     It is shown if it comes from a script, or is one of several statements. Somebody who has just typed it sees it again
     only if the connection was lost, and the statement alone may have to be repeated.
     """
-    if isinstance(error, Unavailable):
+    if isinstance(error, Unavailable):  # no node could be asked, so the error is not about this SQL
         return False
     if place is not None and (place.file is not None or place.is_one_of_many):
         return True

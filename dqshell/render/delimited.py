@@ -68,7 +68,7 @@ class List(Renderer):
         - the text between two rows, which is empty, because `ends` has the row separator
         - the text for NULL
         - `quoted`: the code of the separator for which csv must quote a text, or 0
-        - a function that writes a blob; None for a `lossless` file
+        - a function that writes a blob; None for a `lossless` file, where the module itself writes the hex digits
         """
         settings = self._settings
         has_options = settings.blobs or settings.big_integers_as_text or settings.formulas_as_text
@@ -159,10 +159,13 @@ def _no_formulas(column: Sequence[str]) -> Sequence[str]:
 
 
 class Tcl(List):
-    """tcl: every cell in double quotes, escaped as in C, so that only printable ASCII remains."""
+    """tcl: every cell in double quotes, escaped as in C, so that only printable ASCII remains.
+
+    A text ends at its first NUL, as in list and csv. `_texts` cuts it, because `Renderer` would miss an escaped NUL.
+    """
 
     _format = ""
-    _sanitizes = False
+    _sanitizes = False  # the escapes leave no control character for a terminal
 
     def _blobs(self, column: Sequence[bytes]) -> Sequence[str]:
         return super()._blobs(column) if self._settings.blobs else list(map(c_literal, column))

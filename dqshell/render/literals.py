@@ -37,7 +37,7 @@ class Quote(List):
 
     _format = ""
     _null = "NULL"
-    keeps_nul = True
+    keeps_nul = True  # only with `lossless`; otherwise a text ends at its first NUL, as in sqlite3
     _has_blob_literals = False
     keeps_line_breaks = True  # if False, a text with line breaks becomes an expression on one line
     _integers = Renderer._integers  # skip the changes that List makes for spreadsheets: SQL reads any integer

@@ -137,7 +137,8 @@ class Keyboard:
         if answer is None:
             size, batches = len(self.waiting), self._batches
             self.collect(patiently=True)
-            self._batches = [distance + len(self.waiting) - size for distance in batches]  # no new batch begins
+            # That may be the rest of a paste, so it begins no batch, whose first line could be taken for the answer.
+            self._batches = [distance + len(self.waiting) - size for distance in batches]
             answer = self._take_first_answer(answers)
         return answer
 

@@ -162,6 +162,7 @@ def _changes_since_last_step(admin: ClusterAdmin, plan: Plan) -> list[str]:
     """The changes that make the drain unsafe: a quorum check holds only for its voters, and the node must not lead.
 
     `approval.check` compares the cluster with what the approved plan expects, and lists the differences in `lapsed_by`.
+    Nodes that are down or drained are ignored here, because `_judge` has already decided whether they are a danger.
     """
     approval = admin.approval_of(plan)
     try:

@@ -142,7 +142,9 @@ def settle(call: Call) -> ExitCode:
             outcome, problem = "unknown", None
             try:
                 target = chosen or _recorded_target(call, doubt, targets)
-                fate = settle_later(doubt, target.addresses, target.limits, target.network, console, chosen is not None)
+                fate = settle_later(
+                    doubt, target.addresses, target.limits, target.network, console, are_named=chosen is not None
+                )
             except Interrupted:
                 raise
             except Error as error:

@@ -222,6 +222,10 @@ class _Copies:
 
         A negative `content` means a large database, and KINDS[0] the oldest releases. If the node does not answer DUMP,
         or cannot make the copy, the database is taken to exist.
+
+        `true_name` costs further copies of the database, one of them to learn whether the server compares only the
+        beginnings of names. The oldest releases all do. So for a large database there, it is called only if a longer
+        name fits, too. Asking for longer names that do not exist costs no copy.
         """
         try:
             content = self.content(database)
@@ -306,9 +310,9 @@ def apply_log(
     network = Network(connection.timeout, connection.dial)
     leader, members = connection.address, connection.cluster()
     if known is None:
-        name = find(database, leader, members, network, kind, connection.timeout)
+        name = find(database, leader, members, network, kind, preparing=connection.timeout)
     else:
-        name = look_up(database, leader, members, network, known, listener, kind, connection.timeout)
+        name = look_up(database, leader, members, network, known, listener, kind, preparing=connection.timeout)
     if name != database:
         return False
     connection.ask(Open(database))

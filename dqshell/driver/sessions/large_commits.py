@@ -185,7 +185,7 @@ class LargeCommits:
                 raise
             self._take_numbers(error)
         if connection.requests != requests:  # a checkpoint made `exec` resend the check, and skip the answer to `begin`
-            with suppress(ProgrammingError):
+            with suppress(ProgrammingError):  # that `begin` may have run, and is sent again below
                 connection.exec(ROLLBACK, reply_timeout=limit)
         return connection.exec(begin, reply_timeout=limit)
 
@@ -296,7 +296,9 @@ class LargeCommits:
     def settled(self, outcome: Outcome) -> None:
         """No more will be found out about the last commit: mark its node or warn, if it was large and had no answer.
 
-        If the cluster has applied the commit, it does no harm that the node keeps it.
+        If the cluster has applied the commit, it does no harm that the node keeps it. If it has not, a node that keeps
+        it is certainly wrong, so `_damaged` makes `check_node` refuse writes there. If the outcome stays unknown, the
+        node is at most marked.
         """
         unanswered, self._unanswered = self._unanswered, None
         if unanswered is None or outcome is Outcome.APPLIED:

@@ -385,6 +385,7 @@ class Sender:
         self._result = self.kept_rows = None
         self._enter(phase, connection)
         stays_open = statement.changes_rows and bool(before) and not then_commit
+        # With RETURNING, or with `once` and nothing `before`, our BEGIN may have gone in an earlier request.
         is_wrapped = statement.returning or stays_open or (self.once is not None and statement.writes and not before)
         state.transaction.sent(statement, is_wrapped)
         if statement.verb in REWRITING:

@@ -89,7 +89,7 @@ TRANSITIONS = {
         Event.ENDED: Stage.NONE,
         Event.USER_BEGINS: Stage.NONE,
         Event.USER_RETRIES: Stage.NONE,
-        Event.WRITE_REFUSED: Stage.UNDONE,
+        Event.WRITE_REFUSED: Stage.UNDONE,  # from now on, a repeated SAVEPOINT would go on without this write
     },
     # BEGIN is refused here, too. Otherwise a program would never hear that its first statements are gone.
     Stage.EXPIRED: {

@@ -188,7 +188,7 @@ class CostModel:
                 nest.repeated.add(self._made[label], nest.rows, nest.loops)
             else:
                 nest.once.add(self._made[label])
-        if self._made[label].result != 1:
+        if self._made[label].result != 1:  # a single row multiplies nothing, so the loops that make it are not listed
             nest.loops += tuple(self._made[label].nest)
         nest.sources += self._ungrouped_sources(label)
 

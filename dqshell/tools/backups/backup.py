@@ -289,12 +289,12 @@ def extract(
                 names = ", ".join(sorted(pages.bytes)) or "none"
                 raise ProgrammingError(f"{place.shown} has no database {database!r}", advice=f"Its databases: {names}.")
             pages.copy.finish()
-        check = partial(check_file, main.partial, progress, pages.copy.written_by)
+        check = partial(check_file, main.partial, progress, written_by=pages.copy.written_by)
         check_copy(main, database, check, notice, "Try another member's directory.")
         member = own_member(directory, owner_of(place.files))
         node = member.address if member else place.shown
         state = "running" if why_running else "stopped"
-        return publish(main, manifest_file, progress, database, node, state, begun, examine), directory
+        return publish(main, manifest_file, progress, database, node, role=state, at=begun, examine=examine), directory
 
 
 def read_manifest(path: str) -> Manifest:

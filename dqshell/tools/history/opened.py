@@ -121,8 +121,10 @@ def open_moment(log: Log, database: str, index: int, address: str) -> Iterator[F
 def open_file(path: str, address: str) -> Iterator[FileNode]:
     """Yield a node that serves an SQLite file as it is, which may be compressed. Raises Error.
 
-    `plain` is the file itself, or an unpacked copy. The original is opened with "mode=ro", unless it is in WAL mode,
-    which two bytes of 2 in its header show, and its folder is not writable. For the rest, `reading_options` decides.
+    `plain` is the file itself, or an unpacked copy. The original is opened with "mode=ro", which is safe even while
+    another program writes to it. But in WAL mode, which two bytes of 2 in the header show, that needs a writable
+    folder. Without one, and for a copy, `reading_options` decides: it tells SQLite that nobody writes, unless a WAL or
+    a journal lies beside the file.
     """
     with ExitStack() as stack:
         with unpacked(path, ignore) as plain:  # this unlinks an unpacked copy, so kill -9 leaves nothing behind
@@ -293,7 +295,7 @@ class FileNode:
                 yield _encode_rows(head, rows[:count], PART)
                 del rows[:count]
         except sqlite3.Error as error:
-            if rows and soundness.is_damage(error):
+            if rows and soundness.is_damage(error):  # the user still gets the rows before the damage
                 yield _encode_rows(head, rows, PART)
             raise
         yield _encode_rows(head, rows, DONE)

@@ -77,7 +77,8 @@ def belongs_to_app(directory: DataDirectory, owner: Owner) -> bool:
 def check_both_missing(directory: DataDirectory, owner: Owner, member: StoredMember | None) -> Iterator[Diagnosis]:
     """Yield a note if info.yaml and cluster.yaml are both missing. That may be no damage: a copy need not have them.
 
-    `member` is the node that the directory belongs to, if known. The first node gets no note.
+    `member` is the node that the directory belongs to, if known. The first node gets no note, because go-dqlite
+    gives it the same id again.
     """
     is_first_node = member is not None and member.id == BOOTSTRAP_ID
     if owner.kind != APP and belongs_to_app(directory, owner) and not is_first_node:

@@ -89,6 +89,7 @@ def describe_losses(
         lost.append("a voter, a stand-by, a backup or an archive may have much newer data")
         lost += _how_to_find_out(source, used, ids)
     elif not lost or len(voters & ids) < majority(len(voters)):
+        # This vague line is left out if a majority was read, and `lost` already says what is missing.
         read = f"{'only ' if whole else ''}{len(whole)} of {len(voters)} voters"
         lost.append(f"perhaps lost: the last changes may be missing, because dqshell has the complete log of {read}")
         lost += _how_to_find_out(source, used, ids)

@@ -106,6 +106,7 @@ class Import:
             known = self._table.ordinary_columns()
         if plan.on_conflict:
             self._conflicts = Conflicts(self._table, plan)
+        # With --skip, this may be a resumed import, whose first run has created the table with these types.
         if known is not None and plan.named_types and not plan.skip:
             self._console.caveat(f"--types has no effect, because the table {self._table.shown} exists already")
         has_header = plan.header or (known is None and not plan.columns)
@@ -136,7 +137,7 @@ class Import:
         if self._conflicts:
             merge = self._conflicts.merge([name for name, _ in columns], number_places)
             self._loader.updates = bool(merge.updated)
-        required: frozenset[str] = frozenset()
+        required: frozenset[str] = frozenset()  # NOT NULL columns, in which an empty field stays an empty text
         if plan.form.format == "csv" and plan.null is None:  # only then does an empty field mean NULL
             required = self._table.required
         defaults: dict[int, str] = {}
@@ -145,7 +146,9 @@ class Import:
             defaults = {place: declared[name] for place, (name, _) in enumerate(columns) if name in declared}
         # An update keeps each column that a record leaves out, whether it has a default or not.
         optional = range(len(columns)) if merge and plan.form.is_json else defaults
-        rows = self._rows = RowMaker(records, columns, plan.form.format, plan.null, required, already_read, optional)
+        rows = self._rows = RowMaker(
+            records, columns, plan.form.format, plan.null, required, again=already_read, defaults=optional
+        )
         if self._conflicts:
             keys = {rows.names.index(name) for name in self._conflicts.key_columns}
             rows.lookalikes = Lookalikes([kind for _, kind in columns], plan.form, plan.null, keys)

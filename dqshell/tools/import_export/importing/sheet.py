@@ -241,7 +241,7 @@ def _records(rows: Iterable[tuple[int, Sequence[object]]], is_ours: bool, listen
         values = list(map(_as_value, row))
         while values and values[-1] is None:
             values.pop()
-        if values or (is_ours and row):
+        if values or (is_ours and row):  # our export writes a cell for each NULL, so a row without cells is no record
             if last:  # blank rows above the table are not worth a notice
                 skipped += number - last - 1
             last = number

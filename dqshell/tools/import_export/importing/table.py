@@ -163,7 +163,7 @@ def column_names(fields: Iterable[str | None]) -> tuple[list[str], list[tuple[st
     repeated = {name for name, count in Counter(folded).items() if count > 1}
     digits = len(str(len(raw)))
     for zeros in range(_MAX_LEADING_ZEROS + 1):
-        # This search for a number of zeros pads all numbers to one length. The final names below are not padded.
+        # As in sqlite3, this search for a number of zeros pads all numbers to one length, but the final names do not.
         tried = {
             f"{name}_{'0' * zeros}{place:0{digits}}" if name in repeated else name
             for place, name in enumerate(folded, 1)

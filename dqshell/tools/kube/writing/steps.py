@@ -119,7 +119,7 @@ class WriteStep:
         if self.action is WriteAction.CHANGE and present.is_terminating:
             return False
         if self.action is WriteAction.DELETE and is_derived(present, kine):
-            return True
+            return True  # Kubernetes itself changes and replaces such an object, so a difference is no conflict
         return present.fingerprint(self.ignored) == self.seen
 
 
