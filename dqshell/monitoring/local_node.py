@@ -134,7 +134,9 @@ def _add_faults(
 ) -> None:
     subject = _subject(owner, directory)
     restart = _restart_command(view, directory)
-    faults = [(fault, f"{cure} {restart}".rstrip()) for fault, cure in disk_faults(directory, not is_inspected)]
+    faults = [
+        (fault, f"{cure} {restart}".rstrip()) for fault, cure in disk_faults(directory, with_space=not is_inspected)
+    ]
     if node is not None and node.is_online:
         faults += _join_faults(view, node, owner, directory)
     findings.problems += [Finding(f"{subject} {fault}", cure, owner.address) for fault, cure in faults]

@@ -27,7 +27,7 @@ def ask_about(statement: Statement, session: Session, console: Console) -> None:
     """Ask for confirmation, unless the session refuses the statement anyway. Raises Refused.
 
     The setting `confirm` switches the question off, except for a deletion of the database. That deletion is asked about
-    only as a PRAGMA outside a transaction.
+    only as a PRAGMA outside a transaction, because the session refuses it after EXPLAIN, and inside a transaction.
     """
     transaction = session.transaction
     if session.readonly or transaction.is_lost:

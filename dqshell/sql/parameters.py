@@ -134,6 +134,7 @@ class Parameters:
         """Check the statements of a command line before the first one is run. Raises NoValue.
 
         A dot-command may set more values, so what follows it is not checked.
+        All names are noted as used first, so that an error does not call a value unused that a later statement needs.
         """
         statements = list(_statements(texts))
         self._used.update(key for sql in statements for name in numbered_names(sql) for key in (name, name[1:]))

@@ -126,9 +126,9 @@ def hand_over(
         try:
             refusal = _request(plan, handover, connection, target.patience)
             until_answered.close()
-            may_have_moved = not isinstance(refusal, AdministrationFailed)
+            may_have_moved = not isinstance(refusal, AdministrationFailed)  # that error is the leader's own denial
             gap = _wait_until_it_leads(plan, reusing, deadline, refusal)
-            may_have_moved = True
+            may_have_moved = True  # it has moved, even if the leader has denied that
         except Cancelled:
             may_have_moved = True
             raise Abandoned(

@@ -165,7 +165,9 @@ def _lock_all(leader: str, opened: dict[str, Connection]) -> HandoverRisk:
         if ask_for_lock(connection, deadline.left) is not LockAttempt.TAKEN:
             _release(locked)
             return HandoverRisk(
-                _risk_of_handover(leader, f"a write transaction is open in {database!r}"), _AFTER_TRANSACTION, True
+                _risk_of_handover(leader, f"a write transaction is open in {database!r}"),
+                _AFTER_TRANSACTION,
+                has_transaction=True,
             )
         locked.append(connection)
     in_use = [database for database, version in versions.items() if data_version(opened[database]) != version]

@@ -40,7 +40,10 @@ _MAX_UNMARKING_ATTEMPTS = 3
 
 
 def wait_until_back(admin: ClusterAdmin, node: Member) -> None:
-    """Wait until a node that was down follows the leader again. Raises as `wait_until_followed` does."""
+    """Wait until a node that was down follows the leader again. Raises as `wait_until_followed` does.
+
+    A node that `had_data` is refused if it comes back empty. That is normal for a spare, and --force allows it.
+    """
     record = drain_records.find(node, admin.view.members())
     had_data = _role_before(node, record) != SPARE and not admin.force
     wait_until_followed(node.address, admin.target, admin.listener, had_data)
@@ -138,6 +141,7 @@ class Undrain:
         """Undrain the node. Raises as `change.carry_out` does.
 
         `check`: None for no test write. `awaits_application`: also wait until the application is back on the node.
+        If a managed node does not get its former role back, its application gets time to choose another voter.
         """
         address = self.node.address
         _log.info("undraining %s", address)

@@ -310,7 +310,7 @@ def drain(members: Members, node: Member, later: Collection[int] = ()) -> Plan:
     """
 
     def plan(*steps: Step) -> Plan:
-        return Plan(members, steps, node.id, again=lambda now: drain(now, _still_present(now, node), later))
+        return Plan(members, steps, leaves=node.id, again=lambda now: drain(now, _still_present(now, node), later))
 
     handover = _hand_over(members, node, later)
     vote_kept = plan(*handover)

@@ -134,7 +134,7 @@ def _about_the_lock(database: str, seconds: float, leader: str, release: Release
     if len(view.voters) == 1:
         return f"{problem}. End the transaction in the program that began it. If that program is gone, restart {leader}"
     followers = [node.address for node in view.voters if node.is_online and node.address != leader]
-    if len(followers) >= view.quorum or not followers:
+    if len(followers) >= view.quorum or not followers:  # one of them can be spared, or there is none to check
         return problem + _how_to_end_it(leader, release, may_restart=True)
     # Each of the followers is needed for a commit, and a restart of the leader would stop the cluster.
     return (

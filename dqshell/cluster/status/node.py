@@ -443,7 +443,10 @@ def moved_leader(leader: Node) -> ServerInfo | None:
 
 
 def why_replaced(node: Node, member: ServerInfo, leader: Node | None, nodes: Sequence[Node]) -> str:
-    """Why `node`, one of `nodes`, is not the `member` at whose address it answers; "" if it seems to be."""
+    """Why `node`, one of `nodes`, is not the `member` at whose address it answers; "" if it seems to be.
+
+    A spare's own list may be very old. So it proves nothing if that list has another id for it, or no other voter.
+    """
     if node is leader:
         return ""
     if not node.members:

@@ -67,6 +67,9 @@ def missing_options(choices: UserChoices, words: Sequence[str]) -> list[str]:
     `choices` has what the user has chosen in this run. `choices.connected` are the servers that `.connect` has gone to,
     if any. A suggested command that does not take "servers" reads only files. `wanted` collects the values by option.
     Of these, the options are added that the command `takes`, and that are not among the suggestion's `own`.
+
+    A command of _DIRECTORY_WORDS needs a data directory. If there is no --directory to repeat, and -C names no
+    application whose directory it would find, it gets only the placeholder DATA_DIR, for the user to fill in.
     """
     name, takes, own, arguments, repairs = _parse(tuple(words))
     if "--help" in words or name.startswith("config"):
@@ -140,6 +143,10 @@ def _reads_same_files(running: str, suggested: str, own: Mapping[str, Any]) -> b
     """Whether --directory means the same to the `suggested` command as to the `running` one.
 
     `own` has the options that the suggestion already has.
+
+    The commands of _EXAMINE_BOTH check a node's files beside the cluster, so they share --directory with no other
+    command. `kube undelete` looks for old objects there, as `kube get` does, so it may inherit the directory. But it
+    does not pass its own on, because the next command would read those files in place of the cluster.
     """
     if suggested == running:
         return True

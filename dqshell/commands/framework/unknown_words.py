@@ -82,7 +82,7 @@ def is_no_sql(argument: str) -> bool:
     if argument.upper() in ("SELECT", "UPDATE", "DELETE"):  # forgotten quotes, or as in `member update`
         return True
     is_word = re.fullmatch(r"(?!--)[\w./~:\[\]-]+", argument) and not is_to_be_run(f"{argument} x")
-    return bool(is_word) and argument.upper() != "END"
+    return bool(is_word) and argument.upper() != "END"  # it means COMMIT, but `is_to_be_run` does not know it
 
 
 def how_to_complete(shell: str) -> str:

@@ -351,7 +351,11 @@ def _explain_steps(console: Console, recovery: Recovery) -> None:
 
 
 def _undo(call: Call, directory: str, dry_run: bool) -> None:
-    """Restore a directory as it was before its last recovery."""
+    """Restore a directory as it was before its last recovery.
+
+    `put_back` repairs a directory that an interrupted run has left half exchanged. A dry run may not do that, and so
+    has to give up on such a directory.
+    """
     console = call.console
     if not dry_run:
         recover_directory.put_back(directory)
@@ -470,7 +474,11 @@ def _warn_shell(console: Console, old: str) -> None:
 
 
 def _remedy(recovery: Recovery) -> str:
-    """The advice for a recovery that is refused because of its dangers."""
+    """The advice for a recovery that is refused because of its dangers.
+
+    If the cluster has only one member, and that is `running` on this machine, the advice is not about a split: it is
+    enough to stop that node.
+    """
     if recovery.splits_the_cluster and any(new.address in recovery.answers.answering for _, new in recovery.moved):
         return "If this recovery was already done on another machine, follow the steps that were printed there."
     if recovery.splits_the_cluster and (len(recovery.before) > 1 or not recovery.running):

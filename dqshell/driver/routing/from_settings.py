@@ -113,6 +113,9 @@ def credentials(chosen: ChosenSettings, is_watched: bool = False) -> Tls | None:
     """The certificates that are configured; None for plain TCP, so that most scripts do not import more.
 
     `is_watched` says whether somebody would see a warning if any server is trusted. Raises ConfigurationError, Refused.
+
+    With the transport tcp, the settings for TLS are ignored. But the options --ca, --pin and --server-name are
+    errors, because the user would rely on a check that is not made.
     """
     transport = chosen.text("transport")
     insecure = chosen.flag("insecure")

@@ -232,6 +232,7 @@ class Census:
         if not (self._cluster.same_cluster_only and self._known):
             return True
         # Even with `same_cluster_only`, the remaining one of two members counts as the same cluster.
+        # It is still half of the members, which is the least that `same_cluster` accepts.
         successor = self.successor()
         return len(self._known) == 2 and successor is not None and self._has_remained(successor)
 

@@ -55,7 +55,7 @@ class OwnQueries:
         return [self._query(sql) for sql in queries]
 
     def schemas(self) -> Sequence[str]:
-        """The schemas in which the user may have tables. Any request for this is one that a query needs anyway."""
+        """The schemas in which the user may have tables. This sends only requests that a query would need anyway."""
         if self._state.temporary.are_there:
             with self._connection() as connection:
                 if connection is not None:

@@ -91,7 +91,7 @@ class Settlement:
         state.drop_if_closed(error)
         state.commits.settled(Outcome.UNKNOWN)  # after an unanswered large commit: warn, or mark the node for restart
         if isinstance(verdict, (Busy, NotSupportedError, ProgrammingError)) and not is_taken_back:
-            state.transaction.changed_nothing(self._sender.had_changes)
+            state.transaction.changed_nothing(self._sender.had_changes)  # these errors leave no part of a statement
         if isinstance(verdict, Busy):
             verdict = self._after_busy(verdict)
         if was_open:
@@ -105,7 +105,12 @@ class Settlement:
         is_about_a_row = isinstance(verdict, IntegrityError) or (was_open and is_wrong_type(verdict))
         if may_stay and is_about_a_row and statement.changes_rows and not is_taken_back:
             verdict = partial_effects.with_remains(
-                verdict, statement, state.ready(), was_open, state.temporary.are_there, self._sender.kept_rows
+                verdict,
+                statement,
+                state.ready(),
+                in_transaction=was_open,
+                has_temporary=state.temporary.are_there,
+                counted_before=self._sender.kept_rows,
             )
             state.drop_if_closed(error)
         if not verdict.survives or isinstance(verdict, TimedOut):

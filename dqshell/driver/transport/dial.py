@@ -137,6 +137,7 @@ def connect(address: str, deadline: float) -> socket.socket:
     """Connect a socket to `address` before `deadline`.
 
     If a name has several addresses, the first that answers is used. Each gets its share of the remaining time.
+    If all fail, a timeout outranks a refusal as the error's cause, because the node may run at the silent address.
     Raises NodeUnreachable, which names the failed step, or ConfigurationError.
     """
     check_address(address)

@@ -238,7 +238,7 @@ class _Copier:
         if new[0].index > 1 or len(new) == 1:
             return []
         times = [self.files.modified(name) for name in self.files.names() if name in _EARLIEST_FILES]
-        return [TimeMark(1, min([time, *times]), new[0].term, 1, 0)]
+        return [TimeMark(1, min([time, *times]), new[0].term, since=1, sum=0)]
 
     def fill_gaps(self) -> None:
         """Copy the entries that the archive lacks before its last one, as far as the node has them."""
@@ -358,7 +358,7 @@ class _Copier:
         if not usable or usable[-1].index <= max(archived, default=0):
             return
         if needs_base and not archived:
-            self.write_snapshot(usable[0])
+            self.write_snapshot(usable[0])  # the oldest, from which the most moments can be rebuilt
             return
         with self.files.source(usable[-1].file) as source:
             size = source.size

@@ -244,7 +244,7 @@ class Moment(Collector):
         """Yield the snapshots that the log continues without a gap, the nearest first: up to `index`, then after it."""
         usable = [snapshot for snapshot in self.log.snapshots if snapshot.index >= self.log.first - 1]
         yield from [snapshot for snapshot in reversed(usable) if snapshot.index <= self.index]
-        if self.log.first > 1:
+        if self.log.first > 1:  # a log that begins with entry 1 has all pages, and needs no later snapshot
             yield from [snapshot for snapshot in usable if snapshot.index > self.index]
 
     def _source(self, name: str) -> ByteSource:
@@ -288,8 +288,9 @@ def earlier_parents(moment: Moment, database: str) -> dict[int, int]:
 
     Before the oldest snapshot, a page is unknown until an entry writes it. If it is an inner page of a b-tree, its
     children are unknown, too. But no page moves to another table without being written. So we look ahead in the log for
-    the first version of each unknown inner page. Its children that this entry does not write, or that keep some of
-    their rows, are taken to have been below it all the time, unless an earlier entry has put them below another page.
+    the first version of each unknown inner page. A child is taken to have been below it all the time if the same entry
+    does not write the child, or leaves it some of its rows. A child that an earlier entry has `placed` is left out,
+    because it may have moved here since.
 
     If the first page, which is the root of the schema, is such an inner page and none of its children is written with
     it, the schema has not changed. That version of the page is then added to the moment.

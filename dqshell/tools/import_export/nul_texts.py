@@ -122,7 +122,10 @@ class WholeTexts:
         return (list(map(self._with_whole_texts, page)) for page in result.pages)
 
     def _with_whole_texts(self, row: tuple[Value, ...]) -> tuple[Value, ...]:
-        """Turn the hex digits back into texts."""
+        """Turn the hex digits back into texts.
+
+        Invalid UTF-8 keeps its bytes. Invalid UTF-16 becomes U+FFFD, because surrogateescape keeps no byte below 128.
+        """
         errors = "surrogateescape" if self._encoding == "utf-8" else "replace"
         cells = list(row)
         for place in self.cut:

@@ -40,7 +40,8 @@ def has_zeroed_rows(reader: Queryable, table: Table) -> bool:
 def readable_parts(reader: Queryable, table: Table, query: Subquery) -> dict[str, int]:
     """Queries for those rows of `query` that can be read, with the number of rows of each. Raises Error.
 
-    `query` is a SELECT on the table that ends with its name.
+    `query` is a SELECT on the table that ends with its name. The two ordered queries leave out all rows with the
+    rowid 0, so a real row with that rowid gets a query of its own.
     """
     key = _key(table)
     parts = {}
@@ -76,7 +77,10 @@ def _is_zeroed(table: Table) -> str:
 
 
 def _has_values(table: Table) -> str:
-    """The condition that a row has a value apart from its rowid, and one wherever it must have one."""
+    """The condition that a row is not empty: each NOT NULL column has a value, or any column if there is no such one.
+
+    A column that is the rowid does not count, because even an empty row has a rowid.
+    """
     columns = [one for one in table.writable_columns if not (one.key_position and table.is_keyed_by_rowid)]
     is_given = {column: f"typeof({quoted(column.name)}) <> 'null'" for column in columns}
     if required := [is_given[column] for column in columns if column.is_not_null]:

@@ -97,7 +97,10 @@ class MemberAnswers:
         return ""
 
     def doubts(self, read: Collection[str]) -> Iterator[str]:
-        """What speaks against a recovery, but proves nothing. `read`: the nodes whose directories we have."""
+        """What speaks against a recovery, but proves nothing. `read`: the nodes whose directories we have.
+
+        A `sign_of_life` and the `rejecting` nodes are left out, because `objection` reports them.
+        """
         if self.sign_of_life:
             return
         if running := self.answering:
@@ -134,13 +137,13 @@ def ask_members(members: Sequence[StoredMember], ways: Iterable[Network]) -> Mem
     addresses = list(dict.fromkeys(member.address for member in members))
     nodes: dict[str, Node] = {}
     for network in ways:
-        for node in ask_nodes(addresses, network, None, {}, None).nodes:
+        for node in ask_nodes(addresses, network, timeout=None, silence={}, wait_rule=None).nodes:
             # The first way is the likeliest, so its error stays unless another one has found out more.
             if node.address not in nodes or _knowledge(node) > _knowledge(nodes[node.address]):
                 nodes[node.address] = node
         answers = _classify(nodes.values(), known)
         addresses = list(answers.listening)
-        if not addresses or answers.members:
+        if not addresses or answers.members:  # if a member has answered, this way is the right one
             break
     answers = _classify(nodes.values(), known)
     unknown = [address for address in answers.listening if address not in answers.unusable + answers.other_programs]

@@ -60,6 +60,7 @@ def find_parting(one: DataDirectory, other: DataDirectory) -> Parting | None:
         return Parting(index, is_certain=False)
     # A snapshot has only committed entries, and within one cluster those never differ.
     both_committed = all(side.snapshot and side.snapshot.index >= index for side in (one, other))
+    # If an earlier entry agrees, the logs still have the place where they part, and would show a recovery there.
     if index == shared[0] and (both_committed or _seem_apart(one, other)):
         return Parting(index, is_certain=False)
     return None

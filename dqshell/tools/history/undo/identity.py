@@ -62,6 +62,9 @@ class RowIdentity:
         `returns` are the entries that may have put the deleted row back. `later.new` are the entries that gave the
         table's name to another table, `later.renumbered` those that moved rowids, as VACUUM does, and `later.unknown`
         those that may have changed more than the log tells.
+
+        With `returns`, the row has come back with all its values, so its deletion is only an uncertain break. An entry
+        of `later.unknown` does not count under AUTOINCREMENT, because SQLite then gives the id to no other row.
         """
         later = self._later.table(table.name)
         steps = later.of(row, since, until)

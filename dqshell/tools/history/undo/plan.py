@@ -79,7 +79,12 @@ def make_plan(
 
     In each row, `before` is None if the transactions have inserted it, and `after` is None if they have deleted it.
     """
-    plan = UndoPlan(undone, identity.end - 1, current.schema.objects("table", "trigger"), later.timestamps)
+    plan = UndoPlan(
+        undone,
+        log_end=identity.end - 1,
+        definitions=current.schema.objects("table", "trigger"),
+        timestamps=later.timestamps,
+    )
     rows: dict[str, list[UndoneRow]] = {}
     is_only_time = all(row.changes_only(later.timestamps[row.table].moving) for row in undone.rows)
     for row in undone.rows:

@@ -108,7 +108,10 @@ class _Signs:
             raise _uncertain()
 
     def is_from_mysql(self, file_name: str) -> bool:
-        """Whether it looks like the output of MySQL's INTO OUTFILE, which has escapes instead of quotes."""
+        """Whether it looks like the output of MySQL's INTO OUTFILE, which has escapes instead of quotes.
+
+        The suffix .txt is a sign of that, because `mysqldump --tab` gives it to its files.
+        """
         if self._is_quoted or not self._are_escapes:
             return False
         return self._has_null or self._column == b"\t" or file_name.lower().endswith(".txt")

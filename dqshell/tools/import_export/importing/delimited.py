@@ -145,7 +145,7 @@ class DelimitedRecords(RecordsInLines):
         if not quote or quote * 2 not in text:
             return [field or None for field in fields]
         quotes = self._beginnings.findall(text + self._separators.column)
-        return [field or ("" if quote else None) for field, quote in zip(fields, quotes, strict=True)]
+        return [field or ("" if opening else None) for field, opening in zip(fields, quotes, strict=True)]
 
     def take(self, most: int, width: int) -> Pack | None:
         """Split up to `most` lines at once. Returns None if one of them is not an ordinary record of `width` fields.

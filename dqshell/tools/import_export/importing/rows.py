@@ -106,6 +106,7 @@ class RowMaker:
         """Note how the fields are converted for a column of this declared type.
 
         A column "needs fitting" if some values in it would crash a server, as for BOOLEAN (see typed_values.py).
+        In a numeric column of csv or tsv, an empty field is NULL even if the column `is_required`: '' is no number.
         """
         is_json = self._objects is not None
         if needs_fitting(kind):

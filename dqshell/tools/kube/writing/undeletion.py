@@ -173,7 +173,7 @@ def _is_active(row: Row | None) -> bool:
 def _former(kine: Kine, source: Kine, name: str, present: ObjectState | None) -> _Former | None:
     """Return the object as it last existed, or None. The first of these that is found is taken:
 
-    1. if the object was created again, its predecessor before that was deleted
+    1. if the object was created again, the earlier object of that name, as it was before its deletion
     2. the living object in a source other than the cluster, because that source may be from before the deletion
     3. the object before its last deletion
     4. the present object, if it is being deleted
@@ -197,7 +197,8 @@ def _vanished(source: Kine, removals: Mapping[int, Removal]) -> dict[str, Remova
 def _missing_tombstone_warnings(draft: Draft, name: str, vanished: Mapping[str, Removal]) -> Iterator[str]:
     """Yield warnings about the objects that come back although the source has no tombstone for them.
 
-    There is no warning if an SQL DELETE has removed the object `name`, nor for the objects that it removed with it.
+    If an SQL DELETE has removed the object `name`, that is the deletion to undo, so the objects with the same Removal
+    need no warning. One compaction may cover unrelated deletions, so it excuses no other object.
     """
     own = vanished.get(name)
     if own and own.is_compaction:
