@@ -54,7 +54,11 @@ def find_misnumbered(files: Folder, chosen: Chain, snapshot: Snapshot) -> list[F
 
 
 def is_misnumbered(items: Sequence[ReadEntry | None], first: int, snapshot: Snapshot) -> bool:
-    """Whether entries that are numbered from `first` on seem to be in the snapshot, but are not."""
+    """Whether entries that are numbered from `first` on seem to be in the snapshot, but are not.
+
+    A newer header than the snapshot's proves that. A false entry 1 counts only if no entry writes an older header,
+    which would show that it does come before the snapshot.
+    """
     covered = items[: max(snapshot.index + 1 - first, 0)]
     if any(is_older(in_snapshot, written) for written, in_snapshot in _headers(covered, snapshot)):
         return True

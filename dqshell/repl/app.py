@@ -214,10 +214,8 @@ class Prompt:
         can_ask = environment.interactive and not environment.is_ending
         if not (interpreter.session.transaction.is_open and can_ask):
             return True
-        if (
-            self._has_script_failed and self._console.input_is_script
-        ):  # nobody would answer, and the write lock would stay
-            return True
+        if self._has_script_failed and self._console.input_is_script:
+            return True  # nobody would answer, and the write lock would stay
         question = "A transaction is open. Commit it, roll it back, or stay? [c/r/S] "
         try:
             answer = self._console.ask(question, _COMMIT + _ROLL_BACK + _STAY)
@@ -245,10 +243,11 @@ class Prompt:
             text = self._editor.read(statement)
         except EOFError:
             return False
-        except KeyboardInterrupt as interrupt:  # the user discards the line, or stops a paste between two statements
-            self._runner.must_stop = isinstance(interrupt, Cancelled)
+        except KeyboardInterrupt as interrupt:  # a plain one only discards the line
+            self._runner.must_stop = isinstance(interrupt, Cancelled)  # Ctrl-C between two statements stops a paste
             return True
-        if not (was_waiting or leaves(text)):  # so a person types; only a script's end may come late (script(1))
+        # Input that we had to wait for shows that a person types. A quit does not: script(1) may send the end late.
+        if not (was_waiting or leaves(text)):
             self._console.input_is_script = False
         self._is_private = text.startswith(" ")
         if self._console.environment.keyboard.has_cut_line:

@@ -50,7 +50,7 @@ class RowChange(NamedTuple):
 
 def direct_changes(statement: Statement, table: str) -> tuple[RowChange, ...]:
     """What the text of an INSERT, REPLACE, UPDATE or DELETE does to `table`, which is its target."""
-    target = statement.target if statement.mentions("replace") else None
+    target = statement.target if statement.mentions("replace") else None  # only saves the time to parse it
     replaces = target is not None and target.on_conflict == "REPLACE"
     if statement.verb in ("UPDATE", "DELETE"):
         return (RowChange(table, statement.verb, "", replaces),)

@@ -333,8 +333,8 @@ def _behind_rows(body: bytes) -> Failure | None:
         columns, offset = decode_columns(body, end)
         while True:
             code = int.from_bytes(body[offset : offset + 8], "little")
-            # A code is a C int. The header of a row can look like one, but then no row fills the body exactly: the real
-            # code follows, and contains a NUL.
+            # A code is a C int, and its message ends the body. The header of a row can look like a code, too. But then
+            # the supposed message ends too early: at the latest at a NUL in the real code, which is still to come.
             if code < 1 << 32:
                 message, behind = decode_text(body, offset + 8, end)
                 if behind == end:

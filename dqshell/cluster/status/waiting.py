@@ -70,9 +70,9 @@ def _lacks_majority(view: View) -> bool:
 def _check_that_one_is_meant(view: View, target: Target) -> None:
     """Raise Refused if the user has named nodes of two clusters.
 
-    A cluster may still list a node that was recovered alone, and leads itself. That counts only if the user named it.
-
-    Such a node `is_stranger` (it lists another cluster) and `is_replaced` (it is not the member at its address).
+    A second leader, such as a node that was recovered alone, counts only if a node that the user has named calls it the
+    leader. A named node is ignored if it `is_stranger` (it lists another cluster) and `is_replaced` (it is not the
+    member at its address), because the user may have meant that member.
     """
     named = [node for node in view.nodes if node.address in target.cluster.servers]
     meant = {node.named_leader for node in named if not (node.is_stranger and node.is_replaced)}

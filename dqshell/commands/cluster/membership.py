@@ -130,7 +130,9 @@ def add(call: Call, address: str, *, id: str | None, role: str | None) -> Comman
         return _assign(admin, members, existing, existing.role if role is None else new)
     _check_in_no_other_cluster(newcomer, view)
     absent = view.absent([newcomer])
-    plan = plans.add(members, node_id, address, new, newcomer.is_online, bool(absent.silent), bool(absent.unusable))
+    plan = plans.add(
+        members, node_id, address, new, newcomer.is_online, silent=bool(absent.silent), unusable=bool(absent.unusable)
+    )
     admin.show_plan(plan)
     if admin.dry_run:
         return admin.planned(plan, node=address)

@@ -131,12 +131,12 @@ def archive(
             return _verify(call, to)
         if accept_gaps:
             _accept_gaps(console, to)
-        return _describe(console, to, form, None)
+        return _describe(console, to, form, copied=None)
     age = None if keep is None else _read_duration(keep)
     directory = words[0] if len(words) == 2 else call.data_directories()[0]
     if every is not None:
         _archive_regularly(call, directory, to, age, every, form)
-    return _describe(console, to, form, _archive(call, directory, to, age, None))
+    return _describe(console, to, form, _archive(call, directory, to, age, every=None))
 
 
 def _folders(words: tuple[str, ...], directory: str | None, copies: bool) -> tuple[str, ...]:

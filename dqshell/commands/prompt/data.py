@@ -187,7 +187,7 @@ def _send_output(shell: Shell, *words: str, bom: bool = False) -> None:
       .output |gzip > people.txt.gz
       .output
     """
-    _redirect(shell, words, bom, None)
+    _redirect(shell, words, bom, lasts=None)
 
 
 @_data("once FILE...", short="on", options=["--bom"], offline=True)

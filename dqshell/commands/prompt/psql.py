@@ -267,7 +267,7 @@ def _echo_with_results(shell: Shell, line: str = "") -> None:
 
 @_command("echo", "[LINE]", offline=True)
 def _echo(shell: Shell, line: str = "") -> None:
-    with shell.console.diverted(None):
+    with shell.console.diverted(None):  # unlike \qecho, it writes to stdout even after \o FILE
         _echo_with_results(shell, line)
 
 
@@ -358,7 +358,7 @@ def _expanded(shell: Shell, flag: str = "") -> None:
     settings.mode = settings.unexpanded or ("auto" if console.on_terminal else "list")
     if state == "on":
         settings.mode = "vertical"
-    elif state == "off" and settings.mode == "auto":
+    elif state == "off" and settings.mode == "auto":  # auto would still expand a result that is too wide
         settings.mode = "table"
     elif state == "auto" and console.on_terminal:
         settings.mode = "auto"

@@ -101,7 +101,8 @@ def sql(call: Call, *words: str) -> int:
         words = (call.database, *words)
     database = words[0] if words else call.database
     _check_words(call, database, words)
-    return _run_on_cluster(call, database, words[1:], may_be_command or (len(words) == 1 and resembles_sql(words[0])))
+    may_be_statement = len(words) == 1 and resembles_sql(words[0])
+    return _run_on_cluster(call, database, words[1:], may_be_command=may_be_command or may_be_statement)
 
 
 def _run_on_cluster(call: Call, database: str | None, statements: Sequence[str], may_be_command: bool) -> int:
@@ -258,13 +259,14 @@ def _run_offline(call: Call, words: Sequence[str]) -> int:
     """Run SQL on files instead of a cluster.
 
     `data.node` stands in for a node, and `data.readonly` is the reason why the files cannot be changed, if there is
-    one. Changes are written to the files only at the end, and only if the whole input has succeeded.
+    one. Changes are written to the files only at the end, and only if the whole input has succeeded. Only a script
+    may change them, so the prompt is read-only.
     """
     from ...tools.history.opened import session_on
     from .offline import OFFLINE_COMMANDS, open_offline
 
     values = call.values
-    values["servers"] = values["servers"] or "none"
+    values["servers"] = values["servers"] or "none"  # a placeholder, so that `call.chosen` offers no known cluster
     if words and words[0] and not is_to_be_run(words[0]):
         database, statements = words[0], words[1:]
     else:

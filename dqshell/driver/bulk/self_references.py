@@ -68,11 +68,11 @@ class ParentsFirstBatch(Batch):
             with self._session.atomic(write=True):
                 super().insert(careful=False)
         except BadRow:
-            if not self._session.transaction.is_open:
+            if not self._session.transaction.is_open:  # the error has ended it, so no other order can be tried
                 raise
             if any(parent > row for row, parents in enumerate(self._parents) for parent in parents):
                 self._insert_reordered(careful)
-            elif careful:
+            elif careful:  # no row comes before its parent, so another order would not help
                 super().insert(careful)
             else:
                 raise
@@ -131,7 +131,7 @@ class ParentsFirstBatch(Batch):
 
 
 def _keys(row: Row, places: Sequence[int]) -> list[tuple[str, ...]]:
-    """The keys by which a row finds its parent: these values as texts, and in lower case for a NOCASE column.
+    """The keys by which a row finds its parent: these values as texts, and again in lower case, in case of NOCASE.
 
     A wrong match does no harm to the data, because the keys decide only the order of the rows.
     """

@@ -111,7 +111,7 @@ def _names_on_this_machine(sql: str, tables: dict[tuple[str, str], list[str]]) -
     from .many_parameters import with_values
 
     if count := max((number for _, number in parameters(sql)), default=0):
-        sql = with_values(sql, [None] * count, None)
+        sql = with_values(sql, [None] * count, ask=None)
     try:
         with closing(sqlite3.connect(":memory:")) as trial:
             for (schema, name), columns in tables.items():

@@ -334,7 +334,9 @@ class Link:
         if needs_cleanup(self.kind):  # on this release, each result must be read to its end
             is_deposed = partial(self._leader_besides, connection.address)
             goes_on = self.kind.may(KEEPS_TRANSACTIONS)
-            connection.cleanup = Cleanup(self.limits, self.listener, is_deposed, self._has_lock, goes_on, members)
+            connection.cleanup = Cleanup(
+                self.limits, self.listener, is_deposed, self._has_lock, goes_on_when_deposed=goes_on, members=members
+            )
 
     def _check_successor(self, leader: str, members: list[ServerInfo]) -> None:
         """Check the leader of a cluster that has taken the place of ours. Raises Refused.
@@ -370,7 +372,7 @@ class Link:
         if clock.monotonic() - begun >= self.limits.wait:
             is_stuck = isinstance(error.__cause__, NoAnswer) and not isinstance(error.__cause__, ConnectionDropped)
             advice = None
-            if is_stuck:
+            if is_stuck:  # the usual advice begins with a transfer, which can crash a node that keeps its transactions
                 cure = f"restart {node}" if self.kind.may(KEEPS_TRANSACTIONS) else how_to_restart(node, members)
                 advice = f"If the node is only slow, raise --timeout. If it is stuck, {cure}."
             raise NoLeader(f"{node} leads, but cannot be used: {error.reason}", advice=advice) from None
@@ -481,7 +483,7 @@ def _open(connection: Connection, database: str, questions: Sequence[str]) -> No
             connection.exec(_KEEP_IN_CACHE)  # some servers access the database only with the first SQL
         except (ProgrammingError, NotSupportedError):  # the server does not allow the setting
             pass
-    except ConnectionDropped as error:
+    except ConnectionDropped as error:  # the network has failed, so no crash is suspected
         raise NodeUnreachable(error.message, node=error.node) from error
     except (ConnectionLost, NodeUnreachable) as error:
         if isinstance(error.__cause__, NoAnswer):

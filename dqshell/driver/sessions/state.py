@@ -82,7 +82,7 @@ class State:
     def __init__(self, link: Link, *, unsafe: bool, readonly: bool) -> None:
         self.link = link
         self.unsafe = unsafe
-        self.declared = DeclaredTypes(partial(ReplyTimeout, link), unsafe or readonly)
+        self.declared = DeclaredTypes(partial(ReplyTimeout, link), unguarded=unsafe or readonly)
         self.transaction = Transaction()
         self.commits = LargeCommits(link, is_off=unsafe)
         self.temporary = TemporaryObjects()

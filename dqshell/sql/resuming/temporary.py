@@ -94,7 +94,7 @@ class TemporaryTracker:
         self._dropped = {}
 
     def roll_back(self) -> None:
-        self.disconnected()
+        self.disconnected()  # forgets all objects; the next line brings back those from before the transaction
         self.needs.states.update(self._before_transaction)
 
     def roll_back_partly(self) -> None:

@@ -70,7 +70,7 @@ class BatchedRestore:
         try:
             self._session.commit(partial(self._begin, old_size, made_tokens), again=True)
         except (Error, Cancelled) as error:
-            if _outcome(error) is Outcome.NOT_APPLIED:
+            if _outcome(error) is Outcome.NOT_APPLIED:  # nothing was staged, so there is nothing to clean up
                 raise
             raise self._stopped_by(error) from None
         is_loaded = False
@@ -80,7 +80,7 @@ class BatchedRestore:
                 is_loaded = True
                 self._session.commit(self._swap, again=True)
         except (Error, Cancelled) as error:
-            if is_loaded and _outcome(error) is not Outcome.NOT_APPLIED:
+            if is_loaded and _outcome(error) is not Outcome.NOT_APPLIED:  # the swap may have been applied
                 raise
             raise self._stopped_by(error) from None
 
@@ -134,6 +134,7 @@ class BatchedRestore:
         database = self._session.database
         advice = [cause.advice] if cause.advice and cause.exit_code in (ExitCode.FAILED, ExitCode.REFUSED) else []
         try:
+            # After an unknown outcome, the staged tables may be missing because they were never created.
             if not self._drop_staged() and cause.exit_code is not ExitCode.UNKNOWN:
                 return Error(
                     f"the restore stopped: the tables that it was loading into {database} were dropped, probably by "

@@ -55,9 +55,12 @@ def _numbers(kind: str, mode: str) -> str:
     A type `needs_fitting` if it is BOOLEAN, DATE, DATETIME or TIMESTAMP, for which an import converts values, or
     rejects them. It `converts_nothing` if the column can hold 1, 1.0 and '1' as three values. STRICT_ANY is the type
     ANY of a STRICT table. In each condition, {0} stands for the column.
+
+    In csv, tsv and list, every field is a text, which a column that converts nothing keeps as one. For STRICT_ANY, the
+    import itself converts fields such as 1.5, so only integers and infinity come back as texts there.
     """
     if needs_fitting(kind):
-        return _IS_REAL
+        return _IS_REAL  # the import rejects it
     if mode in _JSON or not converts_nothing(kind):
         return _NONE
     if mode == "xlsx":
@@ -66,9 +69,17 @@ def _numbers(kind: str, mode: str) -> str:
 
 
 def _texts(kind: str, is_required: bool, mode: str) -> Sequence[str]:
-    """The conditions for the texts that would not come back, of which any one is enough."""
+    """The conditions for the texts that would not come back, of which any one is enough.
+
+    An empty text comes back as NULL in these cases:
+
+        in a column for      from             because
+        dates and times      csv, list        the import takes '' for NULL there, unless NULL has a notation, as in tsv
+        numbers              csv, list, tsv   the import takes '' for a missing number
+        anything else        list             list writes '' and NULL alike; but a NOT NULL column gets '' again
+    """
     if kind == "BOOLEAN":
-        return [_ALL]
+        return [_ALL]  # the import turns words such as 'true' into 1, 0 or NULL, and rejects other texts
     if needs_fitting(kind):
         return [_IS_EMPTY] if mode in ("csv", "list") else []
     conditions = []

@@ -73,7 +73,7 @@ def causes(
     if split := two_clusters(inspection, application.service(place.path), view, ask):
         yield from split
         return
-    if not _answering(view).isdisjoint([address, owner.address]):
+    if not _answering(view).isdisjoint([address, owner.address]):  # it answers, and is no second cluster
         return
     is_removed = view.leader_is_confirmed and all(member.address != address for member in view.members())
     if address and is_removed:
@@ -88,6 +88,7 @@ def causes(
         *_address_faults(inspection, application, view, address),
         *_file_faults(inspection, application, view, address),
     ]
+    # The findings about the process explain why the node does not answer, so that must be known.
     if asked and not faults and not _may_answer(inspection, view, address):
         faults.append(_about_the_process(inspection, application, view, address))
     yield from (replace(fault, text=f"{subject} {fault.text}", node=node) for fault in faults)

@@ -369,7 +369,7 @@ def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Te
         if _has_wrong_owner(path := os.path.join(new, name), directory):
             copy_owner(path, directory)
     copy_access(new, directory)
-    if is_packed(directory):  # an archive's modes are those that its last copy gave it
+    if is_packed(directory):  # an archive's modes depend on how it was last copied, so they are no model
         for name in _data_files(os.listdir(new)):
             os.chmod(os.path.join(new, name), 0o600)
         os.chmod(new, 0o700)

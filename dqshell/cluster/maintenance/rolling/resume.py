@@ -72,7 +72,7 @@ def resume(
         state.order = earlier.order
         state.restarted = [address for address in earlier.restarted if address in addresses]
         if state.restarted:
-            state.command = earlier.command
+            state.command = earlier.command  # only a record of how those were restarted; the new command is run
         _report_going_on(state, command, age, listener)
         if earlier.has_ready and not state.has_ready:
             listener.warning(

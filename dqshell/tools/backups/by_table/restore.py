@@ -80,6 +80,7 @@ class TableRestore(restore.Restore):
         source.narrow([table.stored for table in self.chosen], objects, min(sum(self._sizes), source.size))
 
         contents = FileValues(source, is_backup, progress)
+        # In the base class, `force` would let the swap also drop what programs create meanwhile.
         super().__init__(source, contents, session, [table.name for table in existing], force=False)
         if self.no_swap:  # the old rows would have to be dropped first, and this says why
             raise refusal(

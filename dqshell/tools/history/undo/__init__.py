@@ -56,9 +56,9 @@ _log = Logger(__name__)
 def undo(log: Log, undone: UndoneChanges, *, partial: bool = False) -> Sequence[str]:
     """Return the lines of the script. `partial`: undo the rows that allow it, and list the others. Raises Error.
 
-    A partial script is tried on a copy of the database if it has uncertain checks, or merges rows, which the statement
-    FINDS_MERGED shows. If it fails there, a script without merges is tried. If that does not help, but the script would
-    succeed without its uncertain checks, it gets the advice to check these rows.
+    A partial script that has uncertain checks, or that merges rows, is first tried on a copy of the database. Only a
+    script that merges rows has the line FINDS_MERGED. If the trial fails, a script without merges is tried. If that
+    does not help, but the script would succeed without its uncertain checks, it gets the advice to check these rows.
     """
     lines = _write_script(log, undone, partial=partial, may_merge=partial)
     sure = without_uncertain(lines)

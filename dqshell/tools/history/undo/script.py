@@ -224,7 +224,7 @@ class UndoScript:
         """
         table = plan.table
         policy = self._conflict_policy(table)
-        if not self._partial:
+        if not self._partial:  # a partial undo commits even if the result differs, and so might keep a random value
             yield from self._put_aside(plan, policy)
         is_parent = any(reference.parent == table.name for reference in self._current.references)
         may_skip = self._partial and not self._triggers_reach_others(table)
@@ -274,7 +274,8 @@ class UndoScript:
         """Return the statement that brings a deleted row back. `is_parent`: foreign keys refer to the table.
 
         The statement does nothing if the row is there already. But in a partial undo, a row that only its rowid
-        identifies may come back with another rowid, if a new row has taken the old one.
+        identifies may come back with another rowid, if a new row has taken the old one. In a watched table, it does
+        not, because a trigger may have brought that very row back.
         """
         condition = self._may_change(table, row)
         may_get_another_rowid = self._partial and table.rowid in key_of(table, row)

@@ -200,7 +200,8 @@ def _path_to_records(value: Any, columns: set[str], listener: Listener, wanted: 
 
     The candidates are its arrays of objects, at any depth. `wanted` is the one that the user has chosen with --sheet.
     `columns` is empty if the table does not exist yet. An empty array may just be a value of a row. So in an object
-    with several keys, it is no candidate, unless it is the only array and the table exists.
+    with several keys, it is no candidate, unless it is the only array and the table exists. For example,
+    {"total": 0, "items": []} adds no row to a table of books, but is the first row of a new table.
     """
     candidates = {".".join(path): path for path in _arrays(value, ())}
     if wanted:

@@ -166,7 +166,7 @@ class DecodedText(PeekedFile):
         in_utf_8 = file if self.encoding == "utf-8" else _Converted(file, self.encoding)
         super().__init__(in_utf_8, least=1)
         self.head = self._rest = self.head.removeprefix(BOM_UTF8)
-        self._has_only_returns = b"\r" in self.head and b"\n" not in self.head
+        self._has_only_returns = b"\r" in self.head and b"\n" not in self.head  # then a return alone ends each line
         if self._has_only_returns:
             self.head = self.head.replace(b"\r", b"\n")
 

@@ -154,7 +154,7 @@ class _Restoration:
         elif key.path == NODES.path:
             self._leave(key, _MACHINE)
         elif key.path == VOLUMES.path and (claim_of(present) or not present.object):
-            self._kept_volumes.append(key.name)
+            self._kept_volumes.append(key.name)  # one that cannot be decoded may have a claim, too
         else:
             self._draft.delete(present)
 
