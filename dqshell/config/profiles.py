@@ -82,7 +82,7 @@ class _Sandbox:
         return settings
 
     def data_directories(self, variables: Mapping[str, str]) -> list[str]:
-        self.find(variables)
+        self.find(variables)  # raises NotInstalled if there is no sandbox
         return [record.default_directory()]
 
 

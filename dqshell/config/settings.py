@@ -420,7 +420,7 @@ class Preferences(ChosenSettings):
             for file in configuration.files:
                 ignored = drop_foreign_commands(file, variables)
                 self.about_ignored += ignored
-                self.notices += ignored + file.messages()[:1]
+                self.notices += ignored + file.messages()[:1]  # the file's first mistake, if it has any
                 self.queries = file.queries | self.queries
                 self.add(file.shell, partial(file.where, "shell"))
         if "PAGER" in variables:

@@ -76,7 +76,7 @@ def recover_log(directory: DataDirectory, members: Sequence[StoredMember], comma
     if command:
         entries.append((term, COMMAND, command))
     last = LogPosition(term, end + len(entries))
-    metadata = RaftMetadata(old.version + 1, term, 0)
+    metadata = RaftMetadata(version=old.version + 1, term=term, vote=0)
     written[metadata.file] = encode_metadata(metadata)
     written[closed_name(end + 1, last.index)] = encode_segment(entries)
     for snapshot in directory.snapshots:

@@ -422,7 +422,7 @@ class Console(Listener):
     def say(self, text: str, end: str = "\n") -> None:
         """Write a text to stderr, after everything that was written to stdout."""
         try:
-            if current_thread() is main_thread():  # the main thread may be in the middle of a write
+            if current_thread() is main_thread():  # another thread could flush in the middle of the main one's write
                 self.flush()
         except OutputFailed:
             pass  # the next flush fails again; here, it would replace the error that is being reported

@@ -34,7 +34,7 @@ _LEAVE = frozenset(("exit", "quit", "\\q", ":q"))
 _QUIT_COMMAND = re.compile(r"(?:\.q|\.quit?|\.exit?|\\quit)(?:\s+\d+)?\s*")
 _HELP = frozenset(("help", "?"))
 _ENDING = re.compile(r"\\(?P<command>g|G|gx|watch(?:[ \t]+[\d.]+)?)[;\s]*")
-_VERBS = frozenset((*VERBS, "ATTACH", "DETACH"))
+_VERBS = frozenset((*VERBS, "ATTACH", "DETACH"))  # completion does not offer these two, but they are SQL
 
 
 class EnterRule:
@@ -120,8 +120,11 @@ def interruption(text: str, is_command: IsCommand) -> tuple[str, str] | None:
 def command_in_statement(text: str, is_command: IsCommand) -> tuple[str, str] | None:
     """The `interruption` in input that Enter has handed over, if the statement is to be continued afterwards.
 
-    That is so whenever the input is incomplete. Complete input is run as it is, with one exception: a `\\g`, `\\gx` or
-    `\\watch` with arguments that make it no valid ending, below an unfinished statement.
+    None means that the input is run as it is. Below the unfinished line `SELECT 1`:
+
+        .tables      the two parts: the command is run, and the statement is kept
+        \\g           None, because this ends the statement
+        \\g out.txt   the two parts, because an ending with a file is not supported
     """
     parts = interruption(text, is_command)
     if parts is None or not is_complete(text):

@@ -60,6 +60,7 @@ def relations(session: Session, pattern: str) -> list[Relation]:
     if set("*?") & set(pattern):
         # A bracket stands for itself here, but fnmatch would take it for the beginning of a set.
         wildcards = fold(pattern).replace("[", "[[]")
+        # Objects without SQL, which are sqlite_schema and the indexes of constraints, are found only by their names.
         matches = [entry for entry in known if entry.sql and fnmatchcase(fold(entry.name), wildcards)]
     else:
         matches = [entry for entry in known if fold(entry.name) == fold(pattern)]

@@ -155,7 +155,8 @@ class Executor:
         """Whether the following queries may be sent in advance.
 
         That is allowed only if a failure ends the input. If the input went on, a query that was sent in advance, and
-        may have crashed a node, would be sent a second time.
+        may have crashed a node, would be sent a second time. With `.timer`, each query needs its own round trip, or its
+        time would be wrong.
         """
         if not self._in_script or self.options.keeps_going:
             return False
@@ -370,7 +371,7 @@ class Executor:
         begun, shown = clock.monotonic(), 0
         for _ in result.pages:
             seconds = clock.monotonic() - begun
-            if self._in_script and seconds > session.limits.discard:
+            if self._in_script and seconds > session.limits.discard:  # at the prompt, the user decides with Ctrl-C
                 self._console.caveat(f"the result did not end within {session.limits.discard:g} s; giving up {price}")
                 return
             if seconds >= shown:

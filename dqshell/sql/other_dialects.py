@@ -127,7 +127,7 @@ def _has_escapes(sql: str) -> bool:
         return False
     escapes = set(re.findall(r"\\(.)", sql, re.DOTALL))
     if escapes:
-        return escapes <= _ESCAPES
+        return escapes <= _ESCAPES  # any other one, as in 'C:\data', shows that the backslashes are plain text
     without_texts = "".join(sql.split("'")[::2])
     return re.search(r"[(,]\s*0x\w\w", without_texts) is not None  # a blob for MySQL, an integer for SQLite
 

@@ -55,7 +55,8 @@ class QuorumCheckStep(TransferStep):
     afterwards. Those beyond the needed ones stand in if one fails.
 
     earlier    `findings.heard` of the earlier checks in a series, as in a rolling restart; None for a single check.
-               Those nodes need not lead again. A check in a series has no `return_to`
+               Those nodes need not lead again. A check in a series has no `return_to`, because the rolling restart
+               moves the leadership to the best voter only once, at its end
     return_to  the better voter that gets the leadership back in the end, if there is one
     findings   what the check has shown, once it has run
     failure    why it failed or was withheld, if so

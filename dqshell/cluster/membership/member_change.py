@@ -189,8 +189,8 @@ class MemberChange:
         # The answer to a promotion comes only when the node has caught up, so it gets all the time that is left.
         timeout = max(round(self._poller.countdown.left, 1), self._target.network.timeout)
         _log.info("asking %s to %s", connection.address, self._step)
-        if isinstance(self._step, AssignStep) and self._step.role is None:
-            self._target.cluster.forget(self._step.id)
+        if isinstance(self._step, AssignStep) and self._step.role is None:  # a removal
+            self._target.cluster.forget(self._step.id)  # or a first node that remains alone would seem a new cluster
         try:
             _send(connection, self._step, timeout)
         except Cancelled:

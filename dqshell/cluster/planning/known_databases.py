@@ -106,9 +106,10 @@ def has_database(database: str, view: View, network: Network, is_asked_for: bool
 
     Up to dqlite 1.18.2, a node answers by copying the database, so the followers are asked first. From 1.18.3 on, such
     a copy may crash a node, and only the leader can tell, by opening the database. That puts a missing database into
-    its snapshots, which may crash a member with an older release (MIXES_DATABASES). If a member may run such a release,
-    the database is therefore reported as missing without asking that leader. The exception is when no follower could
-    tell, and the user has asked for work in this database (`is_asked_for`).
+    its snapshots, which may crash a member with an older release (MIXES_DATABASES).
+
+    So if a member may run such a release, that leader is asked only as a last resort: no follower could tell, and the
+    user has asked for work in this database (`is_asked_for`). Otherwise the database is reported as missing.
     """
     check_database(database)
     has_one_denied = False

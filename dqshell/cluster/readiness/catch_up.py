@@ -177,7 +177,7 @@ def _make_test_write(
     countdown = Countdown(target.patience, listener)
     while True:
         try:
-            with target.session(database, listener, create=True) as session:
+            with target.session(database, listener, create=True) as session:  # it exists, so it needs no check
                 session.limits.statement = target.patience + target.network.timeout  # a full disk may never answer
                 return _raise_version(session)
         except Abandoned:

@@ -110,7 +110,7 @@ def _name_of_leader(found: MemberFindings, view: View) -> str:
 
 def _compare_with_dqlite(found: MemberFindings, application: Application, view: View) -> None:
     nodes = [node for node in view.nodes if node.role is not None]
-    may_have_left = MemberPhase.LEAVING, MemberPhase.UNKNOWN
+    may_have_left = MemberPhase.LEAVING, MemberPhase.UNKNOWN  # dqlite may rightly lack these; see `_check_phases`
     for member in found.members:
         node = next((node for node in nodes if is_same(member, node)), None)
         cure = application.cure_for_missing(member, len(nodes))

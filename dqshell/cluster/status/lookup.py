@@ -100,7 +100,7 @@ def probe_majority(listener: Listener, target: Target) -> Leadership:
         view = _probe(target, listener, once_led(), _BRIEF_STEP_SECONDS)
         if view.leader_is_confirmed:
             return Leadership(view)
-        target = target.reached_through(target.cluster.addresses)
+        target = target.reached_through(target.cluster.addresses)  # with the remembered members, if they were used
     return Leadership(_probe(target, listener, once_led(), timeout))
 
 

@@ -117,7 +117,7 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> CommandRe
         if strict:
             admin.conditions.append("the other members stay in service")
         foreseen = _drain_result(admin, node, [*marking, *plan.steps], members, planned, is_proven=False)
-        if strict and not node.answers:
+        if strict and not node.answers:  # it could not get the marker, which --strict requires
             return foreseen.real_run_is_refused(node.absence)
         return foreseen
     plan = admin.approve_loss(plan, _question(admin, plan, node), node, no_proof)
@@ -272,7 +272,7 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> CommandResu
     it asks NODE for a copy of the database. If that may crash the node, or if no database is named or configured, the
     test is skipped, and the command says how to check it.
     """
-    if database is None and not call.readonly and call.has_database():
+    if database is None and not call.readonly and call.has_database():  # the database is only for a test write
         database = call.database
     admin = call.admin()
     view, members = admin.members(patient=not admin.dry_run)
@@ -298,7 +298,7 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> CommandResu
         give_up(stopped, undraining.is_early)
     if undraining.record is not None:
         _report_lost_vote(admin, undraining.record, undraining)
-    planned = None if node.is_managed else undraining.plan.after
+    planned = None if node.is_managed else undraining.plan.after  # an application is free to choose other roles
     text, caught_up = _result_of(admin, undraining)
     if was_drained and caught_up is not False and admin.console.on_terminal:
         text += ", so it is back in service"

@@ -235,7 +235,7 @@ def import_(
         source = ImportSource("standard input", call.environment.stdin)
     else:
         source = ImportSource.open(file)
-    with source, call.session(database, asks=False) as session:
+    with source, call.session(database, asks=False) as session:  # no question before the table of tokens is made
         if _may_be_two_files(call, words, must_be_new) and _is_empty(session):
             raise _two_files(call, words[0], None if must_be_new else table, options)
         if must_be_new:

@@ -363,7 +363,11 @@ class InteractiveAdmin(ClusterAdmin):
         return checked
 
     def carry_out(self, plan: Plan, question: str, node: Member, no_proof: bool) -> bool:
-        """Show a plan that changes `node`, ask, and perform it. Returns False if that was only a dry run."""
+        """Show a plan that changes `node`, ask, and perform it. Returns False if that was only a dry run.
+
+        The result of `approve_loss` is not needed here. It is another plan only if a stopped voter keeps its vote,
+        which happens in a drain, but not in `assign` or `remove`.
+        """
         self.show_plan(plan)
         if not self.dry_run:
             self.approve_loss(plan, question, node, no_proof)

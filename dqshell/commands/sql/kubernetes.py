@@ -128,8 +128,9 @@ class KubernetesGuard:
     def _ask_database(self, statement: Statement, session: Session) -> None:
         """Record whether the database is Kubernetes'.
 
-        If our query fails, the error is usually ignored: the user's statement is sent, and meets the problem itself.
-        The error is raised only if it has ended the connection (`survives` is false), and is not a mere ReadCutOff.
+        A failure of our query is ignored if the connection `survives` it, or if the read was merely cut off. The user's
+        statement is then sent without a warning, and meets the problem itself if it lasts. Any other error is raised as
+        that of the user's statement.
         """
         try:
             self._known = session, is_kubernetes(session)

@@ -99,7 +99,7 @@ class Search:
 
     @property
     def verdicts(self) -> list[Verdict]:
-        """The last result of every node that was asked, in the order of their first results."""
+        """The last result of every node that has answered or failed, in the order in which the nodes became known."""
         return [candidate.verdict for candidate in self._candidates.values() if candidate.verdict]
 
     @property

@@ -234,7 +234,13 @@ class Client:
             raise ConfigurationError(problem) from None
 
     def _load_trusted(self, tls: Tls) -> None:
-        """Trust every certificate in `ca` directly, as Go does; it need not be an authority."""
+        """Trust every certificate in `ca` directly, as Go does; it need not be an authority.
+
+        This also chooses the names that are accepted in a node's certificate. Without `ca`, the nodes share our
+        certificate, so its first name is expected. With `ca`, that file may be the nodes' certificate or an authority,
+        so its first name and the dialled host both count. `_own_name` is for a shared certificate that an authority has
+        signed.
+        """
         pem = tls.ca or tls.cert or ""
         where = where_from(pem)
         trusted = certificate.read(pem)
@@ -332,7 +338,11 @@ class Client:
             raise
 
     def cause_of(self, error: OSError) -> OSError:
-        """The kind of answer that has ended a handshake, or the error itself if the peer has not answered."""
+        """The kind of answer that has ended a handshake, or the error itself if the peer has not answered.
+
+        If we have shown no certificate, a refusal is only `Answered`, because `Rejected` says that ours is not
+        accepted.
+        """
         if _alert(error) in _REFUSALS:
             return Rejected() if self.own else Answered()
         if _alert(error) in _NOT_TLS:

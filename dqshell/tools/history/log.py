@@ -136,7 +136,7 @@ class Log:
                 self.times.append(time)
         self.times = plausible(self.times)
         self.members = self._earlier_members()
-        self.loss = reader.loss(self.last, 0) if reader.ended else None  # `ended`: damage has stopped the reader
+        self.loss = reader.loss(self.last, end=0) if reader.ended else None  # `ended`: damage has stopped the reader
 
     def _known_times(self, segment: Segment) -> list[tuple[int, float]]:
         """The entries of a segment whose times are known, each with its time.
@@ -199,7 +199,7 @@ class Log:
 
     def check(self, index: int) -> int:
         """Return an entry's index. Raises InterfaceError if the log does not have it."""
-        if self.last < self.first and not isinstance(self.files, PackedFolder):
+        if self.last < self.first and not isinstance(self.files, PackedFolder):  # an archive may have other runs
             raise InterfaceError("the log has no entries, only a snapshot")
         if not self.first <= index <= self.last:
             raise InterfaceError(
@@ -208,7 +208,10 @@ class Log:
         return index
 
     def extent(self) -> str:
-        """Say in words which entries there are. For an archive, this includes those that were not read."""
+        """Say in words which entries there are. For an archive, this includes those that were not read.
+
+        If a run is only a snapshot, its `first` is one above its `last`. Both ends are then the snapshot's entry.
+        """
         if self.loss or self.follows_damage:
             return f"{self.first} to {self.last}. The other entries are lost because of damage"
         if isinstance(self.files, PackedFolder):

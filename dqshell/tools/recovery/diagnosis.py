@@ -267,7 +267,7 @@ class Diagnostician:
             f"{self._prediction} The node has lost the record of its last vote, so it may vote twice in one election, "
             "which could give the cluster two leaders."
         )
-        if self._is_needed:
+        if self._is_needed:  # it cannot wait until the others have a leader, so it would have to vote
             return self._give_up(finding, means)
         if finding.kind == "behind":
             return Diagnosis(finding, means, self._start_advice())
@@ -327,7 +327,7 @@ class Diagnostician:
         if finding.kind == "cut-off":
             return self._diagnose_cut_off(finding)
         # Only damage to the very last entry can come from a write that was cut short.
-        if finding.first < finding.last or finding.at == 0:
+        if finding.first < finding.last or finding.at == 0:  # byte 0 is in the file's header, not in an entry
             return self._give_up(finding)
         means = f"{self._prediction} Such damage to the last entry is typical of a power cut during a write."
         return Diagnosis(

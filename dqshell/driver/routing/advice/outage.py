@@ -159,10 +159,10 @@ class Outage:
         if not (absent.possible_nodes or self.is_majority(len(self.present) + len(absent))):
             return f"form a new cluster, because too many voters have lost their data: {self._how_to_recover()}"
         ready = [address for address in absent.down if address in sound]
-        if ready and not absent.rejecting:
+        if ready and not absent.rejecting:  # after a rejection, start nothing: a recovery may have left these out
             return self._beside_ready_voters(ready, lost, faulty)
         step = absent.how_to_get_back(faulty)
-        if absent.silent or absent.possible_nodes:
+        if absent.silent or absent.possible_nodes:  # these may be running, so no recovery is offered
             return step
         if unheard := sorted(set(sound).difference(self.voters)):  # its data may be the newest
             return f"{step}. Before any recovery, also start {listed(unheard)}, and check again"
@@ -227,7 +227,7 @@ class Outage:
         # If a list names further voters, then ours may be out of date, and those may only be down.
         named = {voter for address in up for voter in voters_in(self.lists[address])}
         if self.is_majority(len(up) - len(unaware)) or not named.issubset(self.voters):
-            if self.is_majority(len(up) - 1):  # a node may not start again without a majority
+            if self.is_majority(len(up) - 1):  # a node may not start again unless the rest are a majority
                 others = " If that shows no fault, restart them one by one."
             return (
                 "The cluster has had no leader for longer than an election takes, and the voters' answers show no "

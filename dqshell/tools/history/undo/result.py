@@ -64,7 +64,7 @@ class ResultCheck:
         self._partial = partial
         self._watched = {table.name for table in plan.watched}
         self._noted = list(plan.watched)  # the tables in undo_written
-        if partial:
+        if partial:  # `_has_restored` must see the writes to all undone tables
             self._noted += [one.table for one in plan.changed if one.table.name not in self._watched]
 
     def watch_tables(self) -> Iterator[str]:
@@ -106,7 +106,7 @@ class ResultCheck:
             moving = plan.timestamps[table.name].moving
             for row in table_plan.rows:
                 back = self._is_restored(table, row)
-                if self._partial and row.after is None:  # it may have got another rowid
+                if self._partial and row.after is None:  # a deleted row may have come back with another rowid
                     back = exists(table.name, has_values(table, without(row.before, moving)) or "1")
                 else:
                     yield from self._check_triggered_columns(table, row)
@@ -140,7 +140,7 @@ class ResultCheck:
             if row.before and column in row.before:
                 why = f"a trigger keeps the column {identifier(column)} from getting its old value"
                 differs = _is_not_reset(table, row, column)
-                if row in self._merges and column not in row.changed:
+                if row in self._merges and column not in row.changed:  # a later change of this column is to stay
                     differs += f" AND NOT {is_merged(table, row)}"
                 yield with_reason(label(table, row), why, differs)
 
@@ -209,7 +209,7 @@ class ResultCheck:
     def _has_restored(self) -> str:
         """The condition that a partial undo has changed more than the logs and timestamps that triggers keep."""
         plan = self._plan
-        if plan.first or plan.last:
+        if plan.first or plan.last:  # it undoes a change of the schema, which counts even without rows
             return "1"
         names = [
             expression(one.table.name)

@@ -112,7 +112,7 @@ def _pairs(steps: Mapping[str, WriteStep]) -> Iterable[tuple[str, str]]:
             yield namespace, name
         claims = [claim for stem in references.claim_stems for claim in claims_by_stem[stem]]
         for used in (*references.uses, *claims):
-            if used not in steps or not steps[used].references.is_readable:
+            if used not in steps or not steps[used].references.is_readable:  # an encrypted one stays last: see _groups
                 continue
             if step.action is WriteAction.DELETE:
                 yield name, used
