@@ -63,9 +63,13 @@ def _read(
 ) -> Membership:
     """Return the application's members, and add the findings about the content to `found`.
 
-    A database that cannot be opened is normally reported as not checked. But if the user has named it
-    (`scope.database`), two cases raise an error: it is missing and is no application's, or reading it would endanger
-    the server. `scope.write_to` is the database for the test write of `health --write`.
+    A database that cannot be opened is reported as not checked. Only one that the user has named (`scope.database`)
+    can raise an error instead:
+
+        it is missing, and no known application uses its name   ConfigurationError, which lists the known names
+        reading it would endanger the server                    EndangersServer
+
+    `scope.write_to` is the database for the test write of `health --write`.
     """
     assert view.leader is not None
     is_of_application = database in applications.DATABASES
@@ -101,9 +105,9 @@ def why_not_open(
     To tell whether the database exists, a node may have to send a copy of it. That must not happen in every run, so it
     is done only if the answer can be cached, or if the database `is_named` in the command.
 
-    `is_needed` says that the database is expected in this cluster. A leader of 1.18.3 or later can tell only by opening
-    the name, and a missing one may then crash a member with an older release. That risk is taken only with `is_needed`
-    (see `has_database`). So without it, a negative answer may only mean that the leader was not asked.
+    A leader of 1.18.3 or later can tell only by opening the name, and a missing one may then crash a member with an
+    older release (see `has_database`). That risk is taken only if the database `is_needed`, which means that it is
+    expected in this cluster. Otherwise the leader may not be asked, so the reason does not claim that it is missing.
     """
     network, policy = context.target.network, context.policy()
     command = shell_command("dqshell", "health", "--", database)

@@ -158,7 +158,7 @@ class Failures:
                 "twice.",
             )
         if error.stays and position.if_interrupted is not None:
-            # A dot-command that is partly done must be finished first. Its error says how.
+            # An .import that is partly done must be finished first. Its error says how.
             if obstacle := self._resuming.obstacle(position.following):
                 return place, f"The input cannot be resumed after this command: {obstacle}."
             return (

@@ -99,9 +99,11 @@ def preparing(view: View, release: Releases, network: Network, policy: Policy) -
     """Wait for the writes on the leader to end, and yield the risk of a handover inside the block. Raises NotLeader.
 
     `release` is the leader's release of dqlite. `is_discarding()` is true while a query that the user has interrupted
-    is still running. `blocked` is the name of a database whose write transaction has not ended. That is only a possible
-    risk, because the transaction may be idle. So it is ignored with `policy.needs_proof`, under which a withheld quorum
-    check would make the whole command refuse.
+    is still running.
+
+    `blocked` is the name of a database whose write transaction has not ended. That transaction may be idle, and then
+    does no harm. Normally it still counts as a risk, so the quorum check is left out. But with `policy.needs_proof`, as
+    in `drain --strict`, the command would refuse without that check, so there it does not count.
     """
     assert view.leader is not None
     leader = view.leader.address

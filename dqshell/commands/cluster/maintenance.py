@@ -110,7 +110,7 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> CommandRe
     _warn_of_offline_members(admin, node)
     MemberVersions(admin.view, admin.target, admin.console).warn_if_half_done([node.address])
     condition = _warn_of_uncertain_voters(admin, plan)
-    is_marked = node.marker is not None or (node.drained and not node.answers)
+    is_marked = node.marker is not None or (node.drained and not node.answers)  # if it is down, its record is the mark
     marking = [] if is_marked else [f"mark {node.address} as drained"]
     if admin.dry_run:
         planned = [one.changed(drained=True) if one.id == node.id else one for one in plan.after]
@@ -448,7 +448,10 @@ def _choose_check(
 
 
 def _report_changed_roles(admin: InteractiveAdmin, record: DrainRecord, plan: Plan) -> None:
-    """Name the members that do not get back the role which they had before the drain, and say why."""
+    """Name the members that do not get back the role which they had before the drain, and say why.
+
+    One whose role is neither that before the drain nor that after it was changed by somebody else.
+    """
     roles = record.to_restore(plan.before)
     for found in plan.after:
         if found.id != record.id and found.role not in record.roles.get(found.id, (found.role,)):
@@ -471,7 +474,10 @@ def _about_untested(admin: InteractiveAdmin, undraining: Undrain, database: str 
         return ""
     if database is not None:
         return not_checked([node], database)
-    if record is None or node.role != VOTER or record.roles.get(node.id) not in (None, (VOTER, VOTER)):
+    if record is None or node.role != VOTER:
+        return ""
+    has_kept_vote = record.roles.get(node.id) in (None, (VOTER, VOTER))  # older records omit a role that has stayed
+    if not has_kept_vote:
         return ""
     text = f"{node.address} stayed a voter, and dqshell cannot tell whether it has caught up"
     if needs_only_database(node.address, directory, admin.target):

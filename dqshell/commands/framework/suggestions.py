@@ -84,7 +84,8 @@ def _may_mean_something_else(typed: Sequence[str], mended: Sequence[str]) -> boo
             return True
         statements = peek(options_of(sql_options), rest).args[1:]
         return any(is_no_sql(word) for word in statements if not word.startswith("-"))
-    # With -s in place of its --host, a rolling restart would restart all nodes. etcdctl's --endpoints is unambiguous.
+    # --host may name the node to act on. If it became -s, a rolling restart would restart all nodes instead of that
+    # one. etcdctl's --endpoints always names the servers to connect to.
     has_guessed_servers = "-s" in added and not any(word.startswith("--endpoints") for word in typed)
     return has_guessed_servers and COMMANDS[name].load().takes_a_node
 
@@ -111,7 +112,8 @@ def mistaken_words(
         names_command = first in FOREIGN_COMMANDS or probable_command(first) or second in COMMANDS
         is_meant_as_sql = not names_command and len(words) == 2  # the server explains one mistyped word better
         return None if is_meant_as_sql else ConfigurationError(message, advice=_NO_GUESS)
-    if first in better and first.upper() in (*VERBS, "SCHEMA"):  # in `rollback x.sql`, rollback is no database
+    keeps_first = first in better  # as the name of the database, which is wrong for `rollback x.sql`
+    if keeps_first and first.upper() in (*VERBS, "SCHEMA"):
         return ConfigurationError(message, advice=_NO_GUESS)
     options = list(reversed(typed))  # from the end, because an option before a word may have the same value
     for word in words:
@@ -182,7 +184,11 @@ def _accepts(command: Command, words: Sequence[str]) -> bool:
 
 
 def _with_our_command(words: list[str]) -> list[str]:
-    """The words with our command in place of another tool's, such as `member list`; empty if there is none."""
+    """The words with our command in place of another tool's, such as `member list`; empty if there is none.
+
+    In `-s 10.0.0.1:9001 member list -f json`, `first` is "member", `begin` is its place, and the `phrase` is
+    `member list`. If `first` is one of our commands, too, only an exact phrase such as `config view` is replaced.
+    """
     first, others = take_word(words, options_of(sql_options))
     begin = next((place for place, word in enumerate(others) if word != words[place]), len(others))
     follows_unknown_option = bool(peek(options_of(sql_options), words[:begin]).args)  # `first` may be its value

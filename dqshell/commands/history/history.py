@@ -120,7 +120,9 @@ def history(
     console = call.console
     hides_secrets = console.on_terminal and not show_secrets
     since, until = _read_as_minutes(console, since), _read_as_minutes(console, until)
-    selection = Selection(database, table, key, since, until, last, grep, tuple(only or ()), tuple(without or ()))
+    selection = Selection(
+        database, table, key, since, until, last, grep, kinds=tuple(only or ()), without=tuple(without or ())
+    )
     if undo:
         if selection != Selection(database) or summary:
             raise InterfaceError("--undo undoes whole transactions, so it cannot be combined with filters or --summary")
@@ -340,7 +342,7 @@ class _Caveats:
         if self._has_unknown:
             try:
                 self._log.check_snapshots("some rows are unknown")
-            except InterfaceError as error:  # a plain Error has the same exit code as other damage
+            except InterfaceError as error:  # damage is no wrong usage, so it gets the exit code of a plain Error
                 raise error.converted(Error, advice=error.advice) from None
 
     def _tell_unreadable(self, console: Console) -> None:

@@ -204,7 +204,7 @@ def _damage_and_losses(inspection: Inspection) -> Iterator[str]:
     ]
     if inspection.parting:
         findings.append(Finding(str(inspection.parting), fact=Fact.CONFLICT))  # see `_describe_differences`
-    for (first, *more), chosen in zip(described, choose(findings), strict=False):
+    for (first, *more), chosen in zip(described, choose(findings), strict=False):  # omits the finding of a parting
         yield ""
         yield from _describe_damage(first, len(more), chosen.step)
     if len(by_file) > _MAX_DESCRIBED_FILES:

@@ -58,7 +58,8 @@ class ResumeTracker:
 
     `skips_transactions` is true with --transaction, which skips the script's own BEGIN and COMMIT. `_sources` are the
     scripts that are being read. A resumed run has *caught up* once it has reached item N and repeated the settings of
-    the skipped items, which the ledger keeps as `repeats`.
+    the skipped items, which the ledger keeps as `repeats`. While it `_is_translating`, the shell runs our commands in
+    place of one from another shell. They are parts of the current item, so `begin` and `end` ignore them.
 
     `_first` is the N of --resume-from, or 1. The ledger and `shell.position` know items by their numbers:
 
@@ -239,8 +240,9 @@ class ResumeTracker:
     def _catch_up(self, item: Item) -> bool:
         """Set what the skipped items have set, or refuse. `item` is the first to be run. Returns whether to go on.
 
-        This also opens the output of a skipped .output or .once again, unless it has results and cannot be appended
-        to. The script gets this far with such an output only if the remaining items do not use it.
+        This also opens the output of a skipped .output or .once again, and appends to it if it has results already. If
+        appending is impossible, the output stays closed. No result is lost by that, because `_missing_state` refuses a
+        script whose remaining items would use such an output.
         """
         ledger, shell = self._ledger, self._shell
         if ledger.began:

@@ -150,7 +150,7 @@ class Work:
     def _effects(self, statement: Statement, rows: float) -> float:
         """The work that the statement does with the `rows` that it has found, beyond finding them."""
         if statement.changes_rows:
-            return self._of_write(statement, _Change("", "", rows))
+            return self._of_write(statement, _Change(table="", event="", rows=rows))
         if statement.verb in DEFINING_VERBS:
             return self._of_definition(statement, rows)
         is_slow_pragma = statement.pragma is not None and statement.pragma[0] in SLOW_PRAGMAS
@@ -247,7 +247,8 @@ class Work:
             tables.rewritten[change.table] = tables.rewritten.get(change.table, frozenset()) | change.columns
         table = tables.find(change.table)
         definition = table.sql if table else ""
-        if change.event != "INSERT" or table is None or table.definition.has_foreign_keys:
+        may_lose_parent = change.event != "INSERT"  # an INSERT removes no parent, but may add a child without one
+        if may_lose_parent or table is None or table.definition.has_foreign_keys:
             self._may_break_keys = True
         rows = change.rows * _ROWS_PER_WRITE * weight_of_row(definition)
         rows += self._of_triggers(change) + self._of_foreign_keys(change)
@@ -299,12 +300,14 @@ class Work:
 
         For a DELETE it always does, and for an UPDATE if that may change the key. For an INSERT, it searches only while
         some child row lacks its parent. With an immediate key, only the present statement can have left such a row.
-        With a deferred key, any earlier statement of the transaction can have.
+        With a deferred key, any earlier statement of the transaction can have, by inserting a child, or by updating or
+        deleting any row.
         """
         tables = self._tables
         if change.event == "INSERT":
             child = tables.find(fold(key.table))
-            if not (self._defers_keys or child is None or "DEFERRED" in tokens(child.sql)):
+            may_be_deferred = self._defers_keys or child is None or "DEFERRED" in tokens(child.sql)
+            if not may_be_deferred:
                 return self._may_break_keys
             filled = filter(None, map(tables.find, tables.inserted))
             has_new_children = any(table.definition.has_foreign_keys for table in filled)

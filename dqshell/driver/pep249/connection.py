@@ -211,9 +211,11 @@ class Connection:
     def _prepare(self, statement: Statement, may_begin: bool) -> None:
         """Get ready for a statement: receive what is left of the last result, and begin a transaction if necessary.
 
-        No transaction is begun while one is open, or is lost and awaits `rollback`. The exception is a transaction that
-        was lost at its BEGIN (Stage.UNBEGUN). `has_only_read` ends with any statement that is not a query, except for a
-        PRAGMA that only sets something for the connection (`is_local`).
+        No transaction is begun while one is open, or is lost and awaits `rollback`. But if it was the BEGIN that failed
+        (Stage.UNBEGUN), no work was lost, so the program may just try its statement again, as in sqlite3.
+
+        `has_only_read` stays true through queries, and through PRAGMAs that only set something for the connection
+        (`is_local`), because these leave the transaction nothing to commit. Any other statement ends it.
         """
         self._check_open()
         ends = statement.control in (BEGIN, COMMIT, ROLLBACK)
@@ -226,8 +228,8 @@ class Connection:
         if self._foreign_keys.value is not None:
             self._foreign_keys.before(statement)
         transaction = self.session.transaction
-        # After a failed BEGIN, the program may just try its statement again, as in sqlite3.
-        if transaction.is_open or (transaction.is_lost and transaction.stage is not Stage.UNBEGUN):
+        awaits_rollback = transaction.is_lost and transaction.stage is not Stage.UNBEGUN
+        if transaction.is_open or awaits_rollback:
             if not statement.reads and self.has_only_read:
                 self.has_only_read = statement.is_local and bool(statement.pragma) and transaction.is_open
             return
@@ -331,7 +333,7 @@ class Connection:
             work.run(rows)
         finally:
             self._many = outer
-            if self.in_transaction:
+            if self.in_transaction:  # the iterator may have left a result open, and `atomic` has yet to end its block
                 self._receive()
 
 

@@ -277,7 +277,7 @@ class ArchiveStore:
             entries: list[Entry] = []
             for batch in read_batches(source):
                 entries += batch.entries(segment.first + len(entries))
-            self.last = None
+            self.last = None  # it is about to be removed, so `write_entries` must not build on it
             kept = entries[: last - segment.first + 1]
             self.write_entries(source, kept, time, [mark for mark in marks if mark.entry < last])
 

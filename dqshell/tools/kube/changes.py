@@ -216,25 +216,27 @@ def _change_of(row: Row, clock: RevisionClock, decoder: ValueDecoder, shows_secr
     key = split(row.name)
     assert key is not None
     if row.deleted:
-        return ObjectChange(row.id, clock.time(row.id), DELETED, key, "", [], "")
+        return ObjectChange(row.id, clock.time(row.id), DELETED, key, by="", differences=[], note="")
     change = CREATED if row.created else CHANGED
     try:
         decoded = decoder.decode(row.value)
         old = {} if row.created else decoder.decode(row.old_value).object
     except Undecodable as error:
-        return ObjectChange(row.id, clock.time(row.id), change, key, "", [], f"a value cannot be read: {error}")
+        note = f"a value cannot be read: {error}"
+        return ObjectChange(row.id, clock.time(row.id), change, key, by="", differences=[], note=note)
     new = decoded.object
     time = clock.time(row.id, _claimed_time(old, new))
     if row.created:
         first = dig(new, "metadata", "creationTimestamp", of=str)
         # An object that is older than its row was undeleted or restored. Its managers did not write this row.
         if time and time - (seconds(first) or time) > _MAX_CLOCK_SKEW_SECONDS:
-            return ObjectChange(row.id, time, change, key, "", [], f"brought back: it was first created at {first}")
-        return ObjectChange(row.id, time, change, key, writer(old, new), [], decoded.lacks)
+            note = f"brought back: it was first created at {first}"
+            return ObjectChange(row.id, time, change, key, by="", differences=[], note=note)
+        return ObjectChange(row.id, time, change, key, by=writer(old, new), differences=[], note=decoded.lacks)
     changed = list(differences(old, new))
     if (is_secret(old) or is_secret(new)) and not shows_secrets:
         changed = [_without_secret_data(difference) for difference in changed]
-    return ObjectChange(row.id, time, change, key, writer(old, new), changed, decoded.lacks)
+    return ObjectChange(row.id, time, change, key, by=writer(old, new), differences=changed, note=decoded.lacks)
 
 
 def _without_secret_data(difference: FieldDifference) -> FieldDifference:

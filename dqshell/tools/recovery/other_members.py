@@ -203,7 +203,7 @@ def _classify(nodes: Collection[Node], known: Collection[tuple[int, str]]) -> Me
         is_unreached = isinstance(node.error.__cause__, (NotConnected, NotAccepted))
         if node.refuses_connections:
             answers.stopped.append(node.address)
-        elif is_unreached or isinstance(node.error, ConfigurationError):
+        elif is_unreached or isinstance(node.error, ConfigurationError):  # as for an address that we cannot dial
             answers.unreached[node.address] = node.error.message
         else:
             answers.listening[node.address] = node.error.message

@@ -116,14 +116,14 @@ def _before_the_start(recovery: Recovery) -> Iterator[NextStep]:
         yield from _about_lacking_files(recovery, machine.root or target.shown)
         return
     yield from _about_lacking_files(recovery, "the application's directory")
-    # An application that keeps the role in a file of its own has a step that puts both back.
+    # An application that `keeps_role` in a file of its own has its own step, which copies that file back, too.
     if len(recovery.homes) > 1 and not is_of_this_machine(first.address) and not application.keeps_role:
         yield NextStep(
             f"Copy {target.shown} back to the machine of {recovered.named(first)}, in place of its data directory. "
             "Move the old directory away first, and give the new files the owner of the old ones"
         )
-    # Files that the user has yet to bring for an archive were not corrected.
-    yield from application.steps_before_start(recovered, recovery.corrected is not None and not machine)
+    # An archive that gets here has no saved files that fit this member, so the recovery could not correct them.
+    yield from application.steps_before_start(recovered, is_corrected=recovery.corrected is not None and not machine)
 
 
 def _about_lacking_files(recovery: Recovery, root: str) -> Iterator[NextStep]:

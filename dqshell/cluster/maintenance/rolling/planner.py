@@ -171,10 +171,11 @@ class Planner:
     def check_before_restart(self, node: Member) -> None:
         """Check the other members once more, between the node's drain and its restart.
 
-        Another rolling restart may have taken a node down meanwhile. And a new leader may be late with its heartbeats.
+        Another rolling restart may have taken a node down meanwhile.
 
-        So this also waits until the application counts the others as online, unless the node has lent its vote to a
-        member that sends no heartbeats.
+        An application's new leader may also be late with its heartbeats, so this waits until the application counts the
+        others as online. It does not wait if the drain has lent the node's vote to another member behind the
+        application's back. That member sends no heartbeats when it leads, so the wait would be in vain.
         """
         address = node.address
         if node.is_managed and not has_lent_vote(node, self._admin.view.members()):
@@ -197,7 +198,8 @@ class Planner:
     def _put_in_order(self, members: Members, pending: set[str]) -> None:
         """Set `state.order` for the `pending` nodes. A node whose drain is unfinished comes first.
 
-        A new order is made only if the old one lacks a pending node, or if a pending node is marked for a restart.
+        A new order is made only if the old one lacks a pending node, or if a pending node `needs_restart`. No quorum
+        check can use such a node until it has restarted, so it may need an earlier turn.
         """
         state, turn = self._state, self._state.turn
         first = []

@@ -166,7 +166,7 @@ class LaterEntries:
             if not self._cancel(table, steps, entry, change):
                 steps.append((entry, change))
         elif change.after and change.after["type"] == "table" and (change.before or {}).get("name") != change.table:
-            table.new.append(entry)
+            table.new.append(entry)  # a table was created with this name, or renamed to it
 
     def _cancel(self, table: LaterTable, steps: list[_Step], entry: int, change: Change) -> bool:
         """If a change certainly puts a row back, remove the steps that it reverses, and return True.
@@ -190,12 +190,13 @@ class LaterEntries:
         """Whether this undo may be signed, as far as this row is concerned.
 
         A future undo will match our change with the newest step that began with the same values (`LaterTable.cancel`).
-        That must be the step which we reverse, and not a later one.
+        That must be the step which we reverse, and not a later one. Suppose that a value went from 1 to 2, back to 1,
+        and to 3. If we undo the first step, and write 1, that would be mistaken for the reversal of the third.
         """
         table = self.table(row.table)
         steps = sorted([*row.changes, *table.of(row, row.entry, self.last + 1)], key=lambda step: step[0])
         steps = [step for step in steps if not table.is_same(step[1].before, step[1].after)]
-        if row.before is None:
+        if row.before is None:  # we delete the row, which always reverses its newest insertion
             return True
         if any(entry in self._signed for entry, _ in steps):  # that undo would hide the step which ours reverses
             return False

@@ -195,8 +195,8 @@ class _Restoration:
 
     def _restored_fields(self, present: ObjectState, wanted: ObjectState) -> tuple[Path, ...]:
         """The fields to restore in a claim, a volume or a node, whose real size and place a backup cannot change."""
-        uids = [dig(state.object, "spec", "claimRef", "uid", of=str) for state in (present, wanted)]
-        if uids[1] and uids[0] != uids[1]:  # a volume returns to its old claim
+        present_claim, old_claim = (dig(state.object, "spec", "claimRef", "uid", of=str) for state in (present, wanted))
+        if old_claim and present_claim != old_claim:  # a volume returns to its old claim
             return _LABELS, ("spec", "claimRef")
         if present.key.path == CLAIMS.path:  # its owner may come back, too
             return _LABELS, OWNERS
