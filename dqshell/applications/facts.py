@@ -118,7 +118,7 @@ class ListedMember:
 
     @property
     def is_overdue(self) -> bool:
-        """Whether it is offline by the leader's clock alone, which is the one that matters to the application.
+        """Whether it is offline by the leader's clock alone, which also stamps the heartbeats.
 
         `state.is_offline` differs in that it goes by this machine's clock if that one is ahead.
         """

@@ -453,5 +453,19 @@ def _failure_domain_sql(tables: Tables) -> str:
     return f"coalesce(failure_domain_id, 0), coalesce({name}, failure_domain_id, 'default')"
 
 
-LXD = _Lxd("lxd", "LXD", "lxc", ("/var/snap/lxd/common/lxd", "/var/lib/lxd"), "LXD_DIR", own_table="identities")
-INCUS = _Incus("incus", "Incus", "incus", ("/var/lib/incus",), "INCUS_DIR", own_table="networks_integrations")
+LXD = _Lxd(
+    name="lxd",
+    title="LXD",
+    tool="lxc",
+    directories=("/var/snap/lxd/common/lxd", "/var/lib/lxd"),
+    variable="LXD_DIR",
+    own_table="identities",
+)
+INCUS = _Incus(
+    name="incus",
+    title="Incus",
+    tool="incus",
+    directories=("/var/lib/incus",),
+    variable="INCUS_DIR",
+    own_table="networks_integrations",
+)

@@ -96,7 +96,7 @@ def _cluster_gauges(health: Health) -> Iterator[Gauge]:
     yield _plain_gauge(
         "has_leader", "Whether a majority of the voters follows one leader.", health.named_leader is not None
     )
-    is_known = health.state != UNKNOWN
+    is_known = health.state != UNKNOWN  # if no node tells who the members are, the voters cannot be counted
     if is_known:
         yield _plain_gauge("voters", "Members that vote.", quorum_state.voters)
     yield _plain_gauge(

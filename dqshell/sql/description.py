@@ -54,7 +54,7 @@ def relations(session: Session, pattern: str) -> list[Relation]:
     If no table or view fits, return the indexes and triggers that do. If nothing fits, raise ProgrammingError, whose
     advice suggests a similar name.
     """
-    where = MAIN_AND_TEMP if session.temporary.are_there else "main"
+    where = MAIN_AND_TEMP if session.temporary.are_there else "main"  # listing temp would open that database
     known = sorted(schema_of(session, where).objects(), key=lambda entry: (entry.name, entry.schema))
     known.append(SchemaObject("table", "sqlite_schema", "sqlite_schema", 1, ""))  # it does not list itself
     if set("*?") & set(pattern):

@@ -239,6 +239,9 @@ def check_without(step: QuorumCheckStep, target: Target, listener: Listener, pol
     """Carry out the step, and say what it has proven.
 
     Raises Refused if the check fails; TransferWithheld, ApprovalLapsed, NoLeader.
+
+    `findings.leaders` is empty until the check has begun, and an error from before that needs no addition. NoLeader
+    gets one only if the node does not answer, because starting it may then bring the quorum back.
     """
     try:
         return _check_without(step, target, listener, policy)
@@ -262,11 +265,14 @@ def _check_without(step: QuorumCheckStep, target: Target, listener: Listener, po
     `pass_around` moves the leadership until each voter that `wanted` returns has led or failed. Voters that may only be
     `lagging` get time and another try. `end_on_best` finally leaves the leadership with the most suitable voter that
     has led. No more transfers are made once the round `is_given_up`, as after one that left no leader.
+
+    In a series, the leadership is not moved just because another voter is better (`by_class`). The rolling restart
+    does that once, at its end.
     """
     findings = step.findings
     is_in_series = step.earlier is not None
-    rest = LONG_REST_SECONDS if is_in_series else SHORT_REST_SECONDS
-    leadership = LeadershipRound(findings, target, listener, policy, rest, step.node.address)
+    rest = LONG_REST_SECONDS if is_in_series else SHORT_REST_SECONDS  # the pause between two transfers
+    leadership = LeadershipRound(findings, target, listener, policy, rest=rest, leaving=step.node.address)
     candidates = [one.address for one in step.candidates]
 
     def wanted() -> Sequence[str]:

@@ -75,10 +75,11 @@ def must_not_lead_again(address: str, network: Network) -> bool:
 def databases_to_await(view: View, network: Network, policy: Policy) -> list[str]:
     """The databases for `between_writes`.
 
-    There are none if the leader must be restarted, or if we are still discarding the rest of an interrupted result.
+    There are none if the leader must be restarted, or if we are still discarding the rest of an interrupted result. In
+    both cases it may have an old read transaction, and then crash when a connection is opened (see
+    releases.DIES_OF_READERS).
     """
     assert view.leader is not None
-    # A leader with an old read transaction may crash when a connection is opened (see releases.DIES_OF_READERS).
     if not policy.awaits_writes or view.leader.restart_reason or is_discarding():
         return []
     return known_databases(view, network, policy)
@@ -176,7 +177,7 @@ def ask_for_lock(connection: Connection, seconds: float) -> LockAttempt:
         take_write_lock(connection, seconds)
     except Busy:
         return LockAttempt.BLOCKED if data_version(connection) == version else LockAttempt.CONTENDED
-    except ConnectionDropped:
+    except ConnectionDropped:  # a kind of NoAnswer, but the network is its cause, and not a lock
         raise
     except NoAnswer:
         return LockAttempt.BLOCKED  # a node with a busy timeout of its own lets us wait instead of refusing

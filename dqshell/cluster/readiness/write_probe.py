@@ -50,8 +50,11 @@ def prove_write(
 
     `known` has the names of the databases that are known to exist. Raises Refused if the database does not exist, or if
     the session is `readonly`.
+
+    If the fresh `view` has no leader, and we may not wait for one, no write is tried. A `readonly` call goes on even
+    then, so that its session can refuse the write.
     """
-    if view.leader is None and not target.wait and not readonly:  # `view` is fresh, so do not search again
+    if view.leader is None and not target.wait and not readonly:
         return 0.0, f"no write to {database!r} was tried: there is no leader"
     leader = view.leader.address if view.leader else target.addresses[0]
     begun = clock.monotonic()

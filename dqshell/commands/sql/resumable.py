@@ -198,7 +198,7 @@ def _import(use: CommandUse) -> Treatment:
     """`.import` uses a table, and changes the counters such as changes().
 
     As in sqlite3, an import that takes its separators from the mode also changes that mode's row separator. Only this
-    side effect is repeated.
+    side effect is repeated. An import with --csv, --ascii, -H or --columns does not take them from the mode.
     """
     options, (file, table) = use.given()
     use.runs_shell_command = file.startswith("|") and shell_lines.files_printed(file[1:]) is None
@@ -229,7 +229,10 @@ def _copy(use: CommandUse) -> Treatment:
 
 
 def _exports(use: CommandUse, path: str) -> None:
-    """Note where a command sends its rows: to a file, to a |COMMAND, or with "" to the usual output."""
+    """Note where a command sends its rows: to a file, to a |COMMAND, or with "" to the usual output.
+
+    The `pipe` is noted because its command may get the rows twice. That does no harm if it only replaces a file.
+    """
     if path.startswith("|"):
         use.pipe = "" if shell_lines.replaces_file(path[1:]) else path[1:]
     elif path:
@@ -237,7 +240,7 @@ def _exports(use: CommandUse, path: str) -> None:
 
 
 def _last_statement_again(use: CommandUse) -> Treatment:
-    if use.command.name != "\\watch":
+    if use.command.name != "\\watch":  # the words of \watch are an interval, not a file
         _exports(use, path_of("".join(use.words)))
     use.ledger.runs_last_statement()
     return Treatment.SKIP
@@ -345,7 +348,8 @@ def _redirects(use: CommandUse) -> Treatment:
         can_be_continued = shell_lines.can_be_continued(path[1:])
     else:
         can_be_continued = kind_of(path)[1] != "zip"
-    ledger.send_to(OutputTarget(path, ledger.place, open_again, name in ("once", "excel"), can_be_continued))
+    is_for_one_item = name in ("once", "excel")
+    ledger.send_to(OutputTarget(path, ledger.place, open_again, is_for_one_item, can_be_continued))
     return Treatment.REPEAT
 
 
@@ -353,6 +357,11 @@ def _redirects(use: CommandUse) -> Treatment:
 
 
 def _read(use: CommandUse) -> Treatment:
+    """The command runs the items in a file, or those that a |COMMAND prints.
+
+    For a |COMMAND, `files_printed` returns every word that may name an input file, so only existing files are kept. It
+    returns None if the output may depend on anything else, so that a resumed script could get other items.
+    """
     name = use.command.name
     _, (path,) = use.given()
     if name != "read":

@@ -189,7 +189,8 @@ class _Rest:
     def _discard_some(self) -> bool:
         """Discard for a moment. Returns whether nothing more will arrive.
 
-        If the node is silent and deposed, the wait ends as if the connection had failed.
+        If the node is silent and deposed, the wait ends as if the connection had failed. But it goes on while there is
+        a `harmless_end`, because such a node ends the query when it next sends rows.
         """
         is_silent = min(self._spent, clock.monotonic() - self._connection.last_used) >= _NOTICE_AFTER_SECONDS
         if self._failure is None and is_silent and not self.harmless_end and self._cleanup.is_deposed():
@@ -339,7 +340,10 @@ class _Rest:
 
     @property
     def _cure(self) -> str:
-        """The advice for a query that stays open: restart the node, after a transfer if that is safe."""
+        """The advice for a query that stays open: restart the node, after a transfer if that is safe.
+
+        After a failure, we cannot see whether rows still flow. So then it only counts whether they had begun to.
+        """
         node = self._connection.address
         # A transfer blocks a node that is still computing. On 1.18.2, it crashes one that has a write transaction.
         is_computing = not (self._connection.is_streaming if self._failure else self._is_flowing)

@@ -160,7 +160,10 @@ class Exchange:
         self.timeout = self._step = seconds
 
     def is_valid(self) -> bool:
-        """Whether the connection looks usable: open, no answer pending, and neither an end nor an error on the wire."""
+        """Whether the connection looks usable: open, no answer pending, and neither an end nor an error on the wire.
+
+        If requests were sent in advance, the wire is not checked, because their answers may be waiting there.
+        """
         if self._closed or self._awaiting:
             return False
         return bool(self._ahead) or (self._reader.at_boundary and self._stream.is_quiet())
@@ -321,7 +324,11 @@ class Exchange:
             raise
 
     def _frame(self, reply_timeout: Patience | None) -> Frame:
-        """Read the next frame. Without `reply_timeout`, all of it must arrive within `timeout` seconds."""
+        """Read the next frame.
+
+        Without `reply_timeout`, all of it must arrive within `timeout` seconds. With one, only silence counts, so the
+        time begins at 0 again whenever a piece arrives.
+        """
         begun = 0.0
         was_late = False
         try:
@@ -402,7 +409,7 @@ class Exchange:
         inquiry is begun if the fixed `timeout` ends the wait before the next check.
         """
         silence = self._silence = self._silence or Silence(
-            self._stream.tcp, self._step, min(silent, CHECK_INTERVAL_SECONDS)
+            self._stream.tcp, step=self._step, seconds=min(silent, CHECK_INTERVAL_SECONDS)
         )
         try:
             if silence.has_moved():

@@ -114,8 +114,9 @@ def _has_content(database: str, leader: str, network: Network, known: Databases,
 def may_confuse(database: str, address: str, network: Network, preparing: float = 0.0) -> bool:
     """Whether a node may take the name for that of another database. Raises DatabaseError.
 
-    Old servers compare only the beginnings of names, so that `lib` opens `library`. The node is asked for the name
-    without its last character, so that other servers make no copy for this.
+    Old servers compare only the beginnings of names, so that `lib` opens `library`. To test for that, the node is asked
+    to DUMP the name without its last character. A server that compares whole names finds no such database, and so is
+    spared a copy.
     """
     with closing(_Copies(address, network, preparing)) as copies, _looking_for(database, is_routine=False):
         if not identify(copies.connect()).may(COMPARES_BEGINNINGS):
@@ -178,8 +179,9 @@ def found_by(
     with closing(_Copies(address, network, preparing, members)) as copies:
         connection = copies.connect()
         kind = identify(connection)
-        with _looking_for(database, is_routine=seems_missing or kind.may(CRASHES_ON_DUMP)):
-            if not kind.may(CRASHES_ON_DUMP):
+        uses_dump = not kind.may(CRASHES_ON_DUMP)
+        with _looking_for(database, is_routine=seems_missing or not uses_dump):
+            if uses_dump:
                 return copies.name_of(database, kind)
             if not leads:
                 return ""

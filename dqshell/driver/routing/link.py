@@ -144,8 +144,11 @@ class Link:
         return self.connection is not None and not self.connection.closed
 
     def drop(self, reason: str, quietly: bool = False) -> None:
-        """Close the connection. `quietly`: we chose to, so the user hears about it only if another node leads
-        afterwards."""
+        """Close the connection.
+
+        `quietly`: we chose to, so the user hears about it only if another node leads afterwards. After a failure, the
+        witness stays open, because the next search may need it to recognize the cluster (see `_keep_witness`).
+        """
         self._forget_voters()
         if quietly:
             self._end_witness()
@@ -486,7 +489,7 @@ def _open(connection: Connection, database: str, questions: Sequence[str]) -> No
     except ConnectionDropped as error:  # the network has failed, so no crash is suspected
         raise NodeUnreachable(error.message, node=error.node) from error
     except (ConnectionLost, NodeUnreachable) as error:
-        if isinstance(error.__cause__, NoAnswer):
+        if isinstance(error.__cause__, NoAnswer):  # the node is only silent, which is no sign of a crash
             raise
         raise _died_while_opening(connection.address, database) from None
 

@@ -109,7 +109,7 @@ class CounterUses:
 def _through_defaults(table: SchemaObject, statement: Statement) -> set[str]:
     """The counters that are called by the defaults of those columns which an INSERT leaves out."""
     head = insert_head(statement)
-    if head is None or head.columns is None:
+    if head is None or head.columns is None:  # it is no INSERT, or gives values to all columns
         return set()
     called: set[str] = set()
     for column in table.definition.parts:

@@ -209,7 +209,8 @@ class Run:
 
     def _fail(self, error: DatabaseError, params: Params | BulkWork) -> Result:
         """Raise the error that says what became of the statement. Only a ROLLBACK may have succeeded all the same."""
-        verdict = self.settlement.after_error(error, is_taken_back=isinstance(params, BulkWork))
+        is_bulk = isinstance(params, BulkWork)  # the caller of such work must roll back what remains of it
+        verdict = self.settlement.after_error(error, is_taken_back=is_bulk)
         if self._statement.control == ROLLBACK and isinstance(verdict, TransactionLost):
             return self.settlement.in_lost_transaction()
         try:
@@ -277,7 +278,11 @@ class Run:
             self._state.transaction.did_not_begin(self._statement, error.message)
 
     def _endangers_outcome(self, error: Exception) -> bool:
-        """Whether an exception that is not one of ours must be replaced by an error that has an outcome."""
+        """Whether an exception that is not one of ours must be replaced by an error that has an outcome.
+
+        Most need one as soon as the statement was sent, and a MemoryError always gets one. An OSError gets one only
+        while the statement is COMMITTING, because only then can it leave the outcome unknown.
+        """
         phase = self._sender.phase
         if is_from_program(error):
             return False  # it gets its outcome in `result`

@@ -69,7 +69,7 @@ class TableDecoder:
             table = schema.table(name)
             if table is None:
                 raise UnreadableRows(f"the stored definition of the table {name!r} describes another table")
-            self._root = min(entry.root for entry in schema.objects() if entry.root)  # the table's root page
+            self._root = min(entry.root for entry in schema.objects() if entry.root)  # the table's; its indexes follow
             self._own_pages = int(self._run("PRAGMA page_count")[0][0])  # type: ignore[arg-type]
         except BaseException:
             self.close()

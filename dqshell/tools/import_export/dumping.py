@@ -93,7 +93,7 @@ class SqlDump:
         self._indexed_by_rowid: set[str] = set()  # the folded names of tables that must keep their rowids
         self._planned: list[_Part] = []
         self._markers: list[str] = []  # the marker tables of the unfinished restores that are left out
-        self._damage = ""  # the first sign of damage, as a message
+        self._damage = ""  # as a message: the last error from damage, or else the first table with zeroed rows
         self._saved: dict[str, int] = {}  # how many rows of each damaged table were written
 
     def run(self) -> None:

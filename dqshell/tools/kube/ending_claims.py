@@ -114,8 +114,8 @@ def _objects(query: Query, resource: Resource) -> Iterator[tuple[ObjectKey, Obje
 def rescues(claims: Iterable[EndingClaim]) -> list[Rescue]:
     """Return the rescues for these claims, with those first that prevent a loss of data.
 
-    The claims in a namespace that is being deleted share one rescue, which names only those that would lose data. Any
-    other claim gets its own.
+    The claims in a namespace that is being deleted share one rescue, which names only those that would lose data. If
+    none would, that namespace gets no rescue. Any other claim gets its own, even if its data is safe.
     """
     found = []
     by_namespace: dict[str, list[EndingClaim]] = {}

@@ -162,8 +162,9 @@ class ExactlyOnce:
     def _commit_open(self, connection: Connection, statement: Statement, send: Send) -> Result:
         """Commit the user's transaction with a token. A failure of the token ends the transaction.
 
-        The exception is Busy. A transaction that has written holds the write lock, and cannot meet another writer. So
-        this one has written nothing, and is committed without a token.
+        The exception is a token that fails with Busy. A transaction that has written holds the write lock, and cannot
+        meet another writer. So this one has written nothing, and is committed without a token. But if the token's
+        number is no longer free, the token is not what has failed, and the error is raised.
         """
         try:
             return self._commit(statement, partial(send, f"{self._next().advance}; "), Result(connection.address))

@@ -82,7 +82,8 @@ class MergeFinder:
 
         Only a row that was merely updated can be merged, and only if the log shows no later change of these columns.
         `timestamps.moving` are columns like updated_at that triggers set, and `timestamps.others` are all other columns
-        that triggers set. The `others` are among the `columns` only if nothing else was updated.
+        that triggers set. A later change of those `others` does not prevent a merge, unless they are all that the
+        undone transactions have updated.
         """
         ours = [change for _, change in row.changes]
         if not all(change.before and change.after for change in ours):
@@ -94,8 +95,8 @@ class MergeFinder:
         if table.rowid in key_of(table, row) and any(entry in self._later.schema_changes for entry in later):
             return None  # a copy of the table may have moved another row here
         touched = _updated_by(later.values())
-        has_others = bool(table.columns.keys() - columns - set(table.keys))
-        if not columns or not has_others or columns & touched:
+        can_change_elsewhere = bool(table.columns.keys() - columns - set(table.keys))  # if not, nothing is to be merged
+        if not columns or not can_change_elsewhere or columns & touched:
             return None
         return MergedColumns(columns, changed - columns - touched)
 

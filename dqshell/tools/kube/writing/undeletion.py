@@ -92,7 +92,8 @@ def undeletion(
         _check_namespace(draft, source, key.namespace)
     vanished = _vanished(source, removals) if removals else {}
     compacted = {other for other, removal in vanished.items() if removal.is_compaction}
-    if key.path in CONTAINERS and (former.since or name in compacted):
+    is_source_after_deletion = bool(former.since) or name in compacted  # if so, it may have lost some of the contents
+    if key.path in CONTAINERS and is_source_after_deletion:
         _check_readable(former.state)
         if former.since <= complete_after() or former.state.is_terminating:  # early rows of the deletion are gone
             what = (
@@ -249,7 +250,8 @@ def _states_before(source: Kine, heads: list[NewestRow], since: int) -> Iterator
 def _contains(container: ObjectKey, key: ObjectKey) -> bool:
     if container.path == NAMESPACES.path:
         return key.namespace == container.name
-    return container.path == DEFINITIONS.path and "/" in key.path and key.resource.full_name == container.name
+    has_group = "/" in key.path  # the path of a custom resource is GROUP/PLURAL
+    return container.path == DEFINITIONS.path and has_group and key.resource.full_name == container.name
 
 
 def _companions(kine: Kine, source: Kine, former: _Former) -> list[ObjectState]:
