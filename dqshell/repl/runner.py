@@ -53,19 +53,21 @@ class Runner:
         """Run input, or what a word of another shell stands for.
 
         `word` is the first word of the last statement if no SQL can begin with it, and otherwise "". It matters only if
-        that statement is the whole input.
+        that statement is the whole input. One item does not prove that, because an incomplete statement is no item:
+        for `SELECT 1; foo 'a`, the only item is `SELECT 1`, but `word` is foo.
         """
         interpreter = self._interpreter
         items = items_of(text)
         sql = (items[0].text if items else text).strip(" \t\n")
         word = unknown_word(text)
+        is_one_unknown_statement = bool(word) and len(items) <= 1 and sql.startswith(word)
         if is_yes(text):  # a program that answers in advance cannot always know whether it will be asked
             self._console.notice(f"the input {text.strip()!r} was ignored, because there was no question to answer")
         elif asks_for_help(text):
             _, *topic = text.strip().rstrip(";").split()  # `help mode;`
             command = "\\help" if len(topic) > 1 else ".help"  # `help create table`
             self.run(" ".join([command, *topic]))
-        elif len(items) > 1 or backslash_ending(text) or not (word and sql.startswith(word)):
+        elif not is_one_unknown_statement or backslash_ending(text):  # the ordinary case
             self.run(text)
         elif is_of_mysql(sql):  # as SQL, a read-only session would refuse DESCRIBE
             self._work(items, lambda: interpreter.run_phrase(sql, from_mysql(interpreter, sql)))
@@ -82,7 +84,8 @@ class Runner:
 
         For example, `SELECT 1 \\g`. `ending.before` has the earlier items, which run first. If they fail, the last
         statement is only noted as left out. For another command than \\g, the statement is put among the recent ones,
-        where the command finds it. If the command has run it, and so added it again, `replace` removes the first entry.
+        where the command finds it. A command that runs it adds it a second time. Only in that case does `replace`
+        remove our `unsent` entry; otherwise it does nothing.
         """
         interpreter = self._interpreter
         if ending.before and not interpreter.run(as_text(ending.before)):
@@ -91,11 +94,11 @@ class Runner:
         if ending.command == "\\g":
             return interpreter.run(f"{ending.statement};")
         interpreter.recent.add_unsent(ending.statement)
-        given = interpreter.recent.latest
+        unsent = interpreter.recent.latest
         try:
             return interpreter.run(ending.command)
         finally:
-            interpreter.recent.replace(given)
+            interpreter.recent.replace(unsent)
 
     def refuse(self, error: Error) -> None:
         """Report why input is not run."""
@@ -110,10 +113,10 @@ class Runner:
         has_many = sum(not isinstance(item, DotCommand) for item in items) > 1  # then errors say which one they mean
         return self._work(items, lambda: self._interpreter.run(text, names_lines=has_many))
 
-    def _work(self, items: list[Item], run: Callable[[], bool]) -> bool:
-        """Call `run` for these items, and bring the prompt and the background up to date. Returns False after an error.
+    def _work(self, items: list[Item], action: Callable[[], bool]) -> bool:
+        """Run these items by calling `action`, and update the prompt and the background. Returns False after an error.
 
-        `run` returns whether more input may follow.
+        `action` returns whether more input may follow. With `.bail off` (`keeps_going`), it may do so after an error.
         """
         interpreter, failures = self._interpreter, self._interpreter.failures
         failures.interrupted = False
@@ -121,7 +124,7 @@ class Runner:
         before, count = interpreter.recent.latest, failures.count
         self.is_working = True
         try:
-            goes_on = run() if self.is_offline(items) else self._with_session(items, run)
+            goes_on = action() if self.is_offline(items) else self._with_session(items, action)
         except Cancelled:
             goes_on = False
         finally:
@@ -132,7 +135,8 @@ class Runner:
                 self.is_outcome_unknown = is_unknown
             failures.forgive()  # input at a prompt does not affect the program's exit code
         has_succeeded = goes_on and failures.count == count
-        if not (has_succeeded or (goes_on and interpreter.options.keeps_going)):
+        is_error_tolerated = goes_on and interpreter.options.keeps_going
+        if not (has_succeeded or is_error_tolerated):
             self.must_stop = True
         if self._console.environment.is_ending:
             return False
@@ -141,15 +145,15 @@ class Runner:
         self._background.read_names(anew=any(map(self._may_change_schema, items)))
         return has_succeeded
 
-    def _with_session(self, items: list[Item], run: Callable[[], bool]) -> bool:
-        """Call `run` when the session is free, and leave that ready for the next input."""
+    def _with_session(self, items: list[Item], action: Callable[[], bool]) -> bool:
+        """Call `action` when the session is free, and leave that ready for the next input."""
         interpreter = self._interpreter
         before = interpreter.recent.latest
         has_begun = False
         try:
             with self._background.keeper.using(self._console.waiting):
                 has_begun = True
-                goes_on = run()
+                goes_on = action()
                 self._reconnect(interpreter.exit_code)
                 if self._console.must_be_fresh:
                     interpreter.check_reads()

@@ -54,7 +54,7 @@ class Parameters:
         """Set a value from `--param`. The name may end with `:text` or `:null`, which decides what the value is."""
         text = from_locale(text)
         bare, _, kind = name.rpartition(":")
-        if bare:
+        if bare:  # the option's parser has refused any other `kind` than text and null
             self._values[bare] = text if kind == "text" else None
         else:
             self._values[name] = argument(text)
@@ -91,7 +91,7 @@ class Parameters:
             if is_subquery(text) or (is_valid_sql and any(map(self._key_of, names))):
                 raise error.amended(context=f"{name} was not set", statement=None, advice=_AS_TEXT) from None
             return text
-        if missing:
+        if missing:  # only now is it certain that the text is SQL; the server got NULL for these parameters
             raise NoValue(f"{name} was not set: {_without_value(missing)}", advice=_AS_TEXT)
         self._used.update(map(self._key_of, names))
         return rows[0][0] if rows else None

@@ -58,7 +58,7 @@ class LeadershipRound:
     ApprovalLapsed means that the cluster has changed since the user approved the plan. `leaving` is the address of a
     node that must give up the leadership even if that might harm it. `rest` is the pause between two transfers.
 
-    is_given_up  a transfer has left the cluster without a leader, or was withheld, so no further one is tried
+    is_given_up  a transfer was withheld, or its election was lost or never confirmed, so no further one is tried
     withheld     why the leader was not asked to hand over, if it was not
     """
 
@@ -150,9 +150,9 @@ class LeadershipRound:
         drained is better. With `by_class`, `choice.leader_class` decides next; it ranks how well a node suits as the
         leader.
 
-        `avoided` is a reason why a node should not lead. One such reason is FORMER_LEADER: the node has led before, and
-        runs dqlite 1.18.2. That reason does not lower a node's rank, or it would count against the present leader. But
-        a node that is avoided for any reason does not get the leadership back.
+        A node that is `avoided`, for whatever reason, never gets the leadership back. Being avoided also lowers its
+        class, so the present leader may have to give way. The exception is FORMER_LEADER, which says that a node on
+        dqlite 1.18.2 must not lead a second time: that is no reason to replace the node that leads now.
         """
         members = self._members()
         heard = self.findings.heard
@@ -219,7 +219,8 @@ class LeadershipRound:
         """Move the leadership, or note why that fails. Then probe the nodes again.
 
         The nodes in `may_stay` keep the leadership if a handover might harm them; the transfer is then withheld.
-        LeaderElsewhere and TimedOut mean that the node was not elected.
+        LeaderElsewhere and TimedOut mean that the leader has accepted the request, or stepped down, but the node was
+        not seen to win. The round is then given up, because each further election might stop the writes for seconds.
         """
         if self.findings.has_moved:
             clock.sleep(self._rest)

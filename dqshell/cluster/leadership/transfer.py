@@ -341,7 +341,10 @@ class _Move:
         self._listener.notice(f"{what}; {next_step}")
 
     def _move_on_from(self, stuck: str) -> str:
-        """Take the leadership from a node that serves nobody. Returns the new leader, if any one is good enough."""
+        """Take the leadership from a node that serves nobody, and return the new leader.
+
+        Raises Error even after that, if the stuck node was the requested one, or if the original leader leads again.
+        """
         _log.info("the new leader %s serves no client, so the leadership moves on", stuck)
         problem = Refused(
             f"{stuck} became the leader, but served no client",

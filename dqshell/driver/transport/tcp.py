@@ -141,6 +141,7 @@ class Tcp:
             self._is_probing = True  # a connection with nothing to send shows its state only by probes
             self._keep_alive(1, 1 + int(patience) // _MAX_KEEPALIVE_PROBES, _MAX_KEEPALIVE_PROBES)
         stalled = time - self._acknowledged_at
+        # The answer to a probe acknowledges no bytes, so it shows only in the kernel's `since_acknowledgement`.
         if now.retransmits < 2:
             stalled = min(stalled, now.since_acknowledgement / 1e3) if now.probes > 2 else 0.0
         if stalled >= patience + 4 * now.round_trip / 1e6:

@@ -152,7 +152,7 @@ def back_up(
 
     At the end, both files exist, or neither does. The exception is a damaged copy, which is kept without a manifest.
     `leader_of`: the cluster that the node must lead when the copy begins, so that the copy has everything that was
-    committed before. `rows_to` allows `fetch` to fill the file by reading the rows, if no way to get a copy is safe.
+    committed before. If no way to get a copy is safe, `fetch` may fill the file by reading the rows (its `rows_to`).
     Raises Refused if a file exists, NotLeader, Error if the copy is damaged, and otherwise as `fetch` does.
     """
     _log.debug("backing up %s from %s (%s)", database, connection.address, role)

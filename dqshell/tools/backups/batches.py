@@ -147,7 +147,7 @@ class BatchedRestore:
         again = f"To start again, run:\n  {self._loading.command()}"
         if self._empties:
             detail = f"nothing was restored, and {database} may be empty"
-            advice = [again]
+            advice = [again]  # the new restore also drops any staged tables that are left
         if isinstance(cause, LoadStopped):  # a node has failed under the load (see large_loads.py)
             advice = [f"{cause.advice} {again}"]
         elif not self._empties and cause.exit_code in (ExitCode.NO_LEADER, ExitCode.NOT_APPLIED, ExitCode.UNKNOWN):

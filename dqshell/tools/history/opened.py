@@ -121,10 +121,10 @@ def open_moment(log: Log, database: str, index: int, address: str) -> Iterator[F
 def open_file(path: str, address: str) -> Iterator[FileNode]:
     """Yield a node that serves an SQLite file as it is, which may be compressed. Raises Error.
 
-    `plain` is the file itself, or an unpacked copy. The original is opened with "mode=ro", which is safe even while
-    another program writes to it. But in WAL mode, which two bytes of 2 in the header show, that needs a writable
-    folder. Without one, and for a copy, `reading_options` decides: it tells SQLite that nobody writes, unless a WAL or
-    a journal lies beside the file.
+    `plain` is the file itself, or an unpacked copy. The original is normally opened with "mode=ro", which is safe even
+    while another program writes to it. For a file in WAL mode, that works only in a writable folder. So two kinds of
+    files get the `reading_options` instead: one in WAL mode whose folder is not writable, and an unpacked copy. These
+    options tell SQLite that nobody writes, unless a WAL or a journal lies beside the file.
     """
     with ExitStack() as stack:
         with unpacked(path, ignore) as plain:  # this unlinks an unpacked copy, so kill -9 leaves nothing behind
@@ -134,7 +134,7 @@ def open_file(path: str, address: str) -> Iterator[FileNode]:
             # For a file in WAL mode, SQLite creates two more beside it, unless it is told that nobody writes.
             may_create = os.access(os.path.dirname(os.path.realpath(path)), os.W_OK)
             options = reading_options(plain)
-            if plain == path and (may_create or os.pread(file.fileno(), 2, JOURNAL_MODE_OFFSET) != b"\2\2"):
+            if plain == path and (may_create or os.pread(file.fileno(), 2, JOURNAL_MODE_OFFSET) != b"\2\2"):  # 2: WAL
                 options = "mode=ro"
             connection = stack.enter_context(closing(open_database(plain, options)))
         try:
@@ -174,7 +174,10 @@ def _explaining_surprises(node: FileNode) -> Iterator[FileNode]:
 
 
 def session_on(node: FileNode, database: str, listener: Listener, *, readonly: bool = True) -> Session:
-    """Make a session of the driver that talks to this node."""
+    """Make a session of the driver that talks to this node.
+
+    One that may write is `unsafe`, which turns off the checks for statements that crash servers: there is no server.
+    """
     return Session(
         [node.address],
         database,

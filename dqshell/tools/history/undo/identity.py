@@ -139,7 +139,8 @@ class RowIdentity:
     def may_replace(self, table: CurrentTable, update: Change) -> bool:
         """Whether what looks like an update may have been a DELETE, and an INSERT that reused the id.
 
-        Timestamps that are set whenever the row changes (`moving`) are left out of the comparison.
+        Timestamps that are set whenever the row changes (`moving`) are left out of the comparison. If the row has
+        natural keys, and all have changed, that is enough. Without any, a greater id can still rule a reuse out.
         """
         before = without(update.before, self._later.timestamps[table.name].moving)
         if table.has_autoincrement or not may_be_another(table, before, update.after):

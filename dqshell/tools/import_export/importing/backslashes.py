@@ -39,9 +39,10 @@ _LETTER = rb"\\[bfnrtv]"  # escapes that may also be data, as in C:\temp
 
 
 def is_like_csv(head: bytes, form: FileForm) -> bool:
-    """Whether a tsv file that begins with `head` has csv's quotes, or backslashes that are data.
+    r"""Whether a tsv file that begins with `head` has csv's quotes, or backslashes that are data.
 
-    Raises InterfaceError if it can be read in two ways.
+    Raises InterfaceError if it can be read in two ways, as a path like C:\temp can. But if the user has named the
+    format tsv, such a path is no reason to refuse the file.
     """
     first_line = head.lstrip().split(b"\n", form.skip_lines + 1)[: form.skip_lines + 1][-1]
     names = first_line.rstrip(b"\r").split(b"\t")
@@ -124,9 +125,9 @@ class _Signs:
 
     def escape_pattern(self, has_nulls: bool) -> bytes:
         """The escapes that must be replaced before such a file is read as csv."""
-        if not self._are_escapes:
+        if not self._are_escapes:  # the other backslashes are data, and stay
             return rb'\\"'
-        if has_nulls:
+        if has_nulls:  # \N becomes an empty field, which is NULL
             return rb"\\."
         return rb"\\[^N]"  # \N stays, because --null decides which text is NULL
 
@@ -165,7 +166,11 @@ def _are_escapes(head: bytes, column: bytes, is_quoted: bool) -> bool | None:
 
 
 class _Requoted:
-    """A csv file whose escapes are replaced, so that it has only doubled quotes."""
+    r"""A csv file whose escapes are replaced, so that it has only doubled quotes.
+
+    The `head` alone has decided what counts as an `escape`. If every backslash does, then a C:\temp further on in the
+    file loses its backslash, too.
+    """
 
     def __init__(self, file: Readable, escape: bytes) -> None:
         self._file = file

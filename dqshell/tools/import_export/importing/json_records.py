@@ -199,11 +199,14 @@ def _path_to_records(value: Any, columns: set[str], listener: Listener, wanted: 
     """The keys that lead to the records in a single object; none if it is itself a record. Raises InterfaceError.
 
     The candidates are its arrays of objects, at any depth. `wanted` is the one that the user has chosen with --sheet.
-    `columns` is empty if the table does not exist yet. An empty array may just be a value of a row. So in an object
-    with several keys, it is no candidate, unless it is the only array and the table exists. For example,
-    {"total": 0, "items": []} adds no row to a table of books, but is the first row of a new table.
+    `columns` is empty if the table does not exist yet. An empty array may mean "no records", or be a value of a row:
+
+        {"items": []}                          no records
+        {"total": 0, "items": []}              no records for an existing table of books; the first row of a new table
+        {"errors": [], "items": [{"id": 1}]}   the records are the items
     """
     candidates = {".".join(path): path for path in _arrays(value, ())}
+    ignores_empty_arrays = len(value) > 1 and (not columns or len(candidates) > 1)
     if wanted:
         if wanted not in candidates:
             raise InterfaceError(
@@ -213,7 +216,7 @@ def _path_to_records(value: Any, columns: set[str], listener: Listener, wanted: 
         candidates = {wanted: candidates[wanted]}
     elif columns and columns >= set(map(fold, value)):  # each key names a column, so the object is a row
         return ()
-    elif (not columns or len(candidates) > 1) and len(value) > 1:  # drop the empty arrays
+    elif ignores_empty_arrays:
         candidates = {name: path for name, path in candidates.items() if reduce(getitem, path, value)}
     if len(candidates) > 1:
         raise InterfaceError(
