@@ -52,14 +52,15 @@ class CatchUpCheck:
     def run(self, target: Target, listener: Listener) -> bool | None:
         """Whether the node has caught up; None if that is unknown. A required check returns True, or raises.
 
-        A required check that reads the log passes True for `waits_for_lock`, so that its test write waits for other
-        writers for longer than the busy timeout.
+        Without a test write, a required check fails. So it waits for other writers for longer than the busy timeout.
         """
         if not self.is_required:
             return self._run_with_warnings(target, listener)
         if self.directory:
             with suppress(OSError):  # if the log cannot be read, the node is asked for a copy below
-                if has_stored_test_write(self.address, self.database, self.directory, target, listener, True):
+                if has_stored_test_write(
+                    self.address, self.database, self.directory, target, listener, waits_for_lock=True
+                ):
                     return True
                 raise not_caught_up(self.address, target, _NOT_IN_LOG)
         wait_until_caught_up(self.address, self.database, target, listener)

@@ -130,8 +130,8 @@ def has_stored_test_write(
     arrives from now on counts: a former leader may hold an uncommitted write with the same version. If our write may
     have reached the node inside a snapshot, another one is made, because reading a snapshot could take minutes.
 
-    With `waits_for_lock`, another writer is awaited for as long as the node, and not only for the busy timeout. Raises
-    NoTestWrite, NoLeader, OSError.
+    If another client holds the write lock, the test write gives up after the busy timeout. With `waits_for_lock`, it
+    is tried again for `target.patience` seconds. Raises NoTestWrite, NoLeader, OSError.
     """
     with closing(LogTail(directory, database)) as tail:
         written = {_make_test_write(database, target, listener, waits_for_lock)[0]}

@@ -105,10 +105,14 @@ def how_a_vote_returns(view: View) -> str:
     """Advice for a cluster with too few voters: bring back a stand-by or spare that is down or evacuated.
 
     Such a member may have lost its vote because it went away. Returns "" if there is none.
+
+    A member `is_evacuated` from when its application begins to move its workloads away, as for a reboot, until they are
+    back. The command that brings them back is advised only in the phase EVACUATED, when no move is under way.
     """
     application = view.application
     for node in view.nodes:
-        is_away = node.is_evacuated or not (node.is_online or node.is_replaced or view.absent([node]).unusable)
+        something_answers = node.is_online or node.is_replaced or bool(view.absent([node]).unusable)
+        is_away = node.is_evacuated or not something_answers
         if node.role in (None, VOTER) or not is_away:
             continue
         name = view.names().get(node.address, node.address)
@@ -147,8 +151,12 @@ def _effect_of_removal(view: View) -> str:
 
 
 def briefly_about(absent: Absent, view: View) -> str:
-    """Advice for absent nodes that may be running. It is short if they are only silent, as during any reboot."""
-    if absent.silent and not (absent.accepting or absent.unusable or view.via.routes):
+    """Advice for absent nodes that may be running. It is short if they are only silent, as during any reboot.
+
+    With tunnels (--via), the silence may be that of a tunnel, and only the long advice says to check it.
+    """
+    uses_tunnels = bool(view.via.routes)
+    if absent.silent and not (absent.accepting or absent.unusable or uses_tunnels):
         return "A silent node may be down, cut off or busy. Restart it only if it stays silent on its own machine, too."
     return absent.about_those_not_down()
 
@@ -171,13 +179,14 @@ def how_to_stop(view: View, problems: Sequence[Finding]) -> Iterator[Finding]:
     is down. It depends on how the application is installed, which only its `home` on this machine tells.
 
     No recovery is in view if a node is merely stopped, without a fault (Fact.STOPPED), because it can be started
-    again. Nor is one if an absent voter may still be running, which `about_those_not_down` tells.
+    again. Nor is one if an absent voter may still be running, or if the voters name a leader that does not answer us.
     """
     application = view.application
     if view.leader_is_confirmed or application is None or not application.home:
         return
     service = application.service(application.home)
-    lacks_majority = view.authority is not None and not view.majority_answers and view.unreached_leader is None
+    knows_members = view.authority is not None  # some node has sent its list of members
+    lacks_majority = knows_members and not view.majority_answers and view.unreached_leader is None
     may_need_recovery = lacks_majority and not any(problem.fact is Fact.STOPPED for problem in problems)
     if view.absent(view.nodes).rejecting:
         with_command = f", with `{service.stop}`" if service.stop else ""
@@ -187,6 +196,11 @@ def how_to_stop(view: View, problems: Sequence[Finding]) -> Iterator[Finding]:
             f"member. {service.stop_effect}"
         )
         yield Finding("", step.rstrip())
-    elif service.stop and may_need_recovery and not view.absent(view.voters).about_those_not_down():
+    elif service.stop and may_need_recovery and not _may_be_running(view.absent(view.voters)):
         stop = service.stop_advice("To stop a node, run on its machine")
         yield Finding("", f"Stop the remaining nodes only for a recovery. {stop}")
+
+
+def _may_be_running(absent: Absent) -> bool:
+    """Whether one of these nodes is silent or unusable. `about_those_not_down` has advice only for such nodes."""
+    return bool(absent.about_those_not_down())

@@ -290,10 +290,11 @@ def _quorum_state(view: View, proof: QuorumCheckResult | None) -> QuorumState:
     """Count the votes that help to commit.
 
     A voter that failed to take the leadership in the quorum check (`proof`) does not count, although it answers.
-    Without a leader, all voters that answer are counted if there is certainly no quorum, or if too few can be asked.
+    Without a leader, no voter counts as online, because none follows one. That would hide how many voters must come
+    back, so those that answer are counted if there is certainly no quorum, or if too few can be asked.
     """
     if view.leader is None and (_cannot_ask_enough(view) or not _quorum_is_unknown(view)):
-        return answering(view)  # these numbers tell how many must come back
+        return answering(view)
     failed = proof.failed if proof else {}
     return QuorumState(one.changed(online=one.online and one.address not in failed) for one in view.members())
 

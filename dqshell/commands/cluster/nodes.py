@@ -120,12 +120,12 @@ def leader(call: Call, *, id: bool, expected: str | None, fresh: bool, wait: flo
         with connect_to_leader(console, target, patient) as connection:
             found = connection.server
         assert found is not None
-        return _leader_result(found.address, found.id, None, id)
+        return _leader_result(found.address, found.id, is_confirmed=None, shows_id=id)
     if leadership.leader is None:
         raise leadership.no_leader()
     if not leadership.leader_is_confirmed:
         console.notice(unconfirmed(leadership.leader))
-    return _leader_result(leadership.leader.address, leadership.leader.id, leadership.leader_is_confirmed, id)
+    return _leader_result(leadership.leader.address, leadership.leader.id, leadership.leader_is_confirmed, shows_id=id)
 
 
 def _leader_result(address: str, id: int | None, is_confirmed: bool | None, shows_id: bool) -> CommandResult:

@@ -108,11 +108,11 @@ class InteractiveAdmin(ClusterAdmin):
         `declined`: why the user wants no check, such as "--no-proof". If the check is declined or impossible, this says
         so, and returns the same plan.
         """
-        if plan.dangers:
+        if plan.dangers:  # the plan will be refused or forced, so it gets no check
             self.is_proven = False
             return plan
         if not quorum_check.is_needed(plan, node):
-            if self._wants_test_write(plan, node, bool(declined)):
+            if self._wants_test_write(plan, node, no_proof=bool(declined)):
                 self._announce_test_write()
             return plan
         if not declined and quorum_check.write_suffices(plan.before, node) and self._known_database():
@@ -124,6 +124,7 @@ class InteractiveAdmin(ClusterAdmin):
     def _with_needed_check(self, plan: Plan, node: Member, declined: str = "") -> Plan:
         if not declined:
             leader = next(member for member in plan.before if member.leads)
+            # On dqlite 1.18.2, the check must not give the leadership back to a voter that has handed it over.
             may_return = not must_not_lead_again(leader.address, self.target.network)
             checked = quorum_check.with_check(plan, node, may_return=may_return)
             if checked is not None:
@@ -161,6 +162,7 @@ class InteractiveAdmin(ClusterAdmin):
         """Whether the voters that hand over for the check can get the write lock that they need. If not, say so.
 
         `checked` is the plan with the quorum check. The lock can only be taken in a database that is known to exist.
+        `node` is left out, because its own handover is not optional: that goes ahead even without the lock.
         """
         staying = [address for address in checked.former_leaders if address != node.address]
         lack = without_database(staying, self.view, self.target.network, self.policy)

@@ -154,6 +154,7 @@ def _reconnect(shell: Shell) -> None:
     if shell.session.transaction.is_open:
         shell.console.confirm("Reconnecting rolls back the open transaction")
     shell.session.reconnect("the connection was closed by .reconnect")
+    # The user has asked for this, so later statements must not fail over the lost temporary objects and counters.
     shell.session.temporary.forget()
     shell.session.counters.forget()
 
@@ -255,7 +256,7 @@ def _run(shell: Shell, query: str | None = None, *arguments: str) -> bool | None
     if len(arguments) != expected and not uses_stored_values:
         raise InterfaceError(f"{query} needs {counted(expected, 'argument')}, but got {len(arguments)}")
     if not arguments:
-        return shell.run(sql)
+        return shell.run(sql)  # False after an error, which stops further input; `execute` raises instead
     values = [None if text.upper() == "NULL" else argument(text) for text in arguments]
     shell.execute(sql, values)
     return None

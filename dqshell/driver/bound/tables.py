@@ -164,7 +164,7 @@ class Tables:
         is_fixed = not self.is_changed(table) and not any(column.is_generated for column in columns)
         if not is_fixed or self._counted(table) == inf or self.database_bytes > _MAX_MEASURED_BYTES:
             return inf
-        if len(columns) > MAX_COLUMNS:
+        if len(columns) > MAX_COLUMNS:  # the query below would have more columns than a result may have
             return inf
         widths = ", ".join(f"ifnull(max(length(CAST({quoted(column.name)} AS BLOB))), 0) AS _" for column in columns)
         return float(max(self.ask(f"SELECT {widths} FROM main.{quoted(table)}")[0]))

@@ -78,6 +78,10 @@ class ParentsFirstBatch(Batch):
                 raise
 
     def _insert_reordered(self, careful: bool) -> None:
+        """Insert all rows, parents first. If a bad row stops the load, insert only the rows before it in the file.
+
+        Those can fail in turn, as when one of them refers to a later row. Then none is inserted: see `fell_short`.
+        """
         if self._insert_first(len(self._positions), careful):
             return
         # The load stops at a bad row. To be resumed, it must have exactly the rows before some place in the file.

@@ -39,7 +39,7 @@ class _LineFile:
         self._most = most
 
     def read(self) -> list[str]:
-        """All lines, the oldest first; none if the file cannot be read."""
+        """All lines, the oldest first; none if the file cannot be read. Under sudo, it may have two `copies`."""
         lines = []
         for path in directories.copies(self._path):
             with suppress(OSError):
@@ -229,7 +229,10 @@ class Databases:
         self._file.add(f"{','.join(_as_words(members))} {word}")
 
     def _names(self, members: Sequence[ServerInfo]) -> dict[str, bool]:
-        """The names of this cluster, the newest first, each with whether it is certain."""
+        """The names of this cluster, the newest first, each with whether it is certain.
+
+        A name is uncertain if it was found only while the first node was alone, and the members are different now.
+        """
         names: dict[str, bool] = {}
         deleted = set()
         for before, word in self._history(members):

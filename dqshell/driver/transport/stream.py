@@ -154,7 +154,7 @@ class Stream:
             end = end or clock.monotonic() + timeout
             if not clock.wait(self._socket.fileno(), events, end - clock.monotonic(), moment):
                 raise WaitExpired
-            if timeout:
+            if timeout:  # with a timeout of 0, we have only looked, and not waited
                 self.last_wait = clock.monotonic()
 
     def _awaited(self, error: OSError, events: int) -> int:

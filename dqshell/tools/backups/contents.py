@@ -94,6 +94,7 @@ class FileValues:
         harmful_types = "'real', 'blob'"
         if column.type.upper() == "BOOLEAN":
             harmful_types += ", 'text'"
+            # A generated column is not copied, but computed by the server, so its words cannot be replaced.
             if not (self._is_backup or column.is_generated) and (meaning := self._meaning_of_words(table, value)):
                 self.converted.append(f"{table}.{column.name}")
                 self._meanings[table, value] = meaning

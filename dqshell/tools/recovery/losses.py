@@ -63,7 +63,7 @@ def describe_losses(
         elif alone := only_in(other, used):  # the first and the last entry that only the other log has
             if election_rank(other) > election_rank(used):  # `other` is newer, so only damage kept it from use
                 lost.append(f"lost: {entries(*alone)} of {shown}, whose data is damaged")
-            else:
+            else:  # the source's log is newer, and so has all that `other` had committed
                 dropped.append(f"dropped: entries {alone[0]} to {alone[1]} of {shown}, which were not committed")
         # Without a majority of whole logs, what cannot be read in another directory may have been committed.
         if other is not used and not is_complete:

@@ -172,7 +172,8 @@ def undo(directory: str, before: str, restore_others: Callable[[], None] = lambd
             error = cannot("rename", before, cause) if isinstance(cause, OSError) else Interrupted("interrupted")
             # Each of these steps can fail after the names were exchanged. Only the disk tells whether they were.
             recovered = _first_existing(undone, before + ASIDE, before)
-            if not os.path.lexists(directory) or not os.path.exists(os.path.join(recovered, marker)):
+            is_exchanged = os.path.lexists(directory) and os.path.exists(os.path.join(recovered, marker))
+            if not is_exchanged:
                 _remove_marker(directory, marker)
                 raise error.amended(detail=_describe_unchanged(directory, before)) from None
             state = (
@@ -365,7 +366,8 @@ def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Te
             own_model = old if os.path.exists(old) else model
             write_new(os.path.join(new, name), text.encode(), own_model)
     _write_log(new, directory, source, log, model)
-    for name in [*_data_files(os.listdir(new)), *filter(texts.get, texts)]:
+    with_new_content = [name for name, text in texts.items() if text]
+    for name in [*_data_files(os.listdir(new)), *with_new_content]:
         if _has_wrong_owner(path := os.path.join(new, name), directory):
             copy_owner(path, directory)
     copy_access(new, directory)

@@ -130,7 +130,10 @@ class CurrentDatabase:
         return None
 
     def change(self, sql: str) -> None:
-        """Create or drop something in the copy, as the script will."""
+        """Create or drop something in the copy, as the script will.
+
+        Foreign keys are off meanwhile, because with them DROP TABLE first deletes all rows, which may cascade or fail.
+        """
         self.rows("PRAGMA foreign_keys=OFF")
         self.rows(sql)
         self.rows("PRAGMA foreign_keys=ON")

@@ -219,8 +219,8 @@ class UndoScript:
         """Yield the statements that undo the rows of one table.
 
         In a merged row, the old and the later values together may fail a CHECK. A partial undo then skips that row by
-        OR IGNORE. It does not if that clause would also act inside a trigger that writes to other tables, or if the row
-        `is_needed`: children rely on it, and its key may now belong to another row.
+        OR IGNORE. That clause is left out if it would also act inside a trigger that writes to other tables. It is also
+        left out if the row `is_needed`: children rely on it, and its key may now belong to another row.
         """
         table = plan.table
         policy = self._conflict_policy(table)
@@ -273,9 +273,12 @@ class UndoScript:
     def _insert(self, table: CurrentTable, row: UndoneRow, policy: str, is_parent: bool) -> str:
         """Return the statement that brings a deleted row back. `is_parent`: foreign keys refer to the table.
 
-        The statement does nothing if the row is there already. But in a partial undo, a row that only its rowid
-        identifies may come back with another rowid, if a new row has taken the old one. In a watched table, it does
-        not, because a trigger may have brought that very row back.
+        The statement does nothing if a row with that key is there already. A partial undo has two exceptions:
+
+        - In a parent table, it does nothing only if the row has its old values, too. Otherwise, the children that come
+          back would refer to a different row.
+        - A row that only its rowid identifies comes back with another rowid, if a new row has taken the old one. In a
+          watched table, it does not, because a trigger may have brought that very row back.
         """
         condition = self._may_change(table, row)
         may_get_another_rowid = self._partial and table.rowid in key_of(table, row)
@@ -327,7 +330,7 @@ class UndoScript:
                 where = f"{found} AND NOT ({equals(table, column, old)}) AND {self._may_change(table, row)}"
                 if column in row.kept:  # a row that somebody has put back since has a newer time than the log
                     where += f" AND EXISTS (SELECT 1 FROM undo_written WHERE what = {label(table, row)})"
-                if row in self._merges.rows:
+                if row in self._merges.rows:  # a merged row keeps later changes, so its old time would be wrong
                     where += f" AND NOT {is_merged(table, row)}"
                 update = f"UPDATE{self._conflict_policy(table)} {identifier(table.name)}"
                 yield f"{update} SET {identifier(column)} = {expression(old)} WHERE {where};"
