@@ -166,7 +166,7 @@ class _DirectoryReader:
             except (Damaged, OSError) as error:
                 self.damaged(name, error)
         if len(copies) == 2 and copies[0].version == copies[1].version:
-            self.damaged("metadata2", Damaged(f"the file has version {copies[0].version}, the same as metadata1", 8))
+            self.damaged("metadata2", Damaged(f"the file has version {copies[0].version}, the same as metadata1", at=8))
         self.directory.metadata = max(copies, key=lambda metadata: metadata.version, default=None)
 
     def check_term(self) -> None:
@@ -177,14 +177,14 @@ class _DirectoryReader:
         is_reported = any(damage.file.startswith("metadata") for damage in self.directory.damage)
         if term < self.directory.last.term and not is_reported:
             what = f"the file records term {term}, but the log has entries of term {self.directory.last.term}"
-            self.damaged(file, Damaged(what, 16, "behind"))
+            self.damaged(file, Damaged(what, at=16, kind="behind"))
 
     def read_snapshots(self) -> None:
         """Read the snapshots, newest first, and take the pages of the first undamaged one.
 
-        A snapshot is `sound` if it is undamaged. If all snapshots are damaged, `directory.is_whole` is set to whether
-        the log goes back to entry 1, so that no snapshot is needed. `has_whole_log(0)` asks the same for a log of any
-        length.
+        A snapshot is `sound` if it is undamaged. If none is sound, the log can stand in for them, provided that it has
+        all entries from entry 1 up to the newest snapshot. `directory.is_whole` is then set to whether it has them.
+        `has_whole_log(0)` only asks whether the log is undamaged and begins with entry 1.
         """
         snapshots = self.directory.snapshots
         names = snapshot_names(self.names)

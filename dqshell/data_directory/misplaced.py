@@ -61,7 +61,11 @@ class MisplacedFiles:
         self.end = 0  # the last entry of a snapshot or compressed segment that the log needs
 
     def check(self) -> None:
-        """Look at all such files. Raises OSError."""
+        """Look at all such files. Raises OSError.
+
+        A file that we may not read gets a note if it is in a subfolder. In the data directory itself, it raises
+        PermissionError if it is named like a segment, and is otherwise skipped: it may be a private key, for example.
+        """
         names = [*self._directory.foreign, *self._loose_files()]  # `foreign`: files whose names are not dqlite's
         self._check_snapshots(names)
         # In the order of their entries, because one may continue another.
@@ -71,7 +75,7 @@ class MisplacedFiles:
             except PermissionError:
                 if "/" in name:
                     self._note(name, ASIDE, "dqshell has no permission to read this file, and has not checked it")
-                elif segment_in(name):  # any other unreadable file may be a private key, for example
+                elif segment_in(name):
                     raise
 
     def _note(self, file: str, kind: str, what: str) -> None:
@@ -234,7 +238,10 @@ class MisplacedFiles:
         return item is None or item.entry.term >= (directory.term_at(index - 1) or 0)
 
     def _check_nameless_snapshot(self, name: str) -> None:
-        """Note a file that is a snapshot by its content, if one of its databases is larger than in the log."""
+        """Note a file that is a snapshot by its content, if one of its databases is larger than in the log.
+
+        Without its name, the snapshot's index is unknown, so the size is our sign that it is newer.
+        """
         if not self._may_be_of_a_log(name):
             return
         collector = HeaderCollector()

@@ -239,7 +239,7 @@ def _no_leader(view: View, console: Console) -> NoLeader:
         return NoLeader(unreached.message, advice=unreached.advice)
     if console.is_for_a_person:
         return no_leader_error(why_no_leader(view), (), view.outage())
-    lead = "To get a majority" if view.voters and not view.majority_answers else ""
+    lead = "To get a majority" if view.voters and not view.majority_answers else ""  # the first words of the advice
     return no_leader_error(why_no_leader(view), (), view.outage(), lead)
 
 

@@ -212,7 +212,8 @@ def _wait_until_it_leads(
             leader = now
             since = deadline.elapsed
         was_leaderless |= view.leader is None
-        # An old leader that runs a query answers long after the new one has taken over.
+        # An old leader that runs a query answers late, so we may begin to watch long after the new one has taken over.
+        # `since` is the true gap only if we have seen the time without a leader, or if it is short anyway.
         gap = since * 1000 if was_leaderless or since < _MAX_UNWATCHED_SECONDS else None
         if view.leader_is_confirmed and leader == wanted:
             return gap

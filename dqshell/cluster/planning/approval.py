@@ -206,13 +206,13 @@ class Approval:
         """Whether a difference is the result of a step, which an earlier request or somebody else has brought about.
 
         `states` has the list of members before the remaining steps, and after each of them. If the plan drains a node
-        or still moves the leadership, only the result of the next step counts.
+        or still moves the leadership, only the result of the next step counts. A later step that somebody has done
+        early could make a planned transfer needless, or would be missing from the record by which a drain is undone.
         """
         left = self._steps_left
         if difference.change not in (DifferenceKind.JOINED, DifferenceKind.LEFT, DifferenceKind.ROLE):
             return False
         now = None if difference.now is None else (difference.now.id, difference.now.role)
-        # A later step that is done too early would make a transfer needless, or be missing from the drain's record.
         states = left.states[:2] if left.next_leaders or self._leaving is not None else left.states
         planned = [{one.address: (one.id, one.role) for one in state}.get(difference.address) for state in states]
         return now in planned
@@ -232,7 +232,8 @@ class Approval:
             return leader in self._scope.named
         if leader not in self._given_up or self._steps_left.next_leaders:
             return False
-        # Before a node loses its vote, the leadership is moved in any case, which --yes approves.
+        # The step that takes a node's vote first moves the leadership away. --yes approves that, but a person who was
+        # asked has not seen it. A drained node that keeps its vote has no such step, and would go down as the leader.
         keeps_vote = any(one.address == leader and one.role == VOTER for one in self.plan.after)
         return self._was_asked or keeps_vote
 

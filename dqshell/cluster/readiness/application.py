@@ -92,7 +92,7 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
                 raise TimedOut(f"after {waited:.0f} s, {what}", advice=advice)
             continue
         else:
-            unheard = must_be_new and _longest_silence(members) > waited
+            unheard = must_be_new and _longest_silence(members) > waited  # its last answer was before this wait
             problem = "the member has answered no heartbeat since its restart" if unheard else found.unchecked
             is_temporary = unheard or not found.tables  # without tables, the leader has not answered
             what = f"waiting for a heartbeat of {application.title}"

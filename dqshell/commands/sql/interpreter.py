@@ -325,6 +325,9 @@ class Interpreter:
         """Stop the input after an item that Ctrl-C has ended without an error, such as a `.watch` or a pager.
 
         Returns whether to go on. `may_be_cut_off`: what `_may_be_cut_off` said before the item.
+
+        In a script, the interrupt is usually only held back, and True is returned, so that a .quit can still follow.
+        `_run_items` stops at any other item.
         """
         if self._in_script and not isinstance(item, DotCommand):
             return True  # the Ctrl-C was meant for the program that got the result, such as a pager

@@ -94,7 +94,7 @@ class MergeStatement(InsertStatement):
 
     def __init__(self, merge: Merge, meanwhile: Callable[[], bool] | None) -> None:
         head = f"INSERT INTO {merge.table}({','.join(merge.columns)}) VALUES"
-        super().__init__((head, ""), len(merge.columns), meanwhile, {})
+        super().__init__(around=(head, ""), width=len(merge.columns), meanwhile=meanwhile, defaults={})
         self._merge = merge
         self._assignments = ", ".join(f"{column} = {column}" for column in merge.updated)
         self._unused = set(range(self.width))  # places that have been DEFAULT in all rows so far
@@ -111,7 +111,9 @@ class MergeStatement(InsertStatement):
     def send(self, connection: Connection, statement: Statement, reply_timeout: Callable[[], Patience]) -> None:
         """Send the rows in `_to_send`: by a plain INSERT as long as that works, and otherwise through the trigger.
 
-        `_to_send` is the queue of packs of the base class. `_send_next` sends the first one, and removes it.
+        `_to_send` is the queue of packs of the base class. `_send_next` sends the first one, and removes it only if it
+        succeeds. So a pack that the plain INSERT rejects is still there for the trigger. OR ABORT undoes all rows of
+        that pack, even if the table declares another way to resolve conflicts, such as REPLACE.
         """
         self._lookalike_places = sorted(set(self._lookalike_places).union(*(pack.lookalikes for pack in self._to_send)))
         if self._merge.may_try_insert and not self._lookalike_places:
@@ -138,7 +140,10 @@ class MergeStatement(InsertStatement):
 
     @property
     def _incoming(self) -> str:
-        """The name of the temporary table. It changes whenever the trigger needs other steps."""
+        """The name of the temporary table. It changes whenever the trigger needs other steps.
+
+        The sizes suffice for that, because the first collection only shrinks, and the other two only grow.
+        """
         return f"{_INCOMING}_{len(self._unused)}_{len(self._lookalike_places)}_{len(self._blob_or_empty)}"
 
     def _send_literals(

@@ -137,12 +137,16 @@ class Counters:
                 self._overwritten_changes = result.rows_affected
 
     def _note_rowid(self, statement: Statement, result: Result) -> None:
+        """Note whether a change of rows has set last_insert_rowid().
+
+        `result.last_insert_id` is None after RETURNING, and after a batch. With RETURNING, only an INSERT can have set
+        the counter. A batch always may have, because `statement` is only its first one, and an INSERT may follow.
+        """
         inserts = statement.verb in _INSERTS
         if result.last_insert_id:  # on a new connection, it is 0 until a row is inserted
             self._nonzero.add(LAST_INSERT_ROWID)
             self._lost.pop(LAST_INSERT_ROWID, None)
         elif result.last_insert_id is None and (inserts or not statement.returning):
-            # The server tells nothing about RETURNING, or about a batch, in which an INSERT may follow this statement.
             self._nonzero.add(LAST_INSERT_ROWID)
         if inserts and result.rows_affected != 0:
             self._disturbed.pop(LAST_INSERT_ROWID, None)

@@ -244,16 +244,18 @@ def _parts(statement: Statement, params: Params | BulkWork) -> Sequence[tuple[st
 def _may_have_been_running(error: DatabaseError, connection: Connection, statement: Statement) -> bool:
     """Whether the node may have been kept busy by what it was sent.
 
-    Even if the statement itself was NotSent, the node may have been running a query that was sent before it: one of our
-    own (`query_sql`), or one that was sent in advance (`queries_ahead`). A node that went away counts only if it had
-    been silent for QUICK_SECONDS.
+    Even if the statement itself was NotSent, the node may have been running the user's SQL, in two cases. Before a
+    DELETE, a query of our own (`query_sql`) may evaluate its WHERE clause, to look for cascades (see cascades.py). And
+    later queries of a script may have been sent in advance (`queries_ahead`); a retry would go on to them.
+
+    A node that went away counts only if it had been silent for QUICK_SECONDS.
     """
     if isinstance(error, ConnectionDropped) or connection.was_unacknowledged:
         return False
     if isinstance(error, NotSent):
-        if statement.verb == "DELETE":  # one of our own queries may have had its condition (see cascades.py)
+        if statement.verb == "DELETE":
             return bool(connection.query_sql)
-        return statement.reads and bool(connection.queries_ahead)  # a script would go on to them
+        return statement.reads and bool(connection.queries_ahead)
     if error.may_have_crashed:  # it ran out of memory, or somebody has killed it for being stuck
         return clock.monotonic() - max(connection.last_used, connection.last_sent) >= QUICK_SECONDS
     return isinstance(error, (NoAnswer, TimedOut))

@@ -413,8 +413,9 @@ class Sender:
     ) -> messages.Result:
         """`_execute` outside a transaction. Whatever begins one goes through large_commits.py.
 
-        That is needed only if `commits.are_dangerous`, and the request `begins` a transaction. Deleting the database,
-        and a transaction statement with parameters, are sent as they are.
+        That module adds a query which checks the size of the database. It is needed only if `commits.are_dangerous`,
+        and the request `begins` a transaction. Deleting the database needs no size. A BEGIN or SAVEPOINT with
+        parameters gets no check either, because `begin_with_lock` and `begin_without_lock` would drop the parameters.
         """
         commits, statement = self._state.commits, self.statement
         execute = partial(self._execute, connection, params, limit, then_commit=then_commit)

@@ -136,7 +136,7 @@ class Session:
         self._state = state = State(link, unsafe=unsafe, readonly=readonly)
         transaction, commits = state.transaction, state.commits
         self.keeper = Keeper(state, IdleTransaction(state))
-        # A read-only session must not create a database, whatever `create` says.
+        # With True, even a query would create the database. So a read-only session gets None, which needs a CREATE.
         self.creation = creation = Creation(database, state, None if readonly and create else create, databases)
         self.transaction, self.temporary, self.reads = state.transaction, state.temporary, state.reads
         self.counters, self.declared, self.foreign_keys = state.counters, state.declared, state.foreign_keys
@@ -360,7 +360,7 @@ class Session:
         while doubt := self.doubt():
             if not self._state.link.is_open or deadline.has_passed:
                 raise Outdated(f"results may be out of date: {doubt}")
-            self.reads.unconfirmed = True
+            self.reads.unconfirmed = True  # `doubt` has cleared this, and would not ask again
             deadline.pause(0.1)
 
     def connect(self) -> None:

@@ -147,7 +147,8 @@ class Samples:
     def _ends(self, table: StoredTable, most: int) -> list[tuple[str, int]]:
         """What follows FROM for the first and for the last rows, each with their number. They do not overlap.
 
-        `table.order` is the key of a table WITHOUT ROWID. Other tables are ordered by their rowids.
+        `table.order` is the key of a table WITHOUT ROWID. Other tables are ordered by their rowids. The first rows are
+        read in the key's own direction, and the last rows in the opposite one.
         """
         key = [(f"t.{quoted(name)} COLLATE {quoted(collation)}", descends) for name, collation, descends in table.order]
         key = key or [(table.rowid or "NULL", 0)]
@@ -193,14 +194,14 @@ def _sample(expression: str, columns: Sequence[str], rows: str, most: int, share
 def _passing(counts: Sequence[Sequence[float]], size: int) -> float:
     """Extrapolate to a table of this size. `counts` has the rows that passed and that were tested, for each end.
 
-    The share for the rows between the ends is the average of the two if all rows pass at one end. Otherwise it is the
-    smaller of the two, but never zero.
+    The rows between the ends get the smaller of the two shares: if a tenth of the newest rows pass, and none of the
+    oldest, then few others do. That share is never zero, because a sample can miss rare rows. But if all rows pass at
+    one end, the matching rows may reach far into the table, so the average of the two shares is taken.
     """
     shares = [passed / tested for passed, tested in counts if tested]
     if not shares:
         return size
     passed, tested = (sum(numbers) for numbers in zip(*counts, strict=True))
-    # What is rare at one end and absent at the other, such as the newest rows, is rare between them.
     between = sum(shares) / len(shares) if max(shares) == 1 else max(min(shares), 0.2 / tested)
     return passed + between * max(size - tested, 0)
 

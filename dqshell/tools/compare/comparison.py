@@ -230,6 +230,9 @@ class NodeComparison:
         """Copy the database from a node, and if `leader` is given, from the leader at almost the same moment.
 
         Returns whether the node knows a leader. Raises _NotCopied.
+
+        In two cases, `node` is left empty without an error, so that a later round can try again: the node has no such
+        database, or it knows no leader and is unsafe to ask for the time being.
         """
         with _errors_of_node():
             connection = self._target.network.connect_to_member(address, self._members)
@@ -242,7 +245,7 @@ class NodeComparison:
                     try:
                         node.take(connection, self._database, self._progress, options=self._options)
                     except DumpUnsafe as error:
-                        if has_leader or not error.is_temporary:  # a node without a leader may be safe to ask later
+                        if has_leader or not error.is_temporary:
                             raise
 
             if leader is None:

@@ -187,7 +187,11 @@ class Selection:
         return begin, end
 
     def _steps_between(self, log: Log, first: int, last: int, hidden: HiddenEntries) -> Iterator[HistoryEntry]:
-        """Yield the selected steps from `first` to `last`, and note in `hidden` what is left out."""
+        """Yield the selected steps from `first` to `last`, and note in `hidden` what is left out.
+
+        A step with an UNREADABLE change is yielded even if its estimated time is outside the span. It may stand for a
+        whole range of damaged entries, some of which may be inside.
+        """
         begin, end = self._span()
         for step in history(
             log, first, last, self.database, self.table, self.key, text=self.grep, progress=self.progress
@@ -216,7 +220,7 @@ class Selection:
     def _apply_filters(self, step: HistoryEntry, hidden: HiddenEntries) -> Sequence[Change]:
         """Return the changes of a step that are selected, and note in `hidden` what is left out."""
         changes, index = step.changes, step.event.index
-        hidden.has_table |= any(change.table for change in changes)
+        hidden.has_table |= any(change.table for change in changes)  # with --table, `history` yields no other one
         if self.table is None:  # commit tokens are shown only to those who name their table
             changes = [change for change in changes if change.table != SESSIONS]
         if self.without:
@@ -447,6 +451,7 @@ def warning_if_later(log: Log, database: str, index: int, time: float, certain: 
     if not certain:
         advice = "No entry in the log is known to be from before that time."
     elif certain < max(log.first, log.certain_from - 1) or (log.first == 1 and certain < writes[0]):
+        # Either not all pages are known at that entry, or the database did not exist yet.
         advice = (
             f"The log has no state of the database {database!r} that is certainly from before that time (entry "
             f"{certain} or earlier)."

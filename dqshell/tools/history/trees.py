@@ -88,7 +88,7 @@ class Trees:
         if not inner and not were_inner and old_roots == new_roots:
             return {}  # leaves and overflow pages do not change the shape of a tree
         self._remember_children(written, inner)
-        reached = self._reached_pages(written, inner, new_roots, set(new_roots) - set(old_roots))
+        reached = self._reached_pages(written, inner, roots=new_roots, added_roots=set(new_roots) - set(old_roots))
 
         # The pages that have a new place, with the page above each.
         placed = {root: root for root in new_roots if root in reached}
@@ -145,17 +145,17 @@ class Trees:
         return root_by_page
 
     def _reached_pages(
-        self, written: Mapping[int, bytes], inner: Mapping[int, set[int]], roots: Collection[int], new_roots: set[int]
+        self, written: Mapping[int, bytes], inner: Mapping[int, set[int]], roots: Collection[int], added_roots: set[int]
     ) -> set[int]:
         """The written pages that belong to a tree now, and the pages above them.
 
         SQLite also writes pages that it has just freed, and they still look like pages of a tree. So we begin at the
         roots, and go only where something was written. `inner` has the children of each written inner page. `roots` are
-        all roots after the transaction, and `new_roots` are those of them that it has added.
+        all roots after the transaction, and `added_roots` are those of them that it has added.
         """
         # Go up from each written page in the old trees, and note the way.
         below: dict[int, set[int]] = {}
-        reached = new_roots | {root for root in roots if not self.above(root)}
+        reached = added_roots | {root for root in roots if not self.above(root)}
         for number in written:
             while (above := self.above(number)) and number not in below.get(above, _NO_PAGES):
                 if above == number:

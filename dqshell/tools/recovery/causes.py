@@ -230,6 +230,8 @@ def _about_the_process(inspection: Inspection, application: Application, view: V
     `inspection.running` says whether a node uses the directory, and is None if that is unclear. `inspection.reason` is
     the evidence that one does, or "". `absent` sorts the nodes that are not online: `rejecting` ones refuse our
     certificate, and `possible_nodes` answer, but cannot be asked.
+
+    If other nodes reject us, no start or restart is advised, because a recovery may have removed this node.
     """
     service = application.service(inspection.place.path)
     absent = view.absent(view.nodes)

@@ -272,9 +272,11 @@ class ColumnChoice:
         if not source.path:  # a pipe can be read only once
             return ColumnTypes(["TEXT"] * width, {})
         has_gaps = plan.form.has_gaps and plan.null is None and not has_mark(source.path, EXACT)
-        known_width = 0 if has_header else width
+        known_width = 0 if has_header else width  # 0 means unknown
         with ImportSource.open(source.path) as again:
-            records = open_records(again, self._form_as_given, known_width, has_header, Listener())
+            records = open_records(
+                again, self._form_as_given, known_width, names_columns=has_header, listener=Listener()
+            )
             if has_header:
                 next(records, None)
             for _ in range(plan.skip):

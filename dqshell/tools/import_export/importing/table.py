@@ -200,7 +200,7 @@ _TYPES = {
 }
 _NUMBER = re.compile(r" *[-+]?(?:[0-9]+(?:\.[0-9]*)?|\.[0-9]+)(?:[eE][-+]?[0-9]+)? *")
 _WITH_COMMA = re.compile(r" *[-+]?[0-9]+(?:(?:[.\s'][0-9]{3})*,[0-9]+|(?:,[0-9]{3})+(?:\.[0-9]+)?) *")
-# Digits that a number would lose, as in a postcode, a telephone number or a long account number.
+# Digits that a number would lose: a leading zero (01234), a plus sign (+4930123), or too many before or after a point.
 _CODE = re.compile(r" *(?:-?0[0-9]|\+[0-9]+ *$|[-+]?[0-9]{19}|[-+]?(?=[0-9]*\.)[0-9.]{18,}[1-9])")
 
 
@@ -239,6 +239,9 @@ def column_types(
     do not count. `seen` is called with the number of records so far.
 
     With `has_gaps`, an empty text among numbers is a missing number, unless the file has another way to write NULL.
+
+    An obstacle arises in two ways. One value fits no numeric type (_NONE), as "n/a" in 1, 2, n/a. Or no type fits the
+    notations together, as in 1, 2.0, or in numbers with an empty text. That is known only at the end.
 
     Reading stops early once all columns are TEXT. But it goes on while an obstacle is a quantity, because a later code
     in that column would replace that obstacle (see `_note_codes`).

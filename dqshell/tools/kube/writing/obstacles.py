@@ -86,7 +86,7 @@ def _of_claim(draft: Draft, claim: ObjectState) -> Iterator[str]:
         )
     elif dig(volume.object, "spec", "claimRef", "uid", of=str) not in (claim.uid, ""):
         yield f"{claim.key} will have the status Lost, because its volume {shown!r} is bound to another claim"
-    elif draft.action(name) is not WriteAction.CREATE and _is_being_erased(volume):
+    elif draft.action(name) is not WriteAction.CREATE and _is_being_erased(volume):  # for CREATE, see `_of_volumes`
         yield f"the volume {shown!r} has already been released, so Kubernetes may have erased its data"
     replaced = draft.present(claim.name) if draft.action(claim.name) is WriteAction.REPLACE else None
     if replaced and volume_of(replaced) != name:
