@@ -148,7 +148,7 @@ class Script:
         r"""Split SQL. An ending like \gset stays in its statement, which fails, but does not swallow the next one."""
         begin = 0
         for ending in re.finditer(_OTHER_ENDING, text) if "\\" in text else ():
-            if ending.start() < begin:
+            if ending.start() < begin:  # it is in the rest of a line that an earlier ending has taken
                 continue
             yield from self._split_at_semicolons(text[begin : ending.end()])
             begin = ending.end()

@@ -176,7 +176,8 @@ class _StepRunner:
     def _check_writes_without(self, node: Member) -> None:
         """Try a test write in place of a withheld quorum check. Raises Refused if the write fails.
 
-        This is done only if the plan takes the vote of a node that does not answer, and not under --force. It needs a
+        This is done only if the plan takes the vote of a node that does not answer, and not under --force. A node that
+        answers might help to commit the write, which would then prove nothing about the others. The write needs a
         database that is known to exist. If no test write is possible, the plan goes on without one.
         """
         if node.answers or self._force or not self._approval.plan.takes_vote_of(node):

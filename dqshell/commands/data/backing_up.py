@@ -330,7 +330,7 @@ def _extract_past(console: Console, directory: str, database: str, path: str, mo
         caveats = log.left_out()
     if warning:
         console.warning(warning)
-    elif not moment.isdecimal():
+    elif not moment.isdecimal():  # a time, whose entry can only be estimated
         caveats.append(estimate_notice())
     return _Copy(manifest, caveats)
 

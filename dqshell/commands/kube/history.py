@@ -83,7 +83,8 @@ def history(
             raise InterfaceError("a backup of `microk8s dbctl` has no history", advice=advice)
         resources, names = options.resources_and_names(ObjectCatalog(source.kine), words)
         namespace = options.chosen_namespace(call, resources)
-        rows = ObjectFilter(tuple(resources), namespace, next(iter(names), None), all).rows(source.kine, last)
+        wanted = ObjectFilter(tuple(resources), namespace, name=next(iter(names), None), everything=all)
+        rows = wanted.rows(source.kine, last)
         selected = changes(source.kine, rows, show_secrets)
         if begin is not None:
             selected = _since(selected, begin)

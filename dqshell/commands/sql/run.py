@@ -108,7 +108,9 @@ def sql(call: Call, *words: str) -> int:
 def _run_on_cluster(call: Call, database: str | None, statements: Sequence[str], may_be_command: bool) -> int:
     """Run the input on the cluster, and return the exit code.
 
-    With `may_be_command`, the name of a database that does not exist may be a mistyped command or statement.
+    With `may_be_command`, the name of a database that does not exist may be a mistyped command or statement. That is
+    checked before the run for a prompt, or if no argument is SQL. Whether stdin has any SQL shows only by reading it,
+    so a script that has run nothing is checked afterwards.
     """
     chosen = call.chosen
     call.console = output = console(call, statements)
@@ -387,7 +389,7 @@ def feed(interpreter: Interpreter, call: Call, statements: Sequence[str]) -> int
         interpreter.parameters.give(name, value)
     # Mistakes in parameters and in the names of scripts are found before anything is applied.
     texts = [*statements, *values["execute"]]
-    if not values["read"] and any(map(parameter_names, texts)):
+    if not values["read"] and any(map(parameter_names, texts)):  # a script of --read may set more values
         interpreter.parameters.check(texts)
     for name in values["read"]:
         if name != "-":
@@ -416,7 +418,7 @@ def _run_inputs(interpreter: Interpreter, call: Call, statements: Sequence[str])
     inputs += [(option, next(given[option])) for option in call.values.get(ORDER, ()) if option in given]
     if not inputs:
         interpreter.run_lines(call.environment.stdin)
-    scripts = [NestedInput(text=text) if option == "execute" else NestedInput(text) for option, text in inputs]
+    scripts = [NestedInput(text=text) if option == "execute" else NestedInput(path=text) for option, text in inputs]
     for done, (option, text) in enumerate(inputs, 1):
         interpreter.resuming.later = scripts[done:]
         if option == "execute":

@@ -8,8 +8,19 @@ Rows are bound to a prepared INSERT, as many as 255 parameters allow. A batch is
 writers wait no longer than necessary. It is kept until its COMMIT is confirmed. If the leadership moves before that,
 the batch is sent again to the next leader.
 
-If a row violates a constraint, the batch is rolled back. It is then sent again in small, "careful" transactions, which
-find the bad rows (see batch.py).
+If a row violates a constraint, the batch is rolled back, and sent again in small transactions. These are "careful":
+each INSERT has a savepoint, so that a bad row is left out, and only noted in `batch.bad` (see batch.py). BadRow is
+raised instead if the insert is not careful, or if the row ends the transaction or fails its COMMIT.
+
+Unless the caller has a transaction, each of these methods calls the next:
+
+    method    catches                   and then
+    flush     BadRow                    calls `_commit` again, carefully, for a few packs at a time
+    _commit   BadRow, only if careful   calls itself for each half of the rows, through `_commit_halves`
+    _apply    TransactionLost           sends the same batch again
+    _attempt  the COMMIT's violation    raises BadRow; for a table that refers to itself, it first tries once more
+
+A batch that was rolled back is never counted. `_account_for` counts the others, and reports their bad rows.
 """
 
 from __future__ import annotations
@@ -68,8 +79,9 @@ class Bulk:
     While the server works, the next rows are encoded and `meanwhile` is called. It may do a little other work, must not
     raise or wait, and returns whether more work is left.
 
-    If a transaction is open, the rows become part of it, and the caller commits it. `careless`: the caller gives up the
-    whole transaction if a row fails, so no savepoints are needed, which saves time.
+    If a transaction is open, the rows become part of it, and the caller commits it. A batch cannot be rolled back by
+    itself then, so it is careful from the start. `careless`: the caller gives up the whole transaction if a row fails,
+    so no savepoints are needed, which saves time.
     """
 
     def __init__(
@@ -244,6 +256,7 @@ class Bulk:
             self._commit(half, careful=True)
 
     def _settled_rows(self, batch: Batch) -> int:
+        """The good rows, which alone count as `sent`, and the bad ones if `reject` takes them."""
         if self._reject is None:
             return batch.sent
         return batch.sent + len(batch.bad)
@@ -284,7 +297,7 @@ class Bulk:
         try:
             with self._session.atomic(write=True, meanwhile=self._meanwhile) as block:
                 batch.insert(careful)
-                if not batch.sent:
+                if not batch.sent:  # no row was good, so there is nothing to commit
                     block.discard()
         except IntegrityError as error:  # of the COMMIT
             if batch.check or not self._references:  # with a `check`, this was the second attempt already

@@ -281,7 +281,7 @@ class DeclaredTypes:
         self._check_if_due(connection, statement.sql)
         typed = self._whole_schema(connection)
         if typed.guarded and typed.has_side_effects:
-            self._side_effects_in(connection, typed)
+            self._side_effects_in(connection, typed)  # reads them now, so that no write in the transaction has to
         if self._triggers is not None:
             self._triggers.before_transaction(connection, typed, self._reply_timeout())
 
@@ -431,7 +431,7 @@ class DeclaredTypes:
         self._known_words.update(new_words, names)
 
     def _check_version(self, connection: Connection, limit: Patience | None) -> None:
-        """Forget the schema if it has changed."""
+        """Forget the schema if it has changed. Our own changes have already reset `_version` to None."""
         version = connection.query(SCHEMA_VERSION, reply_timeout=limit).fetchall()
         if version != self._version:
             if self._version is not None:  # another client has changed it, so nothing that we know can be kept

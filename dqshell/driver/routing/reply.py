@@ -28,7 +28,7 @@ _log = Logger(__name__)
 
 _PAUSE_SECONDS = 0.05  # at the start of a silence, the listener is told of a pause at this interval
 _MAX_REPORTED_PAUSES = 22  # together a little longer than the second for which a table holds its first rows back
-_STUCK_AFTER_SECONDS = 10.0  # seconds of silence after which the listener is told that the node is stuck
+_STUCK_AFTER_SECONDS = 10.0  # a silent node counts as stuck after this, or after 3 * `limits.step` if that is longer
 _CHECK_INTERVAL_SECONDS = 1.0  # seconds between two checks of the other nodes
 # If we pause for longer than this between two pieces of an answer, the leadership may have moved in the meantime.
 _MAX_ANSWER_GAP_SECONDS = 0.1

@@ -212,7 +212,7 @@ class Keeper:
                 is_due = not self._is_stuck and self._is_behind
             else:
                 is_due = self.idle.is_due()
-            _watcher.remove(self)
+            _watcher.remove(self)  # `add` alone would keep the strong reference after the result is read
             if self.idle.may_expire or self._has_unread_results:
                 _watcher.add(self, is_reading=self._has_unread_results)
             else:
@@ -258,7 +258,10 @@ class Keeper:
         return False
 
     def finish(self) -> None:
-        """The program ends: read the rest of a result. If another thread is reading it, wait for that."""
+        """The program ends: close a connection that has an unread result, so that its `cleanup` reads the rest.
+
+        If another thread is reading that result, wait for it first.
+        """
         if self._has_unread_results and self._lock.acquire(timeout=self._state.link.limits.discard):
             try:
                 if self._has_unread_results:
@@ -369,8 +372,11 @@ def _is_worker() -> bool:
 
 
 def _is_last_thread() -> bool:
-    """Whether the process waits only for this thread before it ends."""
-    if threading.main_thread().is_alive():  # it is a daemon if one has forked the process
+    """Whether the process waits only for this thread before it ends.
+
+    The main thread is tested separately, because it counts as a daemon if a daemon thread has forked the process.
+    """
+    if threading.main_thread().is_alive():
         return False
     waited_for = [thread for thread in threading.enumerate() if thread.is_alive() and not thread.daemon]
     return waited_for == [threading.current_thread()]

@@ -58,10 +58,10 @@ class IdleTransaction:
         self._active = 0.0  # the same, or when rows were last fetched
         self._is_warned = False
         self._others: OtherWriters | None = None
-        self._watched = 0.0  # the time at which the transaction began to which `_others` belongs
+        self._watched = 0.0  # `transaction.began` of the transaction for which `_others` watches
         self._version: object = None  # PRAGMA data_version of the snapshot that was given up; None if there is none
         self._reason = ""
-        self._is_by_limit = False  # whether `act` made the last rollback, and not a suspension
+        self._is_by_limit = False  # whether `act` made the last rollback, and not another caller of `release`
 
     def restart_clock(self) -> bool:
         """Note that a statement has ended, so that the idle time begins anew. Returns `may_expire`."""
@@ -199,7 +199,7 @@ class IdleTransaction:
         transaction = self._state.transaction
         if transaction.only_reads:
             version = connection.query(_VERSION).fetchall()
-            for sql in ROLLBACK, *transaction.openers:  # sent together, the later ones would wait for other writers
+            for sql in ROLLBACK, *transaction.openers:  # in one request, the openers would wait for other writers
                 connection.exec(sql)
             self._version = version
             transaction.gave_up_snapshot()

@@ -253,6 +253,9 @@ class State:
     def drop(self, reason: str, quietly: bool = False) -> None:
         """Close the connection. `quietly`: we chose to, so it needs no notice.
 
+        Unconfirmed reads can be checked only on their own connection. So they are noted in `reads.lost`, except with
+        `quietly`, where they are forgotten unchecked.
+
         A connection `is_orphaned` if its node may not learn that it was closed.
         """
         connection = self.link.connection

@@ -314,7 +314,7 @@ class Client:
                 if not _is_mismatch(error):
                     break
                 continue
-            # The name in our own certificate counts only for a node that shows the very same certificate.
+            # Our own name counts only for a node that shows our very certificate, unless no other name is expected.
             is_ours = self.own is not None and stream.fingerprint == self.own.sha256
             if name in names or not names or is_ours:
                 return stream

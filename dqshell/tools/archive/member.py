@@ -120,14 +120,19 @@ class LiveMember:
             self._application, self._has_files = old.application, True
 
     def _read(self, old: SavedMember | None, with_keys: bool) -> SavedMember:
-        """Read the files. A secret one is read only with `with_keys`, or if the archive has it. Raises Error."""
+        """Read the files. A secret one is read only with `with_keys`, or if the archive has it. Raises Error.
+
+        A file that the archive has is read even if it is secret, because it must be compared with its saved version.
+        If it has become unreadable, that is an error, so that the archive does not lose it.
+        """
         earlier = old.files if old else {}
         paths = self._paths()
         self._demand_access(path for path in earlier if path not in paths)
         files = {}
         for name in paths:
             is_wanted = with_keys or not self._application.files.is_secret(name)
-            if (name in earlier or (is_wanted and not self._is_forbidden(name))) and not self._is_too_large(name):
+            is_needed = name in earlier or (is_wanted and not self._is_forbidden(name))
+            if is_needed and not self._is_too_large(name):
                 files[name] = self._read_file(name)
         with explained("read", self._directory):
             owner = owner_name(os.stat(self._directory))

@@ -176,6 +176,10 @@ class Restore:
         return self._old_size
 
     def _why_no_swap(self) -> str:
+        """Why the old content must be dropped first, or "". If it is small, one transaction can always replace it.
+
+        With auto_vacuum=FULL, the commit that drops the old tables would also move the new pages into the freed space.
+        """
         if not self.in_batches or not self.replaces or self._replaced_size() <= MAX_ONE_TRANSACTION_BYTES:
             return ""
         if self._auto_vacuum == _AUTO_VACUUM_FULL:

@@ -80,7 +80,7 @@ class _OutlineReader(LogReader):
         raise_if_interrupted()
         for index, self.term, effect in read_outline(outline, segment.first):
             self.take_effect(index, self.term, effect)
-        self.segments.append(Segment(segment.file, True, segment.first, segment.last, 0))
+        self.segments.append(Segment(segment.file, closed=True, first=segment.first, last=segment.last, end=0))
         self.next = segment.last + 1
 
 
@@ -412,7 +412,7 @@ def elections(files: Folder) -> dict[int, float]:
 
 
 def schema_changes(events: Sequence[LogEvent]) -> set[int]:
-    """The entries that may have counted the version of a schema up, as VACUUM does, too."""
+    """The entries that may have raised the version of a schema: by changing the schema, or by a VACUUM."""
     entries = set()
     versions: dict[str, int | None] = {}  # by database
     for event in events:

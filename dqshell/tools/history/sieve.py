@@ -68,7 +68,8 @@ class _MustDecode(Exception):
 class Sieve:
     """Passes over the transactions whose rows do not contain `text`, in any letter case.
 
-    Those that have more than `most_rows` rows are to be decoded in any case.
+    Those with more than `most_rows` rows are decoded in any case. history.py orders the times differently after so
+    large a transaction, and would not notice its size from the TIMES alone.
     """
 
     def __init__(self, text: str, most_rows: float) -> None:

@@ -102,7 +102,7 @@ def measure_usage(kine: Kine, is_running: bool, progress: Callable[[str], None],
     `is_running` says that it is a cluster, not a file. Without `has_revisions`, the ids tell nothing of the writes.
     """
     watched = Deadline(_WATCH_SECONDS)
-    compaction = Compaction(0, 0, None)
+    compaction = Compaction(revision=0, mark=0, waiting=None)
     if has_revisions:
         compaction = compaction_of(kine.query)
     usage = Usage(compaction, *page_bytes(kine))
@@ -125,7 +125,7 @@ def _count_keys(usage: Usage, heads: list[NewestRow]) -> None:
     ranked = []
     for _, neighbours in groupby(heads, _folder):  # splitting each key would be slow
         group = list(neighbours)
-        space = SpaceUsed(0, sum(head.rows for head in group), sum(head.bytes for head in group))
+        space = SpaceUsed(rows=sum(head.rows for head in group), bytes=sum(head.bytes for head in group))
         if key := split(group[0].name):
             living = [head for head in group if not head.deleted]
             space.objects = len(living)
@@ -166,14 +166,14 @@ def _rate_by_leases(kine: Kine, revision: int, is_running: bool) -> float | None
 
     A renewal is a write to a Lease, which records its time. Revisions are numbered without gaps, so two renewals tell
     the rate between them, even after a compaction. They are up to _RATE_SPAN_REVISIONS apart. Compaction has removed
-    rows up to `kine.mark()`, so the search for the first one begins there at the earliest. But it always begins at
-    least 100 revisions before the last one.
+    most rows up to `kine.mark()`, so the search for the first one begins there. But right after a compaction, that
+    would leave no span to measure, so the search begins at least 100 revisions before the last renewal.
     """
-    last = nearest_renewal(kine, revision, -1)
+    last = nearest_renewal(kine, revision, step=-1)
     if last is None or (is_running and abs(time() - last.time) > _MAX_RENEWAL_AGE_SECONDS):
         return None
     start = max(last.revision - _RATE_SPAN_REVISIONS, min(kine.mark(), last.revision - 100), 1)
-    first = nearest_renewal(kine, start, 1)
+    first = nearest_renewal(kine, start, step=1)
     if first is None or last.time - first.time < 1:
         return None
     return (last.revision - first.revision) / (last.time - first.time)

@@ -226,6 +226,7 @@ class RollingRestart:
     def _end_turn(self, turn: Turn, report: NodeReport) -> None:
         """End the turn. If the user stops the run because the command has failed, the node is not done.
 
+        The user is asked only if the same command would run for further nodes (`left`).
         `turn.counts` is False if the turn belongs to an earlier rolling restart, and is only brought to its end.
         """
         state = self._state

@@ -162,7 +162,8 @@ def _plan_logs(
     triggered: set[str] = set()
     for name, table in tables.items():
         for statement in _statements(table, deletes=True, inserts=True, updated=table.columns):
-            triggered |= current.reached(statement)[0] - {name}
+            by_triggers, _ = current.reached(statement)
+            triggered |= by_triggers - {name}
     logs = {name for name in tables if name in triggered and not any(row.before for row in rows[name])}
     for name in sorted(logs):
         if current.forbids_deleting(name):
@@ -231,7 +232,10 @@ def _kind(definition: UndoneRow) -> str:
 
 
 def _why_irreversible(definition: UndoneRow, current: CurrentDatabase, partial: bool) -> str:
-    """Why an undo does not drop what the transactions have created or altered; "" if it may."""
+    """Why an undo does not drop what the transactions have created or altered; "" if it may.
+
+    A partial undo leaves all such objects as they are. A whole one drops them, except for a virtual or altered table.
+    """
     if not definition.after:
         return ""
     reason = "these entries created it" if definition.before is None else "its definition was changed"

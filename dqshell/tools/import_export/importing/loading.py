@@ -136,6 +136,7 @@ class FileLoader:
         columns = list(bulk_options.get("columns", ()))
 
         def widen(names: Sequence[str]) -> None:
+            """Only a table that this import has created gets more columns, so the new Bulk needs no `references`."""
             self._add_columns(names, rows)
             columns.extend(map(quoted, names))
             chunks.limit(most_rows(rows.width))
@@ -223,7 +224,7 @@ class FileLoader:
                 self._waiting.append((rows_before, RejectedRow(record, (), row)))
                 self._bad.append(self.read)
                 if len(self._waiting) >= MAX_BATCH_ROWS:
-                    bulk.flush()
+                    bulk.flush()  # settles the rows that these reports wait for, so that they do not pile up
                 self.settle()
             elif row.lookalikes:
                 bulk.extend(row)

@@ -103,9 +103,9 @@ def _still_ending(draft: Draft, protected: set[str]) -> Iterator[EndingClaim]:
 
 
 def _retaining(volume: ObjectState) -> WriteStep:
-    """The step that sets Retain, which is not shown if that is set already.
+    """The step that sets Retain. Its size counts both values, old and new.
 
-    Its size counts both values, old and new.
+    A volume that has Retain already gets a step that is not shown, so that its policy is checked again at the writing.
     """
     size, is_shown = 2 * len(volume.value), policy_of(volume) != RETAIN
     references = references_of(volume)
@@ -151,7 +151,8 @@ class AffectedClaims:
         """Predict whether the volume has a claim after the plan.
 
         If the uid in the volume's claimRef is not that of the claim, the volume belonged to an earlier claim of the
-        same name, and so has lost it.
+        same name, and so has lost it. A claim that is already gone counts as CLAIM_ENDS if a workload that comes back
+        uses it, because the data is still wanted then.
 
         Kubernetes deletes a claim whose owners are all gone. If the plan itself writes that claim, the user wants it,
         so its fate is CLAIM_ENDS. Unlike LOSES_CLAIM, that never leads to advice on how to erase the volume.
