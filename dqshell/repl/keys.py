@@ -123,6 +123,7 @@ class _HistoryKeys:
 
     They skip over an entry of several lines in one step. But once the user has moved the cursor or typed in such an
     entry, they go through its lines. `_recalled` is the entry as it was recalled, with its cursor, to notice that.
+    `next` does not need it, because a recalled entry has the cursor on its last line.
     """
 
     def __init__(self) -> None:
@@ -150,7 +151,7 @@ class _HistoryKeys:
         buffer.history_search_text = ""  # the beginning that entries must have
         move(count)
         if buffer.working_index == before:
-            buffer.history_search_text = None
+            buffer.history_search_text = None  # no entry was recalled, so Up searches for the typed text again
         else:
             buffer.cursor_position = len(buffer.text)
             self._recalled = buffer.document

@@ -167,6 +167,7 @@ class Executor:
 
         `holds_snapshot` is not about Raft's snapshots. It means that a read transaction is open, on a release that
         crashes from long reads. `deliver` flushes standard output, and waits for the program that reads it.
+        In such a transaction, output does not wait for that program, so we may not have noticed yet that it has left.
         """
         if statement.writes and self.session.holds_snapshot():
             self._console.environment.deliver()  # do not write if the reader of our output has left too early
@@ -209,7 +210,7 @@ class Executor:
     ) -> Result:
         if self.one_transaction is not None:
             return self.one_transaction.run(statement, params, place)
-        if statement.deletes_database and statement.verb == "PRAGMA":  # the user has agreed in `_admits`
+        if statement.deletes_database and statement.verb == "PRAGMA":  # not EXPLAIN; the user has agreed in `_admits`
             result = self.session.delete_database()
         else:
             result = self.session.run(statement, params, along)

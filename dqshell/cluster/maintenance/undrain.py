@@ -69,8 +69,10 @@ class Undrain:
     """How a node is undrained. This is decided before anything is done, once the node answers.
 
     `record` is the record of the drain, or None if this machine has none. `roles_before` has further roles to restore,
-    by the id of the member. A restart normally removes the drain marker. `has_restarted` says that the node has
-    restarted although it has a marker, because a rolling restart has set the marker again.
+    by the id of the member. It is ignored for a managed node, where only the drain's own changes are reversed.
+
+    A restart normally removes the drain marker. `has_restarted` says that the node has restarted although it has a
+    marker, because a rolling restart has set the marker again.
 
     plan           the steps that restore the roles
     role           the node's role afterwards

@@ -52,7 +52,7 @@ def config(call: Call) -> CommandResult:
         clusters = f", with the clusters {', '.join(sorted(file.clusters))}" if file.clusters else ""
         console.notice(f"configuration file: {file.path}{clusters}")
     if configuration is not None and configuration.unreadable is not None and not chosen.notices:
-        console.notice(configuration.unreadable.message)
+        console.notice(configuration.unreadable.message)  # otherwise, `chosen.notices` says that below
     for notice in chosen.notices + prompt.notices:
         console.notice(notice)
     section = f"clusters.{chosen.name}" if chosen.name else "cluster"
@@ -138,7 +138,8 @@ def check(call: Call) -> CommandResult:
     for notice in settings_left_out(variables):
         call.console.notice(notice)
     messages = [row["mistake"] for row in rows]
-    return CommandResult(rows, [], messages, wraps=True, exit_code=ExitCode.FAILED if messages else ExitCode.OK)
+    exit_code = ExitCode.FAILED if messages else ExitCode.OK
+    return CommandResult(rows, columns=[], text=messages, wraps=True, exit_code=exit_code)
 
 
 @click.command(cls=Command)

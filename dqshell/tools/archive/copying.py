@@ -162,7 +162,11 @@ class _Copier:
             raise self.damaged(self.damage[0].file, f"{self.damage[0].what}. The entries before the damage were copied")
 
     def chain_from(self, first: int) -> Chain:
-        """The node's log without the segments that end before this entry."""
+        """The node's log without the segments that end before this entry.
+
+        With `covered` at 0, the reader stops at any damage, even in entries that the node's snapshot has. The real
+        index is kept only if there is no closed segment, because it then tells with which entry the open ones begin.
+        """
         # Open segments have no numbers in their names, so the last closed one is always needed to place them.
         used = [segment for segment in self.chain.used if segment.last >= first] or self.chain.used[-1:]
         covered = 0 if used else self.chain.covered
@@ -392,12 +396,16 @@ def _remove_uncommitted(shown: str, files: Folder, store: ArchiveStore, copied: 
     """Remove entries that were never committed, if the node has later ones instead.
 
     Returns whether the node's log continues the archive now. Raises Error.
+
+    An election replaces only uncommitted entries, but a recovery can also drop committed ones. So if the node was
+    recovered after the last entry on which both logs agree, every archived transaction (an event with `frames`) counts
+    as committed, and is not removed.
     """
     theirs, ours = _fingerprints(files, store)
     agreed = _last_agreed(theirs, ours)
     with open_log(DataPlace(store.path, store.path)) as log:
         last, committed = log.last, log.committed
-        if read_directory(files).recovered_at > agreed:  # unlike an election, a recovery can drop committed entries
+        if read_directory(files).recovered_at > agreed:
             committed = max([committed, *(event.index for event in log.events if event.frames)])
     run = store.files.runs()[-1]
     if last < run[0].first - 1:  # the last run follows a gap, and `open_log` cannot read it without a snapshot

@@ -213,6 +213,7 @@ class Recovery:
 
         In a drill, the real cluster may listen on this machine, so only a node that uses the target itself counts. But
         without a lock file, only an address in use shows such a node, so the addresses are then checked as usual.
+        A folder of `dqshell archive` (PackedFolder) needs no lock file for that, because no node runs from it.
         """
         target = self.target
         has_lock = os.path.exists(os.path.join(target.path, LOCK))
@@ -457,7 +458,9 @@ def plan(
         address = next(member.address for member in kept if member.id == target.id)
         known = target.archived if application is PLAIN else application
         machine = NewMachine.plan(known, target.saved, address, variables or {})
-        if not moving:  # a drill must neither be refused for the application's sake, nor keep the old members as spares
+        # The archive's application applies only without --move. With it, this may be a drill, which must neither be
+        # refused for the application's sake, nor keep the old members as spares.
+        if not moving:
             application = known
         elif known is PLAIN:  # the old address may be part of the saved path, so do not use that path
             machine = replace(machine, root="")

@@ -160,6 +160,8 @@ class Conflicts:
 
         At the `number_places`, a number that is stored as a text is noted. `may_try_insert` tells the driver that a
         plain INSERT either does the same as the steps, or fails without a trace, so that it can try that first.
+        That does not hold if the table has triggers. And only the steps replace _ABSENT in JSON, and make the notes
+        about numbers and keyless rows.
         """
         keys = self._covered_by(columns)
         if not keys:
@@ -176,7 +178,7 @@ class Conflicts:
         updated = []
         if self._plan.updates:
             updated = [quoted(name) for name in columns if not all(key.fixes(name) for key in keys)]
-        ask(self._target.session, "PRAGMA temp_store=MEMORY")
+        ask(self._target.session, "PRAGMA temp_store=MEMORY")  # a temporary file would crash old servers
         may_try_insert = not (self._has_triggers or self._plan.form.is_json or number_places or self._has_keyless_rows)
         return Merge(self._target.sql, list(map(quoted, columns)), updated, self._steps, self._notes, may_try_insert)
 
@@ -187,8 +189,12 @@ class Conflicts:
         return not set(map(quoted, never_null)).issuperset(term for term, _ in key.terms)
 
     def _finds_keyless_row(self, keys: Sequence[UniqueKey]) -> bool:
-        """Whether the table has a row that these keys cannot find, so that its record would add it again."""
-        if self._plan.form.is_json:  # a record of JSON may leave out a key that is never NULL
+        """Whether the table has a row that these keys cannot find, so that its record would add it again.
+
+        A key that is never NULL finds every row. But a record of JSON may leave it out, so there only the other keys
+        count.
+        """
+        if self._plan.form.is_json:
             keys = list(filter(self._may_be_null, keys))
         if not keys or not all(map(self._may_be_null, keys)):
             return False

@@ -59,8 +59,21 @@ class RowMaker:
     columns   the names and declared types of the table's columns
     null      the text that means NULL
     required  columns that cannot be NULL: an empty field there is an empty text
-    again     records that were already read, and come first
+    again     records that were already read, and come first; at most one, except for JSON
     defaults  the positions of the columns that get DEFAULT if a JSON object has no key for them
+
+    `take` makes its rows in one of three ways:
+
+        the records                              go through
+        are split at once, and need no change    `_pack`, which keeps their bytes
+        are split at once, and need converting   `_pack`, `_converted`, `_values`
+        are read one by one                      `pack_records`, `_converted`, `_values`
+
+    So a new rule of conversion belongs in `_values`, and `_needs_conversion` or `_reals_in` must keep the fields that
+    it changes from going the first way.
+
+    run.py may set `number_places` to the positions of columns without a type in which the table already has numbers.
+    Such a column stores the field 7 as a text, which is noted in `number_texts`.
     """
 
     def __init__(
@@ -78,8 +91,8 @@ class RowMaker:
         self.rounded = 0  # integers in numeric columns that have more than 64 bits
         self.emptied: set[str] = set()  # numeric columns in which an empty text became NULL
         self.hex_texts: set[str] = set()  # columns in which a field stayed a text, although it is written like a blob
-        self.number_places: Collection[int] = ()  # of columns that hold numbers, but do not convert a text to one
-        self.number_texts: set[str] = set()  # those of them that have got a number as a text
+        self.number_places: Collection[int] = ()  # see above
+        self.number_texts: set[str] = set()  # the names of those columns that have got a number as a text
         self.lookalikes: Lookalikes | None = None  # for --on-conflict: the other values that fields may stand for
         self.names = [name for name, _ in columns]
         self.records = records
@@ -148,13 +161,14 @@ class RowMaker:
                 return self._chunk(taken.count, taken.origin, lambda: self._note_number_texts(self._pack(taken)))
         if not may_wait:
             return None
-        self._is_begun = True
+        self._is_begun = True  # `again` has at most one record; for JSON, this flag does not matter
         records = list(islice(self._remaining, number))
         if not records:
             return None
         return self._chunk(len(records), records.__getitem__, lambda: self.pack_records(records))
 
     def _chunk(self, count: int, record: Callable[[int], Any], convert: Callable[[], Pack]) -> Chunk:
+        """The chunk with the rows that `convert` makes, or without rows if a record is bad."""
         before = self.non_numbers, self.rounded
         try:
             return Chunk(convert(), count, record)

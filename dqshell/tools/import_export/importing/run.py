@@ -153,7 +153,7 @@ class Import:
             keys = {rows.names.index(name) for name in self._conflicts.key_columns}
             rows.lookalikes = Lookalikes([kind for _, kind in columns], plan.form, plan.null, keys)
         else:
-            rows.number_places = number_places
+            rows.number_places = number_places  # with --on-conflict, the steps of `merge` note such numbers instead
         self._skip_records(rows)
         selected = [quoted(name) for name, _ in columns]
         self._loader.run(
