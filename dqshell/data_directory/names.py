@@ -69,7 +69,10 @@ def is_read_by_nodes(name: str) -> bool:
 
 
 def segment_in(name: str) -> ClosedSegment | None:
-    """The closed segment that a file is, or was before it was moved, or something was added to its name."""
+    """The closed segment that a file is, or was before it was moved, or something was added to its name.
+
+    A moved or renamed file is recognised only by two numbers of 16 digits, so "notes-2024-05" is no segment.
+    """
     original = name.rpartition("/")[2]
     if original.startswith(PUT_ASIDE):  # the time in corrupt-TIME-NAME could pass for an index
         original = original.split("-", 2)[-1]

@@ -52,7 +52,7 @@ def gather(context: CommandContext, view: View, scope: CheckScope, network: Netw
     network = network or context.target.network
     application = network.application
     membership, content = Membership(application), HealthFindings()
-    if database := scope.database or (application.database if application else context.database or scope.write_to):
+    if database := scope.database or (application.database if application else (context.database or scope.write_to)):
         from .database_content import read_database  # it needs much of the driver
 
         membership, content = read_database(database, context, view, scope, network)

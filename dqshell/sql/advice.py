@@ -171,8 +171,8 @@ def _column_names(session: Session, sql: str) -> list[str]:
 def _foreign_key_advice(error: Error, session: Session, in_script: bool) -> str:
     """The advice if enforced foreign keys are the cause, as in a dump in which a table precedes its parent.
 
-    `ask_aside` runs a query, and returns no rows if that fails. A dump has one open transaction around its statements,
-    which `is_dump` takes as the sign of one.
+    `ask_aside` runs a query, and returns no rows if that fails. A dump wraps its statements in one transaction, so a
+    script with an open transaction is taken for a dump.
     """
     if not in_script or error.context:  # the context is a line of an imported file, which is no dump
         return ""

@@ -47,7 +47,7 @@ class ClusterAdmin:
     taken      the steps that were really done, in words
     done       those of them that belong to finished plans. The error of a failed plan names that plan's steps itself
     approval   the latest plan, with the state of the cluster for which it was approved; None before the first plan
-    is_proven  False once a plan has taken a node away without a quorum check that the other voters can commit
+    is_proven  False once a plan has taken a node away, and no quorum check has shown that the others can commit
     """
 
     def __init__(self, target: Target, listener: Listener, policy: Policy, force: bool = False) -> None:
@@ -198,7 +198,7 @@ class ClusterAdmin:
             return
         _log.info("setting the weight of %s to %d", node.address, weight)
         try:
-            with borrow(self.target.network, node.address, Connection.leader) as (connection, _):
+            with borrow(self.target.network, node.address, question=Connection.leader) as (connection, _):
                 set_weight(connection, weight)
         except Error as error:
             kept = "may have kept" if error.outcome is Outcome.UNKNOWN else "has kept"

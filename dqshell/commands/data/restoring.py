@@ -55,7 +55,7 @@ def restore_file(call: Call, file: str, database: str, force: bool, dry_run: boo
         _check_may_create(call, session)
         is_backup = _is_backup(source, file)
         members = MemberCheck(session, source, console.warning)
-        if force:
+        if force:  # without it, `restore.plan` accepts only an empty database, which lists no members
             members.reconcile()  # makes `source` read as if it had the application's present members, or refuses
         _warn_of_kubernetes(console, session)
         plan = restore.plan(session, source, force, is_backup, console.progress)

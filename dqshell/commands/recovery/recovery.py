@@ -303,7 +303,7 @@ def _carry_out(call: Call, recovery: Recovery, force: bool) -> None:
     console, shown = call.console, recovery.target.shown
     with unchanged(() if force and running(recovery.homes) else recovery.homes):
         console.confirm(f"Recover {shown}")
-    # The question may have waited for a long time, so ask the members again.
+    # The question may have waited for a long time, so ask the members again. With --yes, there was no question.
     if not call.values["yes"]:
         recovery.answers = _ask_all(call, recovery)
     if not force and (dangers := recovery.dangers):
@@ -525,11 +525,15 @@ def _how_to_find_out(answers: MemberAnswers) -> str:
 
 
 def _check_application(homes: Sequence[NodeDirectory], cluster: str | None, force: bool) -> None:
-    """Raise Refused for an application that keeps its members elsewhere, too."""
+    """Raise Refused for an application that keeps its members elsewhere, too.
+
+    If it has a recovery command of its own, that must be used, even with --force. Only an archive is exempt, because
+    that command cannot read one. Any other objection of the application gives way to --force.
+    """
     newest = max(homes, key=lambda home: election_rank(home.directory))
     application = application_of(newest.owner, newest.directory, newest.shown, cluster)
     problem = f"{newest.shown} belongs to an application that also keeps its own list of members"
-    if not newest.archived and (command := application.recover_command(newest.path)):  # it cannot use an archive
+    if not newest.archived and (command := application.recover_command(newest.path)):
         raise Refused(
             problem,
             advice=f"Use the application's own recovery command, on the machine with the newest data:\n  {command}",

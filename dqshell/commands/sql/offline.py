@@ -89,7 +89,9 @@ def open_offline(console: Console, path: str, database: str, at: str | None) -> 
             raise ConfigurationError(f"--at needs a node's data directory, and {path} is an SQLite file")
         with open_file(path, "file") as node:
             _report_flaws(console, node)
-            yield OfflineDatabase(node, database, None, f"{path} is an SQLite file: use sqlite3 for changes")
+            yield OfflineDatabase(
+                node, database, log=None, readonly=f"{path} is an SQLite file: use sqlite3 for changes"
+            )
         return
     with ExitStack() as stack:
         places = stack.enter_context(find_data([path]))
@@ -158,7 +160,7 @@ def _why_unchangeable(log: Log, node: FileNode) -> str:
         return f"{log.place.shown} is an archive; `{recover}` turns a copy of it into a node's data directory"
     if not log.place.path:
         return f"{log.place.shown} is in an archive"
-    if reason := why_running(log.place.path, ()):
+    if reason := why_running(log.place.path, addresses=()):  # `OfflineTransaction.write` also checks the addresses
         return f"the node runs: {reason}"
     if node.unknown:  # a change would skip these triggers and indexes
         return cannot_read(node.unknown)

@@ -242,7 +242,8 @@ class Program:
 
     def _gives_row(self, switch: Instruction) -> bool:
         """Whether this Yield hands a row out of its coroutine. The other kind of Yield asks the coroutine for a row."""
-        return any(block[2:] == ("coroutine", switch.p1) and block.has(switch.address) for block in self._blocks)
+        its_coroutine = (block for block in self._blocks if block.kind == "coroutine" and block.register == switch.p1)
+        return any(block.has(switch.address) for block in its_coroutine)
 
     def _limit(self, loop: _Block) -> float:
         """The rounds after which a LIMIT, min() or max() ends a loop that skips no row; otherwise infinity.

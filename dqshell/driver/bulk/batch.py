@@ -174,7 +174,7 @@ class Batch:
         self._insert = insert
         self._packs = packs
         self._stops = stops
-        self.sent = 0  # good rows
+        self.sent = 0  # the rows that the server has accepted; bad ones do not count
         self.inserted = 0  # those of them that are in the table afterwards
         self.bad: dict[tuple[int, int], Error] = {}  # why rows cannot be inserted, by pack and position
         self.fell_short = False  # only self_references.py sets it: good rows before the bad one were not inserted

@@ -496,14 +496,12 @@ class Connection(Exchange, ABC):
     def _question(self, expected: type[messages.AnyResponse], request: messages.Request) -> messages.AnyResponse:
         """Send a request that changes nothing, so a lost answer leaves nothing in doubt.
 
-        A lost answer therefore raises NodeUnreachable in place of OutcomeUnknown. So does a request that was NotSent,
-        but only if the node has never answered.
+        A lost answer therefore raises NodeUnreachable in place of OutcomeUnknown.
 
-        If the node has never answered, the error names the handshake, which is sent with the first request, and has a
-        guess why.
-
-        The stream has the guesses: `if_silent` for a node that has not answered, and `if_ended` for one that has closed
-        the connection. `mismatch_if_ended` is the short form of the latter.
+        The first request carries the handshake. So if the node has never answered, the error blames the handshake, and
+        NotSent becomes NodeUnreachable, too. The advice is then a guess of the stream: `if_silent` for a node that
+        stays silent, and `if_ended` for one that has closed the connection. `mismatch_if_ended` is the short form of
+        the latter.
         """
         was_heard = self._heard
         try:
@@ -557,7 +555,11 @@ class Connection(Exchange, ABC):
             return None
         tcp = self._stream.tcp
         awaited = Awaited(
-            is_answer_ready, self._query, self.is_streaming, self._database, tcp.endpoint if tcp else None
+            is_made=is_answer_ready,
+            query=self._query,
+            has_begun=self.is_streaming,
+            database=self._database,
+            endpoint=tcp.endpoint if tcp else None,
         )
         return partial(self.find_loss, self.address, awaited)
 

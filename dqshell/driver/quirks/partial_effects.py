@@ -52,7 +52,7 @@ _SQLITE_CONSTRAINT_TRIGGER = 1811  # the code of every RAISE
 
 
 def may_be_under_fail(error: DatabaseError) -> bool:
-    """Whether FAIL applies to this kind of error. After any other kind, the statement's rows must not be committed."""
+    """Whether FAIL applies to this kind of error. Only then does autocommit.py commit what the statement has left."""
     if error.code == _SQLITE_CONSTRAINT_FOREIGNKEY or is_wrong_type(error):
         return False
     return isinstance(error, IntegrityError)

@@ -216,7 +216,7 @@ def _create_statements(table: GuardedTable) -> list[str]:
         on_insert.append(f"WHEN {is_harmful} {refuse}")
         # Lets UPDATE repair a row that already has such a value.
         on_update.append(f"WHEN {is_harmful} AND {new} IS NOT OLD.{quoted(column)} {refuse}")
-    # Do not slow down an UPDATE of other columns.
+    # Do not slow down an UPDATE of other columns. But a generated column may change with any of them.
     update = "UPDATE"
     if not table.has_generated_columns:
         update += " OF " + ", ".join(quoted(column) for column, _, _ in table.columns)

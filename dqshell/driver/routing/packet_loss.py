@@ -131,4 +131,5 @@ class _NetworkTest:
 
 
 def _is_stalled_handshake(error: Error) -> bool:
+    """Whether the TLS handshake has timed out. After a timeout in TCP or HTTP, the cause has another class."""
     return isinstance(error.__cause__, TimeoutError)

@@ -213,7 +213,8 @@ class LargeCommits:
 
     def commit_open(self, connection: Connection) -> Result:
         """Commit a transaction that we have begun for a statement. Raises as Connection.exec does."""
-        return self.commit(connection, "", COMMIT, (), None, ReplyTimeout(self._link, moment=COMMIT_GRACE_SECONDS))
+        limit = ReplyTimeout(self._link, moment=COMMIT_GRACE_SECONDS)
+        return self.commit(connection, first="", commit=COMMIT, params=(), meanwhile=None, limit=limit)
 
     def commit(
         self,

@@ -82,7 +82,7 @@ def judge(error: DatabaseError, statement: Statement, transaction: Transaction, 
 
 def _read_without_answer(error: OutcomeUnknown) -> DatabaseError:
     if isinstance(error, ServerFailed):
-        return error.converted(OperationalError)
+        return error.converted(OperationalError)  # nothing was cut off, and a read leaves no outcome in doubt
     # The usual advice of ReadCutOff warns that the statement may have crashed the node. Here the cause is known.
     if isinstance(error, (LeadershipLost, ConnectionDropped)):
         return error.converted(ReadCutOff, NotApplied.advice)

@@ -102,6 +102,7 @@ class Settlement:
         # Under FAIL, a statement keeps the rows that it changed before the error. They are gone if its transaction
         # was rolled back. With exactly_once, even a single statement runs in a transaction that is rolled back.
         may_stay = state.transaction.is_open if was_open else self._once is None
+        # A value of a wrong type can leave earlier rows behind, too, but only in a transaction (see wrong_types.py).
         is_about_a_row = isinstance(verdict, IntegrityError) or (was_open and is_wrong_type(verdict))
         if may_stay and is_about_a_row and statement.changes_rows and not is_taken_back:
             verdict = partial_effects.with_remains(
@@ -139,7 +140,7 @@ class Settlement:
         return how_to_find_out(shell_command, may_arrive, link.database, node, by_restart, transfer_may_block)
 
     def _after_busy(self, verdict: Busy) -> Busy:
-        """Add advice on how to get the write lock, and the cause if it is known. Subclasses of Busy get none."""
+        """Add advice on how to get the write lock, and the cause if it is known. Subclasses have their own advice."""
         link = self._state.link
         if type(verdict) is not Busy:
             return verdict

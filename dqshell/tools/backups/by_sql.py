@@ -235,7 +235,7 @@ class _RowCopy:
             # SQLite has made sqlite_sequence by itself, with the first table that needs it.
             if not copy.execute("SELECT 1 FROM sqlite_master WHERE name = ?", [name]).fetchall():
                 copy.execute(creating[name])
-            copy.execute(f"DELETE FROM {quoted(name)}")
+            copy.execute(f"DELETE FROM {quoted(name)}")  # the INSERTs so far have put rows into sqlite_sequence
             self._fill(name, columns[name], _stream_rows(self._leader, select, len(columns[name])))
         # An index without SQL belongs to a constraint, and was made with its table.
         for index in objects:

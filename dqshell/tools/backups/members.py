@@ -116,7 +116,7 @@ class MemberCheck:
         """The database's list, with only the members that run nodes of this cluster; None for a copy in a sandbox.
 
         A restore that has dropped the old content leaves the table UNFINISHED, with the path of a backup of that
-        content. The list is then read from this backup.
+        content in its second column, `saved`. The list is then read from this backup.
         """
         session = self._session
         if session.is_missing():
@@ -198,8 +198,8 @@ class MemberCheck:
         A `release` is that of the newest member, as a tuple: the version of the schema comes first, and that of the API
         last. `saved.schema` is the version of the file's own schema, or 0 if that is unknown.
 
-        If it is known, it counts in place of the file's newest member, because the application upgrades its data only
-        when all members are upgraded. If even the oldest member is ahead of the data, its version counts.
+        The application upgrades its data only when all members are upgraded. So if `saved.schema` is known, the file's
+        newest member does not count. The file then needs that version, or that of its oldest member if this is higher.
         """
         ours, theirs = live.release, saved.release
         if self._application.identities:  # a newer API is no obstacle, because `_keep_identities` lowers that version

@@ -101,6 +101,7 @@ class CopyReader:
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
         self._module = compiled()
+        # The compiled module tells a text from a blob by the type bytearray, and cuts it off at a NUL by itself.
         connection.text_factory = bytearray if self._module else _as_a_server_sends_it
 
     def run(self, sql: str, params: Any = ()) -> Result:

@@ -144,7 +144,7 @@ class RowChanges:
                 if len(self.tables) > _MAX_DECODERS:
                     self.close()
         if touched.has_unknown_table:
-            changes.append(Change("", UNKNOWN, None, None, None))
+            changes.append(Change(table="", change=UNKNOWN, key=None, before=None, after=None))
         # This comes last, because `before` reads these pages.
         self.pages.keep(written)
         self.schema = new
@@ -198,7 +198,8 @@ class RowChanges:
         for number in in_tables:
             touched.add_after(new_roots[number], written[number], number)
             if not (self.is_complete or old_roots[number] or self._is_known_or_new(number)):
-                touched.add_before(new_roots[number], None, number)  # new in this table, or unknown so far
+                # The page may be new in this table, or may have had rows that the log never showed.
+                touched.add_before(new_roots[number], page=None, number=number)
         if loose:
             self.overflow_owners.wrote(loose)
             staged = [number for number, root in new_roots.items() if root in touched.new.staged_roots]
@@ -324,7 +325,7 @@ class RowChanges:
                 rowid = later_rowid
             yield Change(name, change, key, row, later, rowid)
         if not (has_all_before and has_all_after):
-            yield Change(name, UNKNOWN, None, None, None)
+            yield Change(name, UNKNOWN, key=None, before=None, after=None)
 
     def table(self, name: str, sql: str) -> TableDecoder:
         """The decoder for a table with this CREATE statement."""

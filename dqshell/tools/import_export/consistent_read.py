@@ -60,11 +60,11 @@ def read_consistently(
     `plan` may be called several times, and its last call gets the same reader as `work`. If the leader is lost before
     there is any output, the reading begins again, unless one of its queries may have crashed that node.
     """
-    has_own_transaction = not session.transaction.in_progress
+    user_has_transaction = session.transaction.in_progress
     try:
         _read_until_done(session, console, plan, work, write)
     except Error as error:
-        if error.asks_for_rollback and has_own_transaction:  # the user has nothing to roll back
+        if error.asks_for_rollback and not user_has_transaction:  # the user has nothing to roll back
             raise error.amended(advice="" if isinstance(error, Interrupted) else "Run the command again.") from None
         raise
 
@@ -118,7 +118,7 @@ def _read(
                 return
     with session.atomic(write=False):
         with _routine():
-            plan(session)
+            plan(session)  # its queries are not needed here, but its last call must get the same reader as `work`
         work(session, write)
 
 

@@ -160,6 +160,9 @@ def _parts_to_read(places: Sequence[DataPlace], at: str | None, limits: HistoryL
     """Return the same places, with each archive narrowed to the part that must be read.
 
     `during` takes the ends of that part as texts: an entry, or "@" and the seconds since 1970.
+
+    `limits.entries` are counted back from `last`. If `at` is a time, `last` is a margin later, so these entries might
+    all come after `at`. That limit is then ignored.
     """
     first = last = at
     if at is not None and not at.isdecimal():
@@ -168,8 +171,8 @@ def _parts_to_read(places: Sequence[DataPlace], at: str | None, limits: HistoryL
     if limits and limits.since is not None:
         return during(places, f"@{max(limits.since - _TIME_MARGIN_SECONDS, 0):.0f}", last)
     if limits:
-        entries = limits.entries if first == last else None  # they differ if `at` is a time, not an entry
-        return during(places, None, last, entries)
+        is_time = first != last
+        return during(places, since=None, until=last, count=None if is_time else limits.entries)
     if at is None:
         return places
     return during(places, first, last)

@@ -72,7 +72,7 @@ class Doubts:
         if self._journal is None:
             link = self._link
             by_restart = needs_restart(link.members, link.kind)
-            node = (link.address or link.before) if by_restart else None
+            node = (link.address or link.before) if by_restart else None  # `before`: of the last closed connection
             by_hand = how_to_find_out(
                 shell_command, may_arrive=True, database=self._database, node=node, is_only_voter=by_restart
             )
