@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from dqshell.errors.classes import ANSWERS_NOTHING
 from tests.cli.conftest import Program
 from tests.cli.test_import_files import zipped
 from tests.driver.simulated import CTRL_C, IO_ERROR, LEADERSHIP_LOST, NOT_LEADER, SimulatedCluster
@@ -116,7 +117,7 @@ def test_the_hint_resumes_an_import_into_a_table_named_after_the_file(on_sim: Pr
     [
         ("import db t.csv --table t -H", "INSERT INTO", NOT_LEADER, " Run the import again."),
         ("export db t", "SELECT", NOT_LEADER, " Run the command again."),
-        ("export db t", "SELECT", CTRL_C, ""),
+        ("export db t", "SELECT", CTRL_C, f" {ANSWERS_NOTHING}"),
         ("db .dump", "SELECT", NOT_LEADER, " Run the command again."),
     ],
 )

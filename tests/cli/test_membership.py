@@ -183,7 +183,7 @@ def test_a_node_that_was_in_no_cluster_before_keeps_its_id_to_itself(fresh_clust
     cluster.start(4)
     for words in ["nodes"], ["transfer"], ["remove", node.address]:
         alone = within("-s", node.address, *words)
-        assert (alone.code, alone.first) == (3, Facts("error: no node", "cluster"))
+        assert (alone.code, alone.first) == (3, Facts("error", "without data", "no list of members"))
     asked = run(cluster, "add", "--yes", node.address)
     assert asked.code == 2
     assert asked.first == Facts("error: cannot tell", "id", node.address)

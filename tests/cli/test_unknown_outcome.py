@@ -88,7 +88,7 @@ def test_after_the_transfer_a_late_request_is_refused(three_nodes: Sandbox, data
         hint = unknown_write(cluster, database, frozen=[old], limit=0.2)
         cluster.resume(old)
 
-        assert follow(hint, cluster) == ["transfer", "health"]
+        assert follow(hint, cluster)[-2:] == ["transfer", "health"]  # from 1.18.3 on, a test write comes first
         with pytest.raises(NotApplied):
             late.exec("INSERT INTO t VALUES (2)")
 

@@ -230,7 +230,7 @@ def test_a_table_that_the_server_cannot_make_is_named(dry_run, run, cluster, dat
     if dry_run:  # it creates no database on a server that would mix them up
         run(database, "CREATE TABLE gone (a); DROP TABLE gone")
     done = run("restore", *dry_run, "map.db", database)
-    assert (done.code, done.stdout, done.stderr) == (1, "", Facts("table nearby", "extension")), done
+    assert (done.code, done.stdout, done.stderr) == (1, "", Facts("table 'nearby'", "extension")), done
     assert run(database, ".tables").stdout == ""
     if which("sqlite3"):
         line = done.stderr.splitlines()[-1].replace("dqshell", " ".join(command()))

@@ -206,7 +206,8 @@ def test_a_step_that_has_become_dangerous_is_not_done(fresh_cluster: ClusterFact
     with pytest.raises(Refused) as caught:
         carry_out(plan, target_of(cluster), Notices())
     assert caught.value.message == Facts(
-        f"not done: the plan to make {cluster.addresses[3]} a voter", f"{cluster.addresses[victim - 1]} does not answer"
+        f"not done: dqshell has given up the plan to make {cluster.addresses[3]} a voter",
+        f"{cluster.addresses[victim - 1]} does not answer",
     )
     assert roles(cluster)[3] == "spare"
     carry_out(plan, target_of(cluster), Notices(), force=True)

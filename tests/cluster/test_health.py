@@ -111,7 +111,7 @@ def test_where_nobody_knows_of_a_cluster_nothing_is_reckoned() -> None:
         "unknown: no node answers; n1.invalid:1 does not answer: cannot connect: connection refused"
     )
     new = voters(1).stranger("n9.invalid:1")
-    assert str(Health(View([new]), {}, None)) == Facts("unknown: no node", "cluster")
+    assert str(Health(View([new]), {}, None)) == Facts("unknown", "without data", "no list of members")
 
 
 def test_an_election_is_a_problem() -> None:

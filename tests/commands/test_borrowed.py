@@ -92,7 +92,7 @@ def test_it_does_what_is_meant(script: str, output: str, shell: Shell) -> None:
         ("\\c dbname=x", "no connection string"),
         ("\\set AUTOCOMMIT off", "only ON_ERROR_STOP"),
         ("\\dp", "no privileges"),
-        ("\\copy new from good.csv csv", "creates it"),
+        ("\\copy new from good.csv csv", "creates the table"),
         ("\\copy t to /dev/full", "cannot write"),
         (".save copy.db", ".backup"),
     ],

@@ -20,5 +20,5 @@ def test_the_loss_of_a_majority(desk):
     desk.prepare("printf %032d 7 > shop/copy/metadata1")
     desk.check("inspect-damage", "dqshell inspect ~/shop/copy ~/shop/data", varying=LOG)
     desk.check("recover-dry-run", f"dqshell recover ~/shop/data --keep {A} --dry-run", varying=LOG)
-    desk.check("recover", f"dqshell recover ~/shop/data --keep {A}", "y", varying=LOG, most_words=140)
+    desk.check("recover", f"dqshell recover ~/shop/data --keep {A}", "y", varying=LOG, most_words=150)
     desk.check("recover-undo", "dqshell recover --undo ~/shop/data", "y", varying=LOG)

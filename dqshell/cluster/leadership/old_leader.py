@@ -129,7 +129,7 @@ def _shut_writers_out(view: View, network: Network, policy: Policy, connections:
     # Do not connect to a marked leader: if it has an old reader, that may crash it (see releases.DIES_OF_READERS).
     if view.leader.restart_reason:
         return HandoverRisk(
-            _risk_of_handover(leader, f"an earlier command has found that {leader} needs a restart"),
+            _risk_of_handover(leader, f"an earlier command has marked {leader} for a restart"),
             f"Restart {leader} to allow the check.",
         )
     if is_discarding():

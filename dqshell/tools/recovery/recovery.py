@@ -590,7 +590,7 @@ def _obstacles(recovery: Recovery, library: Callable[[], str]) -> list[str]:
             obstacles.append(f"{finding.what} (in {finding.file}). {diagnosis.means.rstrip('.')}")
         else:
             obstacles.append(
-                f"{finding.what}. Only dqlite before 1.18.3 has this fault, which shows at the next snapshot. If the "
+                f"{finding.what}. With dqlite before 1.18.3, the node may crash at its next snapshot. If the "
                 "node uses such a release, upgrade dqlite before you start the node"
             )
     return obstacles

@@ -177,7 +177,7 @@ def test_the_quorum_check_gives_the_leadership_to_no_node_that_was_drained_durin
 def test_a_result_tells_the_role_that_was_seen_afterwards(simulated):
     take_back = once_after("done after", lambda: simulated.assign("D", SPARE))
     talk = answer_yes(simulated, "assign D standby --yes", on_text=take_back)
-    assert (talk.code, talk.said) == (0, Facts("since then", "<D> was changed from a stand-by to a spare"))
+    assert (talk.code, talk.said) == (0, Facts("no longer holds", "<D> was changed from a stand-by to a spare"))
 
 
 def test_a_drained_node_cannot_go_down_if_a_voter_has_joined_after_the_check(three):

@@ -309,7 +309,7 @@ def interrupt_in_doubt():
         (Interrupted("interrupted"), 1, ExitCode.INTERRUPTED, "7 of 9", True),
         (interrupt_in_doubt(), 0, ExitCode.UNKNOWN, None, False),
         (interrupt_in_doubt(), 1, ExitCode.UNKNOWN, "7 of 9", False),
-        (interrupted_behind("INSERT"), 0, ExitCode.INTERRUPTED, "0 of 9", False),
+        (interrupted_behind("INSERT"), 0, ExitCode.INTERRUPTED, "the first few of 9", False),
         (interrupted_behind("INSERT"), 1, ExitCode.INTERRUPTED, "7 of 9", False),
     ],
 )
