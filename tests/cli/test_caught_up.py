@@ -99,10 +99,10 @@ def test_undrain_reads_the_log_of_a_restarted_node_and_asks_for_no_copy(scene, m
 
 @pytest.mark.parametrize("is_unsafe", [False, True])
 def test_a_node_that_lags_stays_drained_only_where_a_copy_would_show_it_too(scene, monkeypatch, is_unsafe):
-    def while_frozen(*arguments):
+    def while_frozen(*arguments, **options):
         scene.cluster.pause(scene.number)
         try:
-            return catch_up.has_stored_test_write(*arguments)
+            return catch_up.has_stored_test_write(*arguments, **options)
         finally:
             scene.cluster.resume(scene.number)
 

@@ -74,7 +74,7 @@ def test_a_stopped_node_is_told_from_one_that_is_cut_off(site: Site) -> None:
     done = recover_last(site, "--yes")
     assert done.code == 0, done
     assert done.stderr == Facts(
-        f"no node seems to run at {site.addresses[1]}", f"{site.addresses[0]} (", "could not reach", "cut off"
+        f"no node seems to run at {site.addresses[1]}", f"could not reach {site.addresses[0]}", "cut off"
     )
 
 
