@@ -49,3 +49,4 @@ def test_those_who_meet_its_lock_are_warned_of_a_transfer(fresh_cluster: Cluster
     for number in (1, 2, 3):
         cluster.kill(number)
     assert said == [Facts("Do not move the leadership", "long statement")] * 2
+    assert all(text.index("Do not move") < text.index("transfer") for text in said), "the warning comes first"

@@ -162,10 +162,12 @@ def _how_to_end_it(leader: str, release: Releases, may_restart: bool) -> str:
             "1.18.2"
         )
     transfer = shell_command("dqshell", "transfer", "--away-from", leader)  # harmless if it is run a second time
-    caution = f"{NOT_WHILE_IT_RUNS}. " if release.may(WAITS_FOR_STATEMENTS) else ""
+    lead = "End"
+    if release.may(WAITS_FOR_STATEMENTS):
+        lead = f"{NOT_WHILE_IT_RUNS}. In that case, wait, and repeat this check. If no statement is running, end"
     advice = (
-        ". End the transaction in the program that began it, or transfer the leadership, which rolls the "
-        f"transaction back. {caution}For the transfer, run `{transfer}`"
+        f". {lead} the transaction in the program that began it, or transfer the leadership, which rolls the "
+        f"transaction back. For the transfer, run `{transfer}`"
     )
     if release.may(HANGS_ON_CUT_RESULTS):
         when = "" if may_restart else "once the cluster tolerates a failure, and "

@@ -68,8 +68,11 @@ def how_to_get_the_lock(leader: str, members: Sequence[ServerInfo], kind: Releas
         return f"{how_to_wait()} If the transaction never ends, because its client is gone, restart {leader}."
     afterwards = f", and restart {leader} afterwards" if kind.may(HANGS_ON_CUT_RESULTS) else ""
     cure = f"move the leadership to end the transaction{afterwards}:\n  {shell_command('dqshell', 'transfer')}"
-    if kind.may(WAITS_FOR_STATEMENTS):
-        cure += f"\n{NOT_WHILE_IT_RUNS}."
     if not members:
         cure += f"\nIf there is no other voter, only restart {leader}."
+    if kind.may(WAITS_FOR_STATEMENTS):
+        return (
+            f"{how_to_wait()} {NOT_WHILE_IT_RUNS}. A statement goes on even after its client has given it up. If no "
+            f"statement is running, and the transaction's client is gone, {cure}"
+        )
     return f"{how_to_wait()} If the transaction never ends, because its client is gone, {cure}"

@@ -207,7 +207,7 @@ class UndoScript:
         """In a partial undo, also skip each row that depends on a skipped one, such as the books of an author."""
         if self._partial and (needs := self._checks.needs()):
             pairs = ", ".join(f"({row}, {other})" for row, other in needs)
-            yield "-- The next statement also skips each row that depends on a skipped row, such as its parent row."
+            yield "-- The next statement also skips each row that depends on a skipped row, as a child does."
             yield (
                 f"INSERT OR IGNORE INTO undo_stays WITH RECURSIVE needs(what, other) AS (VALUES {pairs}), "
                 "held(what, other) AS (SELECT what, NULL FROM undo_stays "
