@@ -80,6 +80,14 @@ def _names(test: str) -> set[str]:
 
 DIFFERENCES = [
     Difference(
+        "Only wording: a reason of `profiles`, an error of `settle`, a step of `recover` and a hint are now sentences.",
+        {
+            "de4d7f1": """test_profiles_shows_what_is_there_and_why_others_are_not
+                test_what_is_not_kept_of_the_way_to_a_cluster_has_to_be_typed test_programs_with_go_dqlite
+                test_the_names_in_a_strangers_certificate_cannot_forge_a_message""",
+        },
+    ),
+    Difference(
         "Only wording: if the nodes reject our certificate, the dates and fingerprints of both need -v.",
         {"de4d7f1": "test_a_refusal_ends_with_three_and_names_both_certificates"},
     ),

@@ -100,7 +100,7 @@ def test_the_clusters_own_certificate_is_no_members(lxd: list[Member], given: bo
     ("transport", "said"),
     [
         ("tls", ["--transport lxd"]),  # LXD 5.0 stays silent, and later ones answer in HTTP
-        ("tcp", ["closed the connection", "--cert"]),
+        ("tcp", ["closes the connection", "--cert"]),
         ("microcluster", ["HTTP: 404 Not Found", "--transport"]),
     ],
 )
