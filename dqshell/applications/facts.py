@@ -19,7 +19,7 @@ import json
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from ..wording import listed
 
@@ -31,8 +31,7 @@ Tables = Mapping[str, Collection[str]]
 """The columns of a database's tables, by table."""
 
 
-@dataclass(frozen=True)
-class UpgradeRequest:
+class UpgradeRequest(NamedTuple):
     """The HTTP request that makes an HTTPS server in front of dqlite switch the connection to dqlite's protocol."""
 
     paths: tuple[str, ...]  # where to ask; the first one that is not answered with 404 is used
@@ -40,8 +39,7 @@ class UpgradeRequest:
     checks_host: bool = False  # it refuses a Host header that is not its own address, without saying so
 
 
-@dataclass(frozen=True)
-class Heartbeat:
+class Heartbeat(NamedTuple):
     """How long ago a member has last answered the application's heartbeat. All values are seconds."""
 
     age: float  # by the leader's clock, or by this machine's clock if that one is ahead
@@ -49,8 +47,7 @@ class Heartbeat:
     clock_offset: float = 0.0  # how far the clock of this machine is ahead of the leader's
 
 
-@dataclass(frozen=True)
-class FailureDomain:
+class FailureDomain(NamedTuple):
     """A group of members that may fail together, such as a rack."""
 
     id: int
@@ -126,8 +123,7 @@ class ListedMember:
         return heartbeat is not None and (self.silence or 0.0) >= heartbeat.threshold
 
 
-@dataclass(frozen=True)
-class CertificateLink:
+class CertificateLink(NamedTuple):
     """A table that ties each row of a `TrustTable` to its certificates. Only the newest of those counts."""
 
     name: str
@@ -187,8 +183,7 @@ class TrustTable:
         return str(stored or "")
 
 
-@dataclass(frozen=True)
-class IdentityColumns:
+class IdentityColumns(NamedTuple):
     """The tables in which an application's database says who its members are.
 
     The files on each member's machine, such as its certificate, must agree with these tables.
@@ -206,8 +201,7 @@ class IdentityColumns:
         return next((trust for trust in self.trust if trust.is_in(tables)), None)
 
 
-@dataclass(frozen=True)
-class Patch:
+class Patch(NamedTuple):
     """A change of the data that an application makes only once, in an upgrade. Each member records it as done."""
 
     name: str

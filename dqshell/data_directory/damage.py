@@ -16,6 +16,7 @@ from __future__ import annotations
 import errno
 from collections.abc import Mapping
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from ..wording import plural
 
@@ -88,8 +89,7 @@ class FileFinding:
     missing_bytes: int = 0  # if a segment is cut off: how many bytes its last batch of entries lacks
 
 
-@dataclass(frozen=True)
-class LostEntries:
+class LostEntries(NamedTuple):
     """A range of entries that exist, but cannot be read, or come after one that cannot."""
 
     first: int  # the index of the first one
@@ -108,8 +108,7 @@ class LostEntries:
         return f"{known} and any later entries" if self.may_go_on else known
 
 
-@dataclass(frozen=True)
-class LeftOut:
+class LeftOut(NamedTuple):
     """The transactions that a file has and the log lacks."""
 
     file: str

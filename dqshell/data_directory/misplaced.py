@@ -20,7 +20,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import replace
 from posixpath import basename, dirname
 
 from ..wording import counted
@@ -192,7 +191,7 @@ class MisplacedFiles:
             first = max(segment.first, directory.end + 1)
             readable = sum(first <= index <= segment.last for index, item in items.items() if item)
             if (unknown := segment.last + 1 - first - readable) > 0:
-                left_out = replace(left_out or LeftOut(name, {}, is_certain=False), unknown=unknown)
+                left_out = (left_out or LeftOut(name, {}, is_certain=False))._replace(unknown=unknown)
         if not left_out:
             if not original_name(name):
                 self._check_nameless_snapshot(name)

@@ -25,7 +25,6 @@ from ..driver import Network
 from ..wording import on_one_line
 from .context import CommandContext
 from .local_causes import add_local_causes
-from .local_certificates import add_certificate_faults
 from .local_node import add_local_faults
 from .scope import CheckScope
 
@@ -66,7 +65,10 @@ def gather(context: CommandContext, view: View, scope: CheckScope, network: Netw
     findings = HealthFindings()
     findings.extend(members)
     findings.extend(content)
-    add_certificate_faults(findings, context, view, members)
+    if view.application is not None:
+        from .local_certificates import add_certificate_faults  # loads OpenSSL
+
+        add_certificate_faults(findings, context, view, members)
     if scope.reads_stopped_node:
         add_local_causes(findings, context, view, scope.directory)
     add_local_faults(findings, context, view, scope)

@@ -13,6 +13,7 @@ two nodes.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from struct import Struct
 from typing import TypeVar
 
@@ -174,6 +175,10 @@ class ServerInfo(Record):
     id: U64
     address: Text
     role: U64
+
+
+def voters_in(members: Sequence[ServerInfo]) -> list[str]:
+    return [member.address for member in members if member.role == VOTER]
 
 
 class Servers(Response):  # the members of the cluster

@@ -22,7 +22,6 @@ from dataclasses import dataclass, field, replace
 from ...applications import Application
 from ...applications.facts import Heartbeat, ListedMember, MemberPhase
 from ...driver.routing.advice.finding import Fact, Finding
-from ...driver.transport import certificate
 from ...errors import ConfigurationError, reason_of
 from ...wording import counted, listed, plural
 from .absences import how_to_end_evacuation
@@ -213,6 +212,8 @@ def _compare_versions(found: MemberFindings, application: Application, membershi
 
 
 def _check_certificates(found: MemberFindings, application: Application) -> None:
+    from ...driver.transport import certificate  # loads OpenSSL, which a cluster without an application never needs
+
     missing = [member for member in found.members if not (member.certificate or member.is_pending)]
     if missing and application.lists_certificates:
         found.unchecked.append(

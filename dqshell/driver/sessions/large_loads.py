@@ -21,11 +21,10 @@ from ...system import clock
 from ...system.deadline import Deadline
 from ...system.log import Logger
 from ...system.threads import ask_all
-from ...wire.messages import ServerInfo
+from ...wire.messages import ServerInfo, voters_in
 from ...wording import listed
 from ..node.connection import Connection
 from ..quirks.releases import DIES_OF_READERS
-from ..routing.advice.conflicts import voters_in
 from ..routing.cluster_identity import same_cluster
 from ..routing.link import Link
 

@@ -18,7 +18,7 @@ from itertools import permutations
 
 from ....manual import man_command
 from ....shell_command import remote_command
-from ....wire.messages import SPARE, VOTER, ServerInfo
+from ....wire.messages import SPARE, VOTER, ServerInfo, voters_in
 from ....wording import listed, plural
 from ..cluster_identity import keys
 from .finding import Fact, Finding
@@ -51,10 +51,6 @@ def conflicts_in(lists: Lists) -> list[Finding]:
                 sides += f". Only the first list has {listed(extra)} as {plural(len(extra), 'a voter', 'voters')}"
             return [conflict(f"the lists of members conflict, so there may be two clusters: {sides}")]
     return []
-
-
-def voters_in(members: Sequence[ServerInfo]) -> list[str]:
-    return [member.address for member in members if member.role == VOTER]
 
 
 def _may_be_current(address: str, lists: Lists) -> bool:

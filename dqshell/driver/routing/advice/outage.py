@@ -21,13 +21,13 @@ from dataclasses import dataclass, field
 from ....errors import Error, NoLeader, Unavailable
 from ....errors.short_form import Mismatch, NodeAnswer, mismatch_of
 from ....shell_command import remote_command, shell_command
-from ....wire.messages import SPARE, ServerInfo
+from ....wire.messages import SPARE, ServerInfo, voters_in
 from ....wording import listed, plural
 from ...transport.via import Via
 from ..cluster_identity import keys
 from ..known_cluster import go_to
 from .absent import Absent, run_health_on
-from .conflicts import Lists, conflicts_in, voters_in
+from .conflicts import Lists, conflicts_in
 from .finding import Fact, Finding
 
 ELECTION_SECONDS = 12.0  # with default settings, every election has ended by then
