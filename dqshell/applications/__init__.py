@@ -99,14 +99,17 @@ def find_installed(variables: Mapping[str, str]) -> tuple[list[Profile], list[tu
     return here, denied
 
 
-_NAME_IT = "This command reads a node's files. Run it on the node, and name its data directory: see DIR in its --help."
+_NAME_IT = (
+    "This command reads a node's files. Run it on the node's machine, and give the path of the data directory (DIR in "
+    "the command's --help)."
+)
 
 
 def data_directories(variables: Mapping[str, str], name: str | None) -> list[str]:
     """The directories of dqlite's files for an application. `name`: None if not given. Raises Error."""
     if not name:
         names = ", ".join(profile.name for profile in PROFILES)
-        raise ConfigurationError("no directory given", advice=f"{_NAME_IT} Or use -C with one of: {names}.")
+        raise ConfigurationError("no directory given", advice=f"{_NAME_IT} Or use -C with one of these names: {names}.")
     profile = next((profile for profile in PROFILES if profile.name == name), None)
     if profile is None:
         raise ConfigurationError(

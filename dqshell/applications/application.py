@@ -381,7 +381,8 @@ class Application:
 
     def cure_for_missing(self, member: ListedMember, nodes: int) -> str:
         """What to do about a member that only the application lists. `nodes`: the number of dqlite's members."""
-        return f"{self.removal_effect} If it is gone for good, {self.how_to_remove_missing(member, nodes)}".lstrip()
+        remove = self.how_to_remove_missing(member, nodes)
+        return f"{self.removal_effect} If the member is gone for good, {remove}".lstrip()
 
     def how_to_remove_missing(self, member: ListedMember, nodes: int) -> str:
         """Like `how_to_remove`, for a member that only the application lists."""

@@ -99,7 +99,7 @@ class Juju(Application):
     def data_elsewhere(self, tables: Collection[str]) -> str:
         if "lease" not in tables or "controller_node" in tables or "model" in tables:
             return ""
-        return "these tables are those of Juju 3, which keeps only leases in dqlite, and all other data in MongoDB"
+        return "the database belongs to Juju 3, which keeps only leases in dqlite, and all other data in MongoDB"
 
     def members_sql(self, tables: Tables) -> str:
         if not has_columns(tables, "controller_node", "controller_id dqlite_node_id"):
@@ -148,7 +148,7 @@ class Juju(Application):
 
     def how_to_add(self) -> str:
         add = shell_command("juju", "add-unit", "-m", "controller", "controller")
-        return f"use `{shell_command('juju', 'enable-ha')}` with Juju 3. With Juju 4, {self.how_to_run(add)}"
+        return f"use `{shell_command('juju', 'enable-ha')}` if you have Juju 3. For Juju 4, {self.how_to_run(add)}"
 
     def how_to_remove(self, name: str, address: str, is_lost: bool) -> str:
         return super().how_to_remove(name or "MACHINE", address, is_lost)  # Juju 3 does not tell the names

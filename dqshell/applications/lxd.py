@@ -120,7 +120,10 @@ class _Family(Application):
     has_member_states = True
     re_adds_members = True
     removal_effect = "Removing a member deletes the records of its instances and volumes."
-    in_memory = "keeps its present settings and trusted clients in memory, and may write those settings back"
+    in_memory = (
+        "keeps its present settings and trusted clients in memory, and may overwrite the changed settings in the "
+        "database"
+    )
     has_one_time_patches = True
     cached_tables = ("config", "certificates*", "identities*", "identity_*", "auth_groups*", "secrets")
 
@@ -313,8 +316,8 @@ class _Family(Application):
             folder = "database" if os.path.exists(local_db.path_of(recovery.directory)) else self.data
             places = [f"{home}/{folder}" for home in homes]
             yield NextStep(
-                f"If you have recovered a copy, put its folder '{folder}' back on {recovery.named(first)}, as "
-                f"{' or '.join(places)}"
+                f"If you have recovered a copy of the data, put the copy's folder '{folder}' back on the machine of "
+                f"{recovery.named(first)}, at the path {' or '.join(places)}"
             )
         if not is_corrected and not _is_unclustered(recovery):
             sql = f"DELETE FROM raft_nodes WHERE id <> {first.id}; UPDATE raft_nodes SET role = 0"
@@ -336,8 +339,8 @@ class _Family(Application):
         if recovery.lost and recovery.former_directory:
             read = exact_command("dqshell", "--directory", recovery.former_directory, self.database, _INSTANCES_SQL)
             yield NextStep(
-                "The deleted records stay in the files from before the recovery. To list the instances in those "
-                "files, run",
+                "The records that a removal deletes are still in the files from before the recovery. To list the "
+                "instances in those files, run",
                 read,
             )
 
@@ -381,7 +384,10 @@ class _Lxd(_Family):
         losing = [address for address in addresses if address not in voting]
         if len(voting) < _MIN_CONTROL_PLANE_MEMBERS or not losing:
             return ""
-        return f"{' and '.join(losing)} cannot vote without the role control-plane, which {', '.join(voting)} have"
+        return (
+            f"{' and '.join(losing)} cannot vote without the role 'control-plane'. Only these members have that role: "
+            f"{', '.join(voting)}"
+        )
 
 
 class _Incus(_Family):

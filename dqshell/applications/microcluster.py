@@ -69,7 +69,9 @@ class Microcluster(Application):
     keeps_lost = True  # it can remove only members that dqlite lists, so a recovery keeps lost ones as spares
     missing_effect = "may refuse new members for as long as it lists that member"
     # A removal ends with calls to all members in the truststore. If a call fails, the next heartbeat cleans up.
-    about_several_removals = "A removal may end with an error about another lost member, but works all the same."
+    about_several_removals = (
+        "Each of the following removals works, even though it may end with an error about another lost member."
+    )
 
     @property
     def transport(self) -> str:
@@ -154,8 +156,8 @@ class Microcluster(Application):
         if nodes == 1:  # it would answer "Cannot leave a cluster with 1 members"
             spare = self.dqshell("add", "--id", "2", "--force", "--yes", member.address)
             why = (
-                f"The removal fails while the cluster has only one node. So the line below first lists {member.name} "
-                f"as a second node, a spare, and then lets {self.title} remove it"
+                f"The command below first adds {member.name} to dqlite as a spare, because {self.title} refuses any "
+                f"removal from a cluster of one node. The command then removes {member.name}"
             )
             return f"go to the cluster's only node. {why}. Run:\n  {spare} && {remove}"
         return self.how_to_run(remove, "another member")
@@ -171,8 +173,9 @@ class Microcluster(Application):
         if not self.name:
             return "Name the application: -C microcloud, k8sd, microovn or microceph."
         return (
-            f"{self.title} has no recovery command of its own, so add --force, which recovers only the list of "
-            f"members. You must then repair the services that {self.title} manages yourself."
+            f"{self.title} has no recovery command of its own for this data, so add --force. dqshell then recovers "
+            f"only the dqlite cluster, and shows how to remove lost members from {self.title}'s list. The services "
+            f"that {self.title} manages are not recovered, so check each of them afterwards, and repair it by hand."
         )
 
     def move_objection(self, tables: Collection[str]) -> tuple[str, str]:
@@ -232,7 +235,8 @@ class Microcluster(Application):
             if recovery.moved and is_corrected:
                 copied = f"the folders 'database' and '{_TRUSTSTORE}' and the files {_DAEMON} and {_PATCH}"
             yield NextStep(
-                f"If you have recovered a copy, put {copied} back into {self.directories[0]} on {recovery.named(first)}"
+                f"If you have recovered a copy of the data, put {copied} from that copy back into "
+                f"{self.directories[0]} on the machine of {recovery.named(first)}"
             )
 
     def steps_for_others(self, recovery: RecoveryFacts) -> Iterator[NextStep]:

@@ -226,7 +226,10 @@ class Report:
         known = self._context.known_databases()
         names = known.names(view.leader.members)
         if not names:
-            yield "No database is known. Servers do not list them; name one with DQSHELL_DATABASE."
+            yield (
+                "No database is known, because dqlite cannot list its databases. To include a database in the report, "
+                "set the environment variable DQSHELL_DATABASE to its name."
+            )
         for name in names:
             if self._deadline.has_passed:
                 yield (
@@ -256,7 +259,7 @@ class Report:
             return [self._directory]
         if self._context.application is None:
             raise ConfigurationError(
-                "no directory was given; use --directory, or -C with an application on this machine"
+                "no data directory was given. Name it with --directory, or name this machine's application with -C"
             )
         return self._context.data_directories()
 

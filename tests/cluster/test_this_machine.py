@@ -34,7 +34,7 @@ def test_it_is_the_member_with_an_address_of_this_machine():
 
 
 def test_none_and_several_are_refused():
-    assert refusal(view_of(ELSEWHERE)) == Facts("none of these is on this machine", ELSEWHERE)
+    assert refusal(view_of(ELSEWHERE)) == Facts("none of its nodes is on this machine", ELSEWHERE)
     assert refusal(view_of(HERE, ALSO_HERE, ELSEWHERE)) == Facts("more than one", HERE, ALSO_HERE)
 
 
@@ -48,7 +48,7 @@ def test_a_member_with_that_name_or_host_goes_first():
 def test_it_is_no_abbreviation_and_no_member_behind_a_tunnel():
     view = view_of(HERE, "selfish.invalid:1")
     view.via = Via({HERE: "jump.invalid:1", "selfish.invalid:1": "jump.invalid:2"})
-    assert refusal(view) == Facts("none of these")
+    assert refusal(view) == Facts("none of its nodes")
 
 
 @pytest.mark.parametrize(

@@ -203,7 +203,7 @@ class Operator:
             self.type(hosts[0], f"sudo sed -i 's/^Address:.*/{found[1]}/' {self.directories[hosts[0]]}/info.yaml")
         elif step.startswith("Start "):
             self.start(*hosts, told=step if "sudo" in step else "")
-        elif step.startswith(("Run", "Remove the lost member", "To remove the lost", "The deleted records")):
+        elif step.startswith(("Run", "Remove the lost member", "To remove the lost", "The records that")):
             self.type(here, command_in(step))
         elif found := re.match("Add (.*) to the servers of the cluster prod", step):
             self._servers = ",".join([self._servers, *re.findall(_ADDRESS, found[1])])

@@ -348,9 +348,11 @@ class View:
             raise InterfaceError(f"{word!r} matches more than one node: {self._described(similar)}")
         advice = None
         if similar:
-            advice = "This command changes something, so it needs a node's whole address, host, name or id."
+            advice = (
+                "A command that changes something accepts no abbreviation. Give the whole address, host, name or id."
+            )
         known = self._described(self._listed)
-        raise InterfaceError(f"{word!r} is not a node of this cluster: {known}", advice=advice)
+        raise InterfaceError(f"{word!r} is not a node of this cluster, which has these nodes: {known}", advice=advice)
 
     def find_abbreviated(self, wanted: str) -> Node:
         """Find a node by a whole name, or else by a unique beginning that is no IP address. Raises InterfaceError."""
@@ -386,9 +388,12 @@ class View:
         if len(found) == 1:
             return found[0]
         if found:
-            problem = "matches more than one node, because all of these are on this machine"
+            problem = "matches more than one node, because these nodes are all on this machine"
         elif address := configured_address(self.application):
-            problem = f"means {address} according to the application's files, but that is not a node of this cluster"
+            problem = (
+                f"means {address} according to the application's files, but that is not a node of this cluster, which "
+                "has these nodes"
+            )
             if self._listed_at(address):
                 raise InterfaceError(
                     f"{SELF!r} means {address} according to the application's files, but that node runs on another "
@@ -397,7 +402,7 @@ class View:
                     "changed.",
                 )
         else:
-            problem = "is not a node of this cluster, because none of these is on this machine"
+            problem = "is not a node of this cluster, because none of its nodes is on this machine"
         raise InterfaceError(
             f"{SELF!r} {problem}: {self._described(found or self._listed)}",
             advice="Name the node by its address, name or id.",

@@ -140,7 +140,7 @@ def test_what_the_user_names_counts_for_a_copy(tmp_path: Path) -> None:
         done = within("-C", name, "recover", str(directory), "--keep", "1", "--yes")
         assert f"systemctl restart {name}. " in done.stdout
         assert f" {tool} cluster remove --force --yes two\n" in done.stdout
-        assert f"back on n1.invalid:9 (one), as /var/lib/{name}" in done.stdout
+        assert f"back on the machine of n1.invalid:9 (one), at the path /var/lib/{name}" in done.stdout
 
 
 def test_lxds_data_without_its_own_list(tmp_path: Path) -> None:
