@@ -121,8 +121,8 @@ def why_not_open(
     if is_needed:
         return f"there is no database {database!r}"
     return (
-        f"dqshell could not confirm that {database!r} exists, and has not opened it, to avoid creating it by accident. "
-        f"This command looks for the database more thoroughly, and does not create it:\n  {command}"
+        f"dqshell could not confirm that {database!r} exists, and opening a missing database would create it. "
+        f"To look for the database more thoroughly, without creating it, run:\n  {command}"
     )
 
 

@@ -143,7 +143,7 @@ def _tests_not_made(view: View, scope: CheckScope, proof: QuorumCheckResult | No
     if proof is not None:
         tried = [*proof.heard, *proof.failed]  # the voters that have led in the check, or have failed to
         for address in (node.address for node in view.voters if node.address not in tried):
-            why = "its handover was too slow" if address in proof.leaders else "the quorum check did not make it lead"
+            why = "its handover was too slow" if address in proof.leaders else "the quorum check never made it leader"
             yield f"whether {address} can commit, because {why}"
     elif len(view.voters) > 1:
         yield _NOT_PROVEN

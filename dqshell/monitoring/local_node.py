@@ -183,8 +183,9 @@ def _join_faults(view: View, node: Node, owner: Owner, directory: str) -> Iterat
             cure,
         )
     elif age > _MAX_JOIN_SECONDS:
-        cure = f"On this machine, move {path} away, and restart the node. {_restart_command(view, directory)}".rstrip()
-        yield "is a member, but still tries to join", advise_restart(view, node, cure, is_fault_seen=True)
+        restart = _restart_command(view, directory)
+        cure = f"On this machine, move the file {path} out of its directory, and restart the node. {restart}".rstrip()
+        yield "is already a member, but still tries to join", advise_restart(view, node, cure, is_fault_seen=True)
 
 
 def _how_to_make_way(view: View, node: Node) -> str:

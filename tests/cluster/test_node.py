@@ -110,7 +110,7 @@ def test_a_voter_with_a_new_address_is_removed_and_added(
         assert told == Facts(f"warning: {new}", "is not in the cluster's list", f"`{remove}`, then `{add}`")
         assert within("-s", servers, "remove", "--yes", old).code == 0
         assert (
-            f"{old}, started with a new address. Only if that is so, run `{add}`\n"
+            f"{old}, started with a new address. If you are sure of that, run `{add}`\n"
             in within("-s", servers, "health").stdout
         )
         done = within("-s", servers, "add", "--yes", "--role", "voter", "--id", str(node.id), new)

@@ -96,8 +96,9 @@ def about_lone_first_node(view: View) -> Iterator[Finding]:
     if others := [node.address for node in view.nodes if node.role is None and not node.is_online]:
         yield Finding(
             f"{leader.address} lists only itself as a member, and {listed(others)} cannot be asked",
-            "That is normal if the cluster has only ever had one node, or was shrunk or recovered to one. If not, "
-            f"{leader.address} has probably lost its data, so stop it before you start the other nodes.",
+            "A single member is normal if the cluster has only ever had one node, or was shrunk or recovered to one. "
+            f"If the cluster should have more members, {leader.address} has probably lost its data, so stop it before "
+            "you start the other nodes.",
         )
 
 

@@ -196,7 +196,7 @@ def _is_not_listed(node: Node, view: View) -> Finding | None:
     return about(
         node,
         text,
-        f"It may be the member {old.address}, started with a new address. Only if that is so, run {steps}",
+        f"It may be the member {old.address}, started with a new address. If you are sure of that, run {steps}",
         Fact.WRONGLY_LISTED,
     )
 
@@ -214,5 +214,5 @@ def _has_other_members(node: Node, authority: Node) -> Finding | None:
     return about(
         node,
         f"has another list of members than {authority.address}: it lists {', '.join(differing)}. That is normal for a "
-        "moment after a change. If it lasts, one of the two nodes is not receiving changes",
+        "moment after a change. If the difference lasts, one of the two nodes is not receiving changes",
     )

@@ -206,7 +206,7 @@ def _compare_versions(found: MemberFindings, application: Application, membershi
             cure = advise_restart(view, node, cure, is_fault_seen=True)
         sql = application.upgrade_sql(membership.tables, member, newest)
         if sql and not _answers(member, view):
-            cure += f" If it is gone for good, run:\n  {application.dqshell(application.database, sql)}"
+            cure += f" If {member.name} is gone for good, run:\n  {application.dqshell(application.database, sql)}"
         text = f"an upgrade is half done: {_named(member)} is behind {newest.name}, with {versions}"
         found.problems.append(Finding(text, cure, member.address))
 
@@ -264,9 +264,9 @@ def _check_phases(found: MemberFindings, application: Application) -> None:
     for member in found.members:
         phase, text = member.state.phase, f"{_named(member)} {member.state.absence}"
         if phase is MemberPhase.UNKNOWN:
-            found.unchecked.append(f"whether {member.name} is in service: it {member.state.absence}")
+            found.unchecked.append(f"whether {member.name} is in service, because it {member.state.absence}")
         elif phase is not MemberPhase.IN_SERVICE:
-            step = f"Take no other member down until {application.title} has finished that"
+            step = f"Take no other member down until {application.title} has finished with {member.name}"
             if phase is MemberPhase.EVACUATED:
                 step = how_to_end_evacuation(application, member.name)
             found.warnings.append(Finding(text, step, member.address, Fact.IN_MAINTENANCE))

@@ -411,7 +411,7 @@ def _why_nobody_leads(view: View, seconds: float) -> str:
 def _how_to_get_a_third(view: View) -> str:
     candidates = [one for one in view.members() if one.role != VOTER and one.online and not one.drained]
     if not candidates or view.application is not None:  # an application assigns the roles itself
-        return how_a_vote_returns(view) or how_to_wait_for_a_vote(view) or "add a third, or remove one"
+        return how_a_vote_returns(view) or how_to_wait_for_a_vote(view) or "add a third voter, or remove one of the two"
     best = min(candidates, key=lambda one: (one.role != STANDBY, one.weight or 0))  # a stand-by has the data already
     return f"To get a third, run this here:\n  {shell_command('dqshell', 'assign', best.address, 'voter')}"
 
@@ -460,7 +460,7 @@ def _before_a_restart(node: Node, view: View) -> Iterator[str]:
             "The quorum needs this node, so first bring the other voters back, and only then take the following steps."
         )
     if node.is_leader and len(view.voters) > 1 and not crashes_in_handover:
-        yield f"Run `{shell_command('dqshell', 'transfer', '--away-from', node.address)}`."
+        yield f"Before the restart, run `{shell_command('dqshell', 'transfer', '--away-from', node.address)}`."
 
 
 def _how_to_restart(node: Node, view: View) -> str:
