@@ -21,7 +21,7 @@ HIDDEN = {"notice", "detail", "confirm", "waiting", "progress", "greet", "stuck"
 HARMLESS = (
     "Whether the node must be restarted.",  # this and the next are help texts, found by a name with two meanings
     "which may crash a lagging node",  # the reason why no copy is made
-    "may crash or damage data after a handover",  # the reason why no quorum check is made
+    "crash or damage data (a bug of dqlite 1.18.2)",  # the reason why no quorum check is made
     "known to crash servers",
     "as a crash would",
     "may crash, are still shown",

@@ -158,14 +158,14 @@ def test_where_nobody_can_take_the_vote_that_is_said(fresh_cluster: ClusterFacto
     done = run(cluster, "drain", "-v", "--yes", node)
     assert (done.code, done.stdout) == (0, Facts(f"{node} is drained", "can go down", THREE))
     assert f"detail: while it is down: {TWO_OF_THREE}\n" in done.stderr
-    assert done.stderr == Facts("no other node can become a voter", node, "0 instead of 1 failures")
+    assert done.stderr == Facts("no other node can become a voter", node, "0 failures instead of 1")
     leader = cluster.addresses[leader_of(cluster) - 1]
     both = run(cluster, "drain", "--yes", leader)
     assert both.code == 7
     assert both.stderr == Facts(node, "drained", "quorum is lost")
     back = run(cluster, "undrain", node)
     assert (back.code, back.stdout) == (0, f"{node} is a voter and follows the leader; {THREE}\n")
-    assert f"{node} stayed a voter, and dqshell cannot tell whether it has caught up" in back.stderr
+    assert f"dqshell cannot tell whether the voter {node} has caught up" in back.stderr
     leading = leader_of(cluster)
     cluster.kill(leading % 3 + 1)
     refused = run(cluster, "drain", "--yes", cluster.addresses[leading - 1])
@@ -265,7 +265,7 @@ def test_two_operators_drain_two_nodes_at_the_same_time(fresh_cluster: ClusterFa
         assert end.code in (0, 1, 7), end
         if end.code:
             assert (end.code == 1) == ("done before: " in end.stderr), end
-            assert "The cluster has changed since this was planned" in end.stderr
+            assert "cluster has changed since the plan was made" in end.stderr
             with drain(number) as again:
                 assert again.finish().code == 0
     found = roles(cluster)

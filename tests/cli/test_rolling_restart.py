@@ -181,7 +181,7 @@ def test_a_machine_that_is_slow_to_go_down_is_waited_for_and_not_told_again(site
     words = "--exec", site.command.replace("exit 255", "exit 0"), "-f", "json"
     done = site.roll(*words, "--wait", "1")
     assert (done.code, states(done)) == (124, ["not restarted", "pending", "pending"]), done
-    assert done.stderr == Facts("error", f"{site.asked[0]} has not restarted", "again to continue")
+    assert done.stderr == Facts("error", f"{site.asked[0]} has not restarted", "To continue", "run it again")
     other = site.run("drain", "--yes", json.loads(done.stdout)[1]["node"])
     assert (other.code, other.stderr) == (7, Facts("rolling restart", "Wait")), other
 

@@ -36,7 +36,9 @@ def test_a_node_is_waited_for_until_the_time_is_up_and_nothing_is_left_behind(fr
     wait_until_caught_up(node, "x", Target(cluster.addresses, Network()), Listener())
 
     cluster.kill(number)
-    with pytest.raises(TimedOut, match=f"{node} has not caught up: cannot connect: connection refused") as caught:
+    with pytest.raises(
+        TimedOut, match=f"{node} has not caught up after [0-9.]+ s: cannot connect: connection refused"
+    ) as caught:
         wait_until_caught_up(node, "x", Target(cluster.addresses, Network(), 2.0), Listener())
     assert "--wait" in caught.value.advice
     with Session(cluster.addresses, "x") as session:

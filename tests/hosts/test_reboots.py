@@ -84,7 +84,7 @@ def test_a_refused_login_with_an_agent_and_a_sudo_that_asks(shop: Shop) -> None:
         enter(screen, "eval $(ssh-agent)\n", until="Agent pid")
         enter(screen, command, until="[y/N]")
         assert enter(screen, "y\n", until="--start-over") == Facts("Permission denied", "still runs")
-        enter(screen, "\x03", until="continue from here")
+        enter(screen, "\x03", until="To continue where")
         screen.wait_for(lambda: screen.before_cursor == "$ ", "the shell")
         enter(screen, "ssh-add\n", until="Identity added")
         enter(screen, command, until="runs again. Go on? [y/N]")

@@ -279,7 +279,7 @@ class LeadershipRound:
         _log.info("quorum check: %s took %.0f ms to hand over, which is too long", first, delay)
         del self.findings.heard[first]
         self._listener.notice(
-            f"{first} was slow to hand over the leadership, so the quorum check may test that node again. "
+            f"{first} was slow to hand over the leadership, so the quorum check may make it the leader once more. "
             "You need not do anything"
         )
 

@@ -43,8 +43,8 @@ from .transfer_guards import (
     must_not_lead_again,
 )
 
-_AFTER_TRANSACTION = "To get the check, run the command when that transaction has ended."
-_AFTER_QUERY = "To get the check, run the command when that query has ended."
+_AFTER_TRANSACTION = "To allow the check, run the command again when that transaction has ended."
+_AFTER_QUERY = "To allow the check, run the command again when that query has ended."
 
 
 class TransferWithheld(Refused):
@@ -129,11 +129,11 @@ def _shut_writers_out(view: View, network: Network, policy: Policy, connections:
     # Do not connect to a marked leader: if it has an old reader, that may crash it (see releases.DIES_OF_READERS).
     if view.leader.restart_reason:
         return HandoverRisk(
-            _risk_of_handover(leader, f"an earlier command has marked {leader} for a restart"),
+            f"{_harm(leader)}. An earlier command has marked {leader} for a restart",
             f"Restart {leader} to allow the check.",
         )
     if is_discarding():
-        return HandoverRisk(_risk_of_handover(leader, "the query that you interrupted is still running"), _AFTER_QUERY)
+        return HandoverRisk(f"{_harm(leader)} while the query that you interrupted is still running", _AFTER_QUERY)
     databases = all_known_databases(view, network, policy)
     if not databases:
         return _no_database(leader)
@@ -147,7 +147,7 @@ def _shut_writers_out(view: View, network: Network, policy: Policy, connections:
         if isinstance(error, NotLeader):
             raise
         return HandoverRisk(
-            _risk_of_handover(leader, f"dqshell got an error when it tried to pause the writes: {error.message}"),
+            _risk_without_lock(leader, f"this time the attempt failed: {error.message}"),
             f"To allow the check, fix the cause of that error on {leader}.",
         )
 
@@ -168,7 +168,7 @@ def _lock_all(leader: str, opened: dict[str, Connection]) -> HandoverRisk:
         if ask_for_lock(connection, deadline.left) is not LockAttempt.TAKEN:
             _release(locked)
             return HandoverRisk(
-                _risk_of_handover(leader, f"a write transaction is open in {database!r}"),
+                _risk_without_lock(leader, f"a client's write transaction is open in {database!r}"),
                 _AFTER_TRANSACTION,
                 has_transaction=True,
             )
@@ -178,10 +178,10 @@ def _lock_all(leader: str, opened: dict[str, Connection]) -> HandoverRisk:
     _release([connection for connection in locked if connection is not kept])
     if len(in_use) > 1:
         names = listed([repr(database) for database in in_use])
-        why = f"the databases {names} get writes at the same time, and dqshell can pause the writes of only one"
+        why = f"the databases {names} get writes at the same time, and dqshell can lock only one"
         return HandoverRisk(
-            _risk_of_handover(leader, why),
-            "To get the check, run the command when only one database gets writes.",
+            _risk_without_lock(leader, why),
+            "To allow the check, run the command again when only one database gets writes.",
             lock=kept,
         )
     return HandoverRisk(lock=kept)
@@ -192,14 +192,18 @@ def _release(locked: Sequence[Connection]) -> None:
         connection.exec("ROLLBACK")
 
 
-def _risk_of_handover(leader: str, why: str) -> str:
-    return f"{why}. In that situation, {leader} may crash or damage data after a handover (a bug of dqlite 1.18.2)"
+def _harm(leader: str) -> str:
+    return f"a handover could make {leader} crash or damage data (a bug of dqlite 1.18.2)"
+
+
+def _risk_without_lock(leader: str, why: str) -> str:
+    return f"{_harm(leader)}. dqshell normally avoids that bug by taking the write lock, but {why}"
 
 
 def _no_database(leader: str) -> HandoverRisk:
     return HandoverRisk(
-        _risk_of_handover(leader, "no database is known by name, so dqshell cannot pause the writes"),
-        "To allow the check, name the database in DQSHELL_DATABASE.",
+        _risk_without_lock(leader, "no database is known to dqshell yet"),
+        "To allow the check, set DQSHELL_DATABASE to the name of your database.",
     )
 
 

@@ -248,7 +248,7 @@ def check_without(step: QuorumCheckStep, target: Target, listener: Listener, pol
     except ApprovalLapsed as error:
         if not step.findings.leaders:
             raise
-        raise error.amended(detail="the quorum check had begun, so another node may lead now") from None
+        raise error.amended(detail="the leader may have changed, because the quorum check had begun") from None
     except NoLeader as error:
         if step.node.answers or not step.findings.leaders:
             raise
@@ -311,7 +311,10 @@ def _check_without(step: QuorumCheckStep, target: Target, listener: Listener, po
     meanwhile = f"Keep {step.node.address} running until the check passes"
     if not step.node.answers:
         meanwhile = f"Start {step.node.address} if it is down, because the cluster may need its vote"
-    error = Refused(f"not done: {step.failure}", advice=f"{_advice(findings)} {meanwhile}. --force does it anyway.")
+    error = Refused(
+        f"not done: {step.failure}",
+        advice=f"{_advice(findings)} {meanwhile}. To go on despite a failed check, use --force.",
+    )
     raise _with_leader(error, findings)
 
 

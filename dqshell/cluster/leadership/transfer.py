@@ -161,7 +161,7 @@ def consequence(leader: str, network: Network, is_dry_run: bool = False) -> str:
     if must_not_lead_again(leader, network):
         return (
             f"transactions that are open on {leader} {stay} open (dqlite 1.18.2). If one of them is a write, "
-            f"restart {leader} before it leads again. dqshell warns you if it sees such a write"
+            f"restart {leader} before it leads again. dqshell warns you if it finds an open write"
         )
     return f"transactions that are open on {leader} {are} rolled back"
 
@@ -175,8 +175,8 @@ def consequences(leaders: Sequence[str], network: Network) -> str:
     if keeping:
         node = keeping[0] if len(keeping) == 1 else "that node"
         sentences.append(
-            f"Transactions on {listed(keeping)} stay open (a bug of dqlite 1.18.2). If a write stays open, "
-            f"restart {node} before it leads again. dqshell warns you if it sees such a write."
+            f"Transactions on {listed(keeping)} stay open after the handover (a bug of dqlite 1.18.2). If one of "
+            f"them is a write, restart {node} before it leads again. dqshell warns you if it finds an open write."
         )
     return " ".join(sentences)
 
@@ -194,7 +194,7 @@ def risk_to_quorum(change: Plan, network: Network) -> str:
             if release is not None and release.may(WAITS_FOR_STATEMENTS):
                 return (
                     f"If {leader} is running a long query during the handover, the cluster stops until the query "
-                    "ends, because the quorum needs that node."
+                    f"ends, because there is no quorum without {leader}."
                 )
     return ""
 

@@ -102,8 +102,8 @@ def report_choice_of_database(view: View, network: Network, policy: Policy, list
     databases = databases_to_await(view, network, policy)
     if len(databases) > 1 and not must_not_lead_again(view.leader.address, network):
         listener.notice(
-            "the handover may roll back running writes, and dqshell can prevent that in only one of the databases "
-            f"{listed([repr(one) for one in databases])}. It prefers a database that is getting writes. To choose "
+            "the handover may roll back running writes. dqshell can protect only one of the databases "
+            f"{listed([repr(one) for one in databases])}, and prefers one that is getting writes. To choose "
             "the database yourself, set DQSHELL_DATABASE"
         )
 

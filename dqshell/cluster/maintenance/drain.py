@@ -155,7 +155,7 @@ def _judge(admin: ClusterAdmin, plan: Plan, node: Member) -> DrainResult:
 
 def _keep_running(node: Member) -> str:
     health = shell_command("dqshell", "health")
-    return f"Keep {node.address} running. When `{health}` shows that the other nodes are in order, drain it again."
+    return f"Keep {node.address} running. When `{health}` shows that the other nodes are healthy, repeat the drain."
 
 
 def _each_once(dangers: list[str]) -> str:
@@ -201,4 +201,6 @@ def about_shutting_down(nodes: Mapping[str, float]) -> str:
 def warning_of_shutdown(nodes: Mapping[str, float]) -> str:
     """That sentence, and what to do."""
     machine = "its machine" if len(nodes) == 1 else "one of their machines"
-    return f"{about_shutting_down(nodes)}. If {machine} is rebooting, wait until the node is back"
+    return (
+        f"{about_shutting_down(nodes)}. If {machine} is rebooting, take no other node down until that machine is back"
+    )

@@ -54,8 +54,8 @@ def check_once_marked(admin: ClusterAdmin, node: Member) -> None:
             advice = f"{node.how_to_get_back} Or drain it without --strict."
         raise _refusal(
             node,
-            "dqshell could not mark the node as drained. So other machines would not know of this maintenance, and "
-            "might reboot at the same time",
+            "dqshell could not mark the node as drained. Without the drain marker, other machines would not know of "
+            "this maintenance, and might reboot at the same time",
             advice,
         )
     if not any(one.application_state and one.application_state.heartbeat for one in admin.view.nodes):

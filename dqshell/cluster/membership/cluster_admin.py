@@ -135,7 +135,10 @@ class ClusterAdmin:
         if not (voters and seconds and are_cut_off()):
             return
         names = listed(voters)
-        self.listener.notice(f"waiting up to {seconds:g} s for {names}, which may be catching up, to follow the leader")
+        self.listener.notice(
+            f"waiting up to {seconds:g} s for {names} to follow the leader. A node that was just restarted may "
+            "still be catching up"
+        )
         countdown = Countdown(seconds, self.listener)
         while are_cut_off() and countdown.keep_waiting(f"waiting for {names}"):
             self.probe_with_leader()

@@ -147,7 +147,7 @@ class MemberChange:
         except NoLeader as error:
             if self._may_happen:
                 advice = f"Wait until there is a leader again. {_how_to_find_out()}"
-                raise self._unknown(f"dqshell cannot look up the result: {error.message}", advice) from None
+                raise self._unknown(f"dqshell cannot look up the result, because {error.message}", advice) from None
             raise
 
     def _is_applied(self, view: View) -> bool:
@@ -207,7 +207,10 @@ class MemberChange:
         if not self._is_refusal(error, leader):
             if isinstance(error, OutcomeUnknown):
                 self._unknown_outcome = error
-                self._listener.notice(f"{leader.address}: {error.message}; checking whether the change took effect")
+                self._listener.notice(
+                    f"the leader {leader.address} has not confirmed the change ({error.message}). dqshell is "
+                    "checking whether the change took effect"
+                )
             return
         if self._is_applied(self._probe_with_leader()):
             return  # an earlier request, or somebody else, has done it
@@ -227,7 +230,7 @@ class MemberChange:
     def _timed_out(self, view: View) -> Error:
         assert view.leader is not None
         after = f"after {self._poller.countdown.elapsed:.0f} s"
-        what = f"not done {after}: {self._step}"
+        what = f"not done {after}: dqshell could not {self._step}"
         if not self._is_first:
             what = f"a step has timed out {after}"
         elif self._may_happen:
@@ -254,8 +257,8 @@ class MemberChange:
             # `_about_the_data` names rarer causes once the leader gives up. Until then, a removal has to wait, too.
             remove = shell_command("dqshell", "remove", "--wait", f"{_PROMOTION_WAIT_SECONDS:.0f}", self._step.address)
             return (
-                f"The node may still be catching up, so try again with --wait {longer:.0f}. If that fails, too, "
-                f"check the node's id. If it was added with a wrong id, remove the node with `{remove}`."
+                f"{self._step.address} may still be catching up, so try again with --wait {longer:.0f}. If that fails, "
+                f"too, check whether the node was added with a wrong id. If so, remove the node with `{remove}`."
             )
         if isinstance(self._cause, MembershipChanging):
             return wait
@@ -287,7 +290,7 @@ class MemberChange:
         if self._unknown_outcome:
             return f"the request got no clear result ({self._unknown_outcome.message}), so the change may still happen"
         if isinstance(self._cause, MembershipChanging):
-            return "another change is under way, and this one has not begun"
+            return "another change is under way, so your change has not begun"
         if self._cause is not None:
             return f"the change was not done: {self._cause.message}"
         if self._outdated_leader:

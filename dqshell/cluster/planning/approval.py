@@ -29,6 +29,7 @@ from dataclasses import dataclass
 
 from ...driver import SPARE, VOTER
 from ...errors import Error, Refused
+from ...shell_command import shell_command
 from ...wording import joined, listed
 from ..status.node import View
 from ..status.quorum import Member, QuorumState
@@ -42,7 +43,7 @@ from .differences import (
 )
 from .plan import AssignStep, Members, Plan, TransferStep, in_prose
 
-_CHANGED = "The cluster has changed since this was planned"
+_CHANGED = "The cluster has changed since the plan was made"
 TRY_AGAIN = f"{_CHANGED}. Check the nodes, then try again."
 
 _UNFIT = (DifferenceKind.DOWN, DifferenceKind.CUT_OFF, DifferenceKind.DRAINED)
@@ -119,11 +120,14 @@ class Approval:
             mattering = [one for one in found if one.change is not DifferenceKind.LEADS]
         if mattering:
             self.lapsed_by = mattering
-            message = f"not done: dqshell has given up {self._task}, because the cluster has changed meanwhile. "
-            message += _sentences(mattering)
+            message = (
+                f"not done: dqshell has given up {self._task}, because the cluster has changed since the plan was "
+                f"made. {_sentences(mattering)}"
+            )
             if dangers:
                 message += f". Going on would be dangerous: {joined(*dangers)}"
-            raise ApprovalLapsed(message, advice=TRY_AGAIN)
+            nodes = shell_command("dqshell", "nodes")
+            raise ApprovalLapsed(message, advice=f"Check the nodes with `{nodes}`, then try again.")
 
     def meets_another_drain(self, view: View) -> bool:
         """Whether this is a drain, and another node has got a drain marker since it was planned."""
@@ -316,7 +320,7 @@ def check_same_cluster(then: Sequence[Member], now: Sequence[Member]) -> None:
     if signs := signs_of_another_cluster(then, now):
         raise ApprovalLapsed(
             f"not done: the cluster was rebuilt, or has lost most of its members. {_sentences(signs)}",
-            advice=f"{_CHANGED}. Go on only after you have checked that this is still the cluster that you mean.",
+            advice=f"{_CHANGED}. Go on only after you have checked that dqshell is connected to the right cluster.",
         )
 
 

@@ -148,7 +148,7 @@ def has_stored_test_write(
 
 def not_caught_up(address: str, target: Target, why: str) -> TimedOut:
     return TimedOut(
-        f"after {target.patience:g} s {address} has not caught up: {why}",
+        f"{address} has not caught up after {target.patience:g} s: {why}",
         advice="The node keeps catching up by itself. Run the command again later, or with a longer --wait.",
     )
 

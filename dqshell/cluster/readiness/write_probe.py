@@ -109,8 +109,8 @@ def check_writes_without(stopped: str, database: str, target: Target, listener: 
                 if not PendingWrite.of(session).hangs():
                     return f"another transaction is holding the write lock of {database!r}"
         problem = (
-            f"The test write of an earlier dqshell command got no answer, and {database!r} is still locked, so its "
-            "commit probably hangs"
+            f"The test write of an earlier dqshell command got no answer, and {database!r} is still locked, so the "
+            "commit of that write probably hangs"
         )
     except Refused as error:  # from the session, not our verdict: the database may have been deleted meanwhile
         return error.reason

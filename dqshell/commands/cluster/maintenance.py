@@ -206,10 +206,10 @@ def _report_lost_tolerance(admin: InteractiveAdmin, plan: Plan, node: Member) ->
         admin.explain(f"{text}." if text.startswith(node.address) else f"{text[0].upper()}{text[1:]}.")
         return
     if meanwhile.works:
-        failures = f"{meanwhile.tolerates} instead of {before.tolerates} failures"
-        text += f": while it is down, the cluster tolerates {failures}"
+        failures = f"{counted(meanwhile.tolerates, 'failure')} instead of {before.tolerates}"
+        text += f". While {node.address} is down, the cluster tolerates {failures}"
     else:
-        text += ": while it is down, the cluster does not work"
+        text += f". While {node.address} is down, the cluster does not work"
     tell = admin.console.notice if admin.dry_run else admin.console.detail
     tell(text)
 
@@ -254,9 +254,9 @@ def _verdict(result: draining.DrainResult, condition: str) -> str:
 @click.argument("database", type=ValueKind("DATABASE"), required=False)
 @change_options
 def undrain(call: Call, wanted: str, database: str | None = None) -> CommandResult:
-    """Take NODE back into service after maintenance. This waits until the node and its application are back, restores
-    the roles that `drain` has changed, and waits until the node has caught up, if that can be seen. Run it on the
-    machine where you ran `drain`.
+    """Take NODE back into service after maintenance. Run this command on the machine where you ran `drain`. It waits
+    until the node and its application are back, and restores the roles that `drain` has changed. Where possible, it
+    also checks that the node has caught up.
 
     Examples:
       dqshell undrain --yes --wait 600 10.0.0.1:9001
@@ -264,8 +264,8 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> CommandResu
 
     If a rolling restart has stopped at NODE, undrain cancels that run, so the next one starts over.
 
-    It does not wait for a restart. If NODE has not restarted since it was drained, you get a warning, because its
-    machine may still be shutting down.
+    undrain does not wait for a restart. If NODE has not restarted since it was drained, you get a warning, because
+    its machine may still be shutting down.
 
     If NODE stayed a voter, only a test write can show that it has caught up. dqshell raises the schema version of
     DATABASE (by default the configured one). On NODE's machine, it waits until that write is in NODE's log. Elsewhere,
@@ -378,9 +378,7 @@ def _how_to_undrain_by_hand(node: Member, members: Sequence[Member]) -> str:
     if node.marker is not None:
         commands.append(shell_command("dqshell", "weight", node.address, "0"))
     if voters % 2 == 0:
-        role = (
-            f"a voter, because the cluster has {counted(voters, 'voter')}, and tolerates another failure with one more"
-        )
+        role = f"a voter, so the cluster tolerates one more failure than with its present {counted(voters, 'voter')}"
         commands.append(shell_command("dqshell", "assign", node.address, "voter"))
     else:
         role = f"a stand-by, which is enough, because the cluster has {counted(voters, 'voter')} already"
@@ -389,8 +387,7 @@ def _how_to_undrain_by_hand(node: Member, members: Sequence[Member]) -> str:
     if not commands:
         return f"The node can stay {role}."
     return (
-        f"To take the node back into service from here, run `{'`, and then `'.join(commands)}`. The node is then "
-        f"{role}."
+        f"To take the node back into service by hand, run `{'`, and then `'.join(commands)}`. The node is then {role}."
     )
 
 
@@ -404,7 +401,7 @@ def _refuse_during_rolling_restart(node: Member, members: Sequence[Member], reco
         raise Refused(
             f"not done: {node.maintenance}",
             advice="Wait until the rolling restart undrains the node. If the rolling restart has stopped, run it "
-            "again on the machine where it was started. --force does it anyway.",
+            "again on the machine where it was started. --force undrains the node anyway.",
         )
 
 
@@ -422,13 +419,13 @@ def _show_undrain(admin: InteractiveAdmin, undraining: Undrain, check: CatchUpCh
     for address in undraining.unaware:
         admin.warn_of_unknown_vote(address)
     if check is not None:
-        admin.explain(f"to see that {check.address} has caught up, {about_test_write(check.database)}")
+        admin.explain(f"to check that {check.address} has caught up, {about_test_write(check.database)}")
         if check.is_required:
             admin.conditions.append("the test write succeeds")
     if undraining.is_early:
         admin.console.warning(
             f"{undraining.node.address} has not restarted since it was {undraining.marker}. If its machine is "
-            "still shutting down, take no other node down until it is back"
+            f"still shutting down, take no other node down until {undraining.node.address} is back"
         )
 
 
@@ -460,7 +457,7 @@ def _report_changed_roles(admin: InteractiveAdmin, record: DrainRecord, plan: Pl
             )
         elif found.role != roles.get(found.id, found.role):
             admin.console.notice(
-                f"{found.address} stays a voter, because the cluster was changed after the drain, and needs its vote"
+                f"{found.address} stays a voter, because the cluster has changed since the drain and needs that vote"
             )
 
 
@@ -479,7 +476,7 @@ def _about_untested(admin: InteractiveAdmin, undraining: Undrain, database: str 
     has_kept_vote = record.roles.get(node.id) in (None, (VOTER, VOTER))  # older records omit a role that has stayed
     if not has_kept_vote:
         return ""
-    text = f"{node.address} stayed a voter, and dqshell cannot tell whether it has caught up"
+    text = f"dqshell cannot tell whether the voter {node.address} has caught up"
     if needs_only_database(node.address, directory, admin.target):
         text += ", because no database is named for a test write"
     return f"{text}. {how_to_check([node], '')}"

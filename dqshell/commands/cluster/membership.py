@@ -42,7 +42,7 @@ def _role(text: str) -> int:
     try:
         return ROLES[text.lower().replace("-", "").replace("_", "")]
     except KeyError:
-        raise InterfaceError(f"{text!r} is not a role; there are: {', '.join(ROLES)}") from None
+        raise InterfaceError(f"{text!r} is not a role. The roles are: {', '.join(ROLES)}") from None
 
 
 def identity(text: str) -> int:

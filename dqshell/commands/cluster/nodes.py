@@ -248,7 +248,7 @@ def health(
     else:
         options.application_database = database
     if prove and call.readonly:
-        raise Refused("--prove refused: it moves the leadership, and this session is read-only")
+        raise Refused("--prove is refused, because this session is read-only and --prove moves the leadership")
     try:
         console, target = call.console, call.target
     except ConfigurationError as error:

@@ -243,7 +243,7 @@ def _show_schedule(admin: InteractiveAdmin, rolling: RollingRestart, no_proof: b
         admin.explain(f"in the end, {rolling.schedule.last_transfer}")
     if not rolling.schedule.drains:
         return
-    restart = "the command restarts it" if rolling.options.command else "you restart it"
+    restart = "the command of --exec restarts it" if rolling.options.command else "you restart it"
     back = "back, and the command of --ready succeeds" if rolling.options.ready else "back"
     admin.explain(f"each node is drained, {restart}, and it is undrained when it is {back}")
     if application := admin.target.network.application:
@@ -267,7 +267,7 @@ def _short_schedule(admin: InteractiveAdmin, rolling: RollingRestart) -> list[st
         effects = consequences(leaders, admin.target.network)
         lines.append(f"The leadership moves {_times(schedule.elections)}. {effects}")
     if any(plan.takes_vote_of(rolling.reports[address].node) for address, plan in schedule.drains.items()):
-        lines.append("A voter gives up its vote for its restart, and gets it back afterwards.")
+        lines.append("A voter may be made a spare for its restart. It becomes a voter again afterwards.")
     return [*lines, f"While a node is down, {others_may_fail(schedule.at_worst)}."]
 
 
@@ -323,8 +323,7 @@ def _show_the_limits(admin: InteractiveAdmin, rolling: RollingRestart, no_proof:
     may_lag = [one for one in nodes if one.role != SPARE and not drains[one.address].takes_vote_of(one)]
     if may_lag and admin.policy.database:
         admin.explain(
-            "to see that a restarted node has caught up, where that is possible, "
-            f"{about_test_write(admin.policy.database)}"
+            f"to check, where possible, that a restarted node has caught up, {about_test_write(admin.policy.database)}"
         )
     elif may_lag and admin.dry_run:  # a real run says it at its end
         admin.tell(_about_untested(admin, may_lag))

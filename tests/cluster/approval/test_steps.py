@@ -171,7 +171,7 @@ def test_the_quorum_check_gives_the_leadership_to_no_node_that_was_drained_durin
 
     simulated.before_request = drain_the_others
     talk = answer_yes(simulated, "remove B --yes")
-    assert (talk.code, talk.said, len(led)) == (7, Facts("was drained", "another node may lead"), 1)
+    assert (talk.code, talk.said, len(led)) == (7, Facts("was drained", "the leader may have changed"), 1)
 
 
 def test_a_result_tells_the_role_that_was_seen_afterwards(simulated):

@@ -96,7 +96,7 @@ def test_the_node_itself_releases_the_lock_under_which_it_hands_over(scene):
 def test_no_check_moves_the_leadership_without_the_lock(scene, words, code, obstacle):
     remedy = "DQSHELL_DATABASE"
     if obstacle != "no database":
-        remedy = "fix the cause" if obstacle == "error" else "run the command when"
+        remedy = "fix the cause" if obstacle == "error" else "run the command again when"
         scene.know("db", "other")
     if obstacle in ("busy timeout", "error"):
         scene.sim.fail("BEGIN IMMEDIATE", None, IO_ERROR if obstacle == "error" else STUCK)
@@ -168,7 +168,7 @@ def test_a_transfer_that_is_needed_marks_the_node_on_which_it_leaves_a_transacti
 
 def test_a_transfer_without_a_database_warns_but_marks_nothing(scene):
     done = scene.run("transfer", N2)
-    assert (done.code, done.stderr, scene.marked) == (0, Facts("may crash", "no database"), [])
+    assert (done.code, done.stderr, scene.marked) == (0, Facts("crash or damage data", "no database"), [])
 
 
 def test_the_drain_of_a_leader_spares_the_next_one(scene):

@@ -82,7 +82,7 @@ def test_an_approval_that_lapses_during_the_check_says_that_another_node_may_lea
     cluster = cluster_of(3)
     cluster.errors = {2: ApprovalLapsed("the members have changed")}
     refusal = cluster.check(1)
-    assert (type(refusal), refusal.details) == (ApprovalLapsed, (Facts("another node may lead"),))
+    assert (type(refusal), refusal.details) == (ApprovalLapsed, (Facts("the leader may have changed"),))
 
 
 @pytest.mark.parametrize("has_failed", [False, True])

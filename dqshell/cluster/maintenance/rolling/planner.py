@@ -87,7 +87,7 @@ class Planner:
         self._skips_absent = skips_absent
         others = self._others(members)
         if not skips_absent:
-            _demand_all_up(others, "--force leaves such nodes out, as long as the quorum holds.")
+            _demand_all_up(others, "--force skips nodes that are down or drained, as long as the quorum holds.")
         if uncertain := perhaps_shutting_down(others):
             admin.listener.warning(warning_of_shutdown(uncertain))
         self.absent = {one.address for one in others if not one.online or one.drained}

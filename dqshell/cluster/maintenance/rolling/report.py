@@ -112,7 +112,7 @@ def stopped_by(error: Error | Cancelled, state: RunState) -> Error | Cancelled:
             unknown = f"whether {turn.address} restarts"
         else:
             done.append(f"restart {turn.address}, which is not undrained yet")
-    advice = "On this machine, run the rolling restart again to continue from here."
+    advice = "To continue where the rolling restart has stopped, run it again on this machine."
     if isinstance(error, Error) and error.advice:
         advice = f"{error.advice} {advice}"
     not_done = f"restart {listed(left)}" if left else ""

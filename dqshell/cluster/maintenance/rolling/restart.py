@@ -172,7 +172,7 @@ class Restart:
             self._reminder = Deadline(_FAILURE_GRACE_SECONDS)
         self._state.save()
         if code != 0:
-            how = f"has exited with {code}, as it may at a reboot"
+            how = f"has exited with {code}, which can happen when a machine reboots"
             if turn.has_failed:
                 how = f"has failed with exit code {code}"
             self._listener.warning(f"the restart command {how}; checking whether {turn.address} restarts anyway")

@@ -102,9 +102,9 @@ def _report_going_on(state: RunState, command: str, age: float, listener: Listen
     if not state.restarted:
         listener.notice(text)
         return
-    text += f", which has restarted {listed(state.restarted)}"
+    text += f". That run has already restarted {listed(state.restarted)}"
     if state.command in (None, command):
-        listener.notice(f"{text}; --start-over restarts all again")
+        listener.notice(f"{text}. To repeat those restarts, use --start-over")
     else:
         listener.warning(f"{text} with another command. To run the new command for every node, use --start-over")
 
