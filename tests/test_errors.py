@@ -271,8 +271,8 @@ def test_an_amended_error_is_a_copy_that_says_all_its_facts_in_one_order():
         str(amended)
         == amended.args[0]
         == (
-            "line 4: interrupted; twice; the result is incomplete; "
-            "done before: 3 rows; unknown: 2 rows; not done: 9 rows"
+            "line 4: interrupted; twice; the result is incomplete. "
+            "Work done before: 3 rows. Work whose outcome is unknown: 2 rows. Work not done: 9 rows"
         )
     )
     assert vars(pickle.loads(pickle.dumps(amended))) == vars(amended)

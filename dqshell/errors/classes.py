@@ -169,7 +169,10 @@ class Interrupted(OperationalError):
 # If the user tries again, the next leader is blocked, too.
 GOES_ON = "the node may go on running the statement"
 # The advice that goes with GOES_ON on those releases.
-ANSWERS_NOTHING = "The node answers nothing else until the statement ends or you restart the node."
+ANSWERS_NOTHING = (
+    "The node answers nothing else while it runs the statement. Before you go on, wait for the statement to end, or "
+    "restart the node."
+)
 
 
 def advice_without(error: Error, caution: str) -> str:
@@ -277,7 +280,7 @@ class NotLeader(NotApplied):
     """The node has refused the request, because it is not the leader. Nothing was run."""
 
     meaning = "the node does not lead the cluster any more"
-    advice = "The node did not carry out the request. It is safe to run it again."
+    advice = "The node did not carry out the request. It is safe to repeat the request."
 
 
 class LeadershipMoving(NotApplied):
@@ -350,7 +353,7 @@ def how_to_find_out(
         )
         steps.insert(0, command("dqshell", "transfer", "--away-from", node))
     elif may_arrive and node:
-        lead = "The change was not repeated, but may still take effect. To find out, run:"
+        lead = "The change was not repeated, but may still take effect. To find out whether it was applied, run:"
         steps.insert(0, command("dqshell", "transfer", "--away-from", node))
     elif may_arrive:  # nothing is known about the node, not even its release
         lead = (

@@ -4,7 +4,7 @@ An `Error` (base.py) has an Outcome and an ExitCode. It may also have Effects, w
 the transaction, and a Partial, which says how far work of several steps had come. `describe` joins them to a message.
 For an import that has failed halfway, that may be:
 
-    the connection was reset; done before: 1,200 rows imported into t; unknown: the next 500 rows
+    the connection was reset. Work done before: 1,200 rows imported into t. Work not done: 3 rejected rows
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ EXIT_CODE_MEANINGS = {
     ExitCode.NO_LEADER: "no node can be reached, or the cluster has no leader",
     ExitCode.NOT_APPLIED: "leadership or the connection was lost; the statement (or the whole "
     "transaction) was not applied, and running it again is safe",
-    ExitCode.UNKNOWN: "the outcome is unknown: it may or may not have been applied",
+    ExitCode.UNKNOWN: "the outcome is unknown: the change may or may not have been applied",
     ExitCode.NOT_HEALTHY: "a health check is not green",
     ExitCode.REFUSED: "refused by a safety check or by the user",
     ExitCode.TIMED_OUT: "a wait timed out",
@@ -62,7 +62,9 @@ class Effect(Enum):
     APPLIED = "the statement was applied before the error"
     IN_OPEN_TRANSACTION = "the statement is part of the open transaction"
     INCOMPLETE_RESULT = "the result is incomplete"
-    UNCONFIRMED_RESULTS = "earlier results may be out of date, because their node was not confirmed as the leader"
+    UNCONFIRMED_RESULTS = (
+        "earlier results may be out of date, because dqshell could not confirm that they came from the leader"
+    )
     TRANSACTION_LOST = "the transaction is lost, and nothing of it was applied"
     TRANSACTION_NOT_APPLIED = "the transaction was not applied"
     NOTHING_OF_IT_APPLIED = "nothing of it was applied"  # after a reason that names the transaction
@@ -115,10 +117,11 @@ def describe(
     clauses += [effect.value for effect in effects if effect not in unsaid]
     if len(clauses) > _MAX_CHAINED_CLAUSES:
         clauses = [clauses[0] + "".join(map(_as_next_sentence, clauses[1:]))]
+    message = joined(*clauses)
     if partial is not None:
-        parts = {"done before": partial.done, "unknown": partial.unknown, "not done": partial.left}
-        clauses += [f"{label}: {part}" for label, part in parts.items() if part]
-    return joined(*clauses)
+        parts = {"done before": partial.done, "whose outcome is unknown": partial.unknown, "not done": partial.left}
+        message += "".join(f". Work {label}: {part}" for label, part in parts.items() if part)
+    return message
 
 
 def _as_next_sentence(clause: str) -> str:

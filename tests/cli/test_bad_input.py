@@ -148,7 +148,7 @@ def test_a_database_name_that_kills_servers_is_never_sent(name: str, cluster: Sa
     before = [node.pid for node in cluster.status()]
     done = within("-s", cluster.addresses[0], name, "CREATE TABLE t (a)")
     assert done.code == 7
-    assert done.first.startswith("error: database name ")
+    assert done.first.startswith("error: the database name ")
     assert [node.pid for node in cluster.status()] == before
 
 

@@ -237,7 +237,7 @@ def test_the_dot_commands_do_the_same_as_the_commands(cluster: Sandbox, database
     assert lines[2].startswith(f"{cluster.addresses[leader - 1]} -> {target}, no leader for ")
     assert lines[3:6] == [target, f"{target} leads already", "still here"]
     assert [list(row) for row in json.loads("\n".join(lines[6:]))] == [KEYS] * 3
-    assert done.stderr.startswith(f"notice: leadership was transferred; reconnected to {target}")
+    assert done.stderr.startswith(f"notice: leadership was transferred. dqshell has reconnected to {target}")
 
 
 def test_a_piped_transfer_needs_yes(cluster: Sandbox, database: str) -> None:

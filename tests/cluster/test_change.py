@@ -587,7 +587,7 @@ def test_a_refusal_after_a_step_that_was_done_does_not_say_that_nothing_was_chan
         carry_out(Plan(members(cluster), steps), target_of(cluster), Killer())
     assert caught.value.exit_code is ExitCode.FAILED
     assert caught.value.message.endswith(
-        f"; done before: make {spare} a stand-by; not done: make {leaving.address} a spare"
+        f". Work done before: make {spare} a stand-by. Work not done: make {leaving.address} a spare"
     )
     assert roles(cluster) == ["voter", "voter", "voter", "stand-by"]
 

@@ -75,8 +75,8 @@ def messages(script: Shell) -> list[str]:
             "SELECT 1;",
             "SELECT 2;",
             0,
-            "; earlier results may be out of date, because their node was not confirmed "
-            "as the leader (node NODE); no result was received",
+            "; earlier results may be out of date, because dqshell could not confirm that they came "
+            "from the leader (node NODE); no result was received",
         ),
     ],
     ids=["query", "result", "write", "transaction", "commit", "after a read"],

@@ -122,11 +122,12 @@ def test_a_lost_leadership_is_settled(
 
         if fate is survive:
             assert running.error is None
-            assert "settled: it was applied" in notices.heard[-1]
-            assert ("to how many rows is not known" in notices.heard[-1]) == (way is AUTOCOMMIT)
+            assert "has settled" in notices.heard[-1]
+            assert ": it was applied" in notices.heard[-1]
+            assert ("number of changed rows is not known" in notices.heard[-1]) == (way is AUTOCOMMIT)
         elif way is AUTOCOMMIT:
             assert running.error is None
-            assert "it was not applied, and is run again" in notices.heard[-1]
+            assert "it was not applied, so dqshell runs it again" in notices.heard[-1]
         else:
             assert isinstance(running.error, TransactionLost)
             assert running.error.exit_code == ExitCode.NOT_APPLIED

@@ -114,7 +114,7 @@ def test_what_was_set_on_the_connection_is_set_on_the_next_too(session: Session,
     assert session.run("PRAGMA defer_foreign_keys").fetchall() == [(0,)]
     assert notices.heard == [
         "PRAGMA foreign_keys=ON has no effect inside a transaction: foreign keys stay off",
-        f"somebody tripped over the cable; reconnected to {session.node}",
+        f"somebody tripped over the cable. dqshell has reconnected to {session.node}",
     ]
 
 

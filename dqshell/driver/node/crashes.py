@@ -69,9 +69,7 @@ def suspected(request: str, error: Error, *, is_routine: bool = False) -> ReadCu
     if isinstance(error, NoAnswer):
         harm = "may have stalled the node, so no other node was asked"
     node = error.node or "the node"
-    doubt = (
-        "Such a request is normally harmless, so the node may have failed for another reason. " if is_routine else ""
-    )
+    doubt = "That request is normally harmless, so the node may have failed for another reason. " if is_routine else ""
     verdict = ReadCutOff(
         error.message,
         node=error.node,

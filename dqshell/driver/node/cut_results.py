@@ -131,7 +131,7 @@ class _Rest:
         except _SIGNALS as interrupt:
             has_thread = self._start_thread()
             if not has_thread:
-                self._give_up("the wait for its end was interrupted")
+                self._give_up("dqshell was interrupted while it waited for the query to end")
             if not was_interrupted or isinstance(interrupt, SystemExit):
                 raise
         finally:
@@ -153,7 +153,7 @@ class _Rest:
                 return True
             limit = self._limit()
             if self._spent >= limit or self._cleanup.overdue == connection.requests:
-                self._give_up(f"it did not end within a further {limit:g} s (see --wait)")
+                self._give_up(f"the query did not end within a further {limit:g} s (see --wait)")
                 break
             self._show_progress(limit)
         return False
@@ -328,13 +328,13 @@ class _Rest:
             problem = f"a result was cut off, because {why}. {_HARM}. To end the query"
         elif self._is_small:
             problem = (
-                f"{node} may crash if others write more than 30 MB before the query has ended. If the query never ends"
+                f"{node} may crash if other clients write more than 30 MB before the query has ended. If the query "
+                "never ends"
             )
         else:
             problem = (
-                f"dqshell has stopped waiting for a query that had sent no rows yet, because {why}. {_HARM}. If the "
-                "query returns only a few rows (up to 4 KB), it can still end by itself. If it returns more, or never "
-                "ends"
+                f"dqshell has stopped waiting for the first rows, because {why}. {_HARM}. A query with a small "
+                "result (up to 4 KB) can still end by itself. If the result is larger, or the query never ends"
             )
         _tell(self._listener.warning, f"{problem}, {self._cure}{self._against_a_transfer}")
 

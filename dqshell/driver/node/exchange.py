@@ -353,7 +353,7 @@ class Exchange:
             if isinstance(error, ConnectionLost) and reads:  # any of them may have crashed the node
                 raise error.amended(
                     detail=f"dqshell had also sent {reads} later {plural(reads, 'query', 'queries')} in advance, which "
-                    "may be the cause"
+                    "may have crashed the node"
                 ) from None
             raise
         self._heard = True

@@ -42,7 +42,7 @@ _DANGEROUS: dict[str, tuple[tuple[str | None, ...], Releases | None, str]] = {
     "optimize": (
         (),
         None,
-        "it writes while it is read from, which crashes the server or locks the database forever; ANALYZE is safe",
+        "it writes during a query, which crashes the server or locks the database forever. ANALYZE is safe",
     ),
     "incremental_vacuum": (
         (),
@@ -94,7 +94,7 @@ def check_database(name: str) -> None:
     """Refuse a name that crashes the server. Raises EndangersServer."""
     if reason := danger_of_name(name):
         _log.info("the name of a database is refused: %s", reason)
-        raise EndangersServer(f"database name {name[:40]!r} refused: {reason}")
+        raise EndangersServer(f"the database name {name[:40]!r} is refused: {reason}")
 
 
 def check_statement(statement: Statement, kind: Releases) -> None:
@@ -105,8 +105,8 @@ def check_statement(statement: Statement, kind: Releases) -> None:
         _check_pragma(*statement.pragma, kind)
     elif statement.verb in ("SELECT", "VALUES") and not statement.reads:  # it calls optimize() of a full-text index
         raise _refusal(
-            "optimize() in a SELECT is refused: it writes while it is read from, which crashes or blocks the server",
-            "Run `INSERT INTO table(table) VALUES ('optimize')` instead.",
+            "optimize() in a SELECT is refused: it writes during a query, which crashes or blocks the server",
+            "Run `INSERT INTO table(table) VALUES ('optimize')` instead, with the name of your table in both places.",
         )
     elif statement.verb == "ATTACH" and not _attaches_memory(statement) and kind.may(CRASHES_ON_FILES):
         raise _refusal(

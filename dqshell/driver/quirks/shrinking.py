@@ -70,7 +70,7 @@ def how_to_rule_out_lag() -> str:
     Only the quorum check shows that, because a node gets the leadership only if it has the whole log.
     """
     prove = shell_command("dqshell", "health", "--prove")
-    return f"To check that the voters have caught up, run `{prove}`. That command cannot check a stand-by"
+    return f"To check that the voters have caught up, run `{prove}`. That command checks only voters, not stand-bys"
 
 
 class Shape(NamedTuple):
@@ -131,7 +131,7 @@ class Shape(NamedTuple):
         """The advice that makes DUMP safe."""
         effect = "ends auto_vacuum, and adds" if self.auto_vacuum else "adds"
         return (
-            f"The shell command below {effect} 4.2 MB of free pages. That makes copies safe, but a copy can still "
-            "crash a follower that has not caught up with this change."
+            f"The shell command below {effect} 4.2 MB of free pages. Afterwards, it is safe to ask for a copy. "
+            "But a follower can still crash during a copy until it has received this change."
             f"\n  {self.curing_command(database)}"
         )

@@ -210,7 +210,7 @@ def _create_statements(table: GuardedTable) -> list[str]:
             takes = "text, an integer or NULL"
         message = (
             f"{table.name}.{column} is {kind} and takes {takes}. The statement, or a trigger that it sets off, would "
-            "store another value, which could crash the node when it is read"
+            "store something else. Reading that value could crash the node"
         )
         refuse = f"THEN RAISE(ABORT, {text_literal(message)})"
         on_insert.append(f"WHEN {is_harmful} {refuse}")

@@ -67,7 +67,7 @@ def how_to_get_the_lock(leader: str, members: Sequence[ServerInfo], kind: Releas
     if is_only_voter(members) or kind.may(KEEPS_TRANSACTIONS):
         return f"{how_to_wait()} If the transaction never ends, because its client is gone, restart {leader}."
     afterwards = f", and restart {leader} afterwards" if kind.may(HANGS_ON_CUT_RESULTS) else ""
-    cure = f"move the leadership to end the transaction{afterwards}:\n  {shell_command('dqshell', 'transfer')}"
+    cure = f"end the transaction with this handover{afterwards}:\n  {shell_command('dqshell', 'transfer')}"
     if not members:
         cure += f"\nIf there is no other voter, only restart {leader}."
     if kind.may(WAITS_FOR_STATEMENTS):

@@ -125,13 +125,15 @@ def credentials(chosen: ChosenSettings, is_watched: bool = False) -> Tls | None:
         if text == "":  # for example from an unset variable; ignoring it would be less safe
             raise ConfigurationError(f"{origin}: it is empty")
         if transport == "tcp" and name not in ("cert", "key") and origin.startswith("--"):
-            raise ConfigurationError(f"{origin} is for TLS, and the transport is tcp ({chosen.origin('transport')})")
+            raise ConfigurationError(
+                f"{origin} is for TLS, but the transport is tcp (set by {chosen.origin('transport')})"
+            )
     asks_for_tls = transport or insecure or any(texts.values())
     if transport == "tcp" or not asks_for_tls:
         return None
     if insecure and not is_watched and not chosen.is_configured("insecure"):
         raise Refused(
-            "--insecure trusts any server, so it needs a terminal",
+            "--insecure trusts any server, so it is allowed only at a terminal",
             advice="Name the certificate to trust: --ca or --pin. Or put `insecure = true` into the configuration.",
         )
     return Tls(**texts, insecure=insecure)

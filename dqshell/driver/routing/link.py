@@ -205,7 +205,10 @@ class Link:
         role = "" if is_same else ", the new leader"
         if is_same and cause.endswith(NotLeader.meaning):
             role = ", which leads again"
-        return joined(cause, f"reconnected to {self.address}{role}", then)
+        news = f"reconnected to {self.address}{role}"
+        if cause:
+            news = f"{cause}. dqshell has {news}"
+        return f"{news}. {then}" if then else news
 
     def check_strangers(self) -> None:
         """Raise Refused if one of the `strangers` belongs to another cluster than the connected node."""
@@ -500,8 +503,8 @@ def _died_while_opening(node: str, database: str) -> NodeUnreachable:
     if danger:
         reason, _, step = danger.partition("; ")
         advice = (
-            f"This name may have crashed the node, so no other node was tried: {reason}. Check that the node still "
-            f"runs, and {step}."
+            f"The name of the database may have crashed the node, because {reason}. No other node was tried. Check "
+            f"that the node still runs, and {step}."
         )
     message = f"{node} closed the connection when the database {database[:40]!r} was opened"
     return NodeUnreachable(message, node=node, advice=advice).amended(may_have_crashed=True, was_routine=not danger)

@@ -28,7 +28,7 @@ from .network import Listener, Network
 
 _log = Logger(__name__)
 
-_ONLY_ONE = "Use only one database, unless you know that no node has such a release"
+_ONLY_ONE = "Use only one database, unless you know that no node runs an affected release"
 _MAX_NAMED_MEMBERS = 3
 WARNING_PROBE_SECONDS = 1.0  # the `seconds` of `_ask`, if a silent member only leads to a warning
 
@@ -91,7 +91,7 @@ def risk_of_another_database(leader: Releases, members: Sequence[ServerInfo], ne
     if len(members) == 1:
         return ""
     who = members_that_may(MIXES_DATABASES, members, network, WARNING_PROBE_SECONDS)
-    return f"{MIXING}. A member may have such a release: {who}. {_ONLY_ONE}" if who else ""
+    return f"{MIXING}. Your cluster may be affected, because {who}. {_ONLY_ONE}" if who else ""
 
 
 def check_members(

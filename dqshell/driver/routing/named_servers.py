@@ -38,7 +38,7 @@ def check_servers(
     for answer in answers.values():
         if _is_of_another_cluster(answer, leader, members, answers):
             raise Refused(
-                f"{leader} and {answer.address} belong to two clusters, and both are named",
+                f"{leader} and {answer.address} belong to two clusters, but both are in your list of servers",
                 advice="Name servers of one cluster only: "
                 f"`{shell_command('-s', leader)}` or `{shell_command('-s', answer.address)}`.",
             )

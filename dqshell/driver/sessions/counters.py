@@ -47,8 +47,8 @@ _WITH_CONNECTION = "its value was lost with the last connection"
 _WITH_PROCESS = "its value comes from a statement that was skipped"
 _BY_TOKEN = "it also counts the rows that dqshell writes for exactly_once"
 _BY_BATCH = (
-    "an earlier statement failed in a batch. To find that statement, dqshell rolled the batch back and ran it again, "
-    "which has changed this value. No statement was applied twice"
+    "dqshell had sent several statements together, and one failed. To find out which, dqshell rolled them back and "
+    "ran them again. That has changed the function's value. No statement was applied twice"
 )
 
 _SQLITE_CONSTRAINT_FOREIGNKEY = 787

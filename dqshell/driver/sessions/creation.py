@@ -154,7 +154,7 @@ class Creation:
             advice = f"{self._names()} A new database begins with a CREATE statement."
             if reason and creates(statement):
                 advice = (
-                    "Correct the SQL, which dqshell has tried on this machine's SQLite. If the SQL needs the "
+                    "Correct the SQL. dqshell has tried it only on this machine's SQLite. If the SQL needs the "
                     "server's newer SQLite, set DQSHELL_CREATE=true to skip this check."
                 )
             elif os.path.isfile(self._database):

@@ -165,8 +165,8 @@ class IdleTransaction:
             then = "Nothing of it was applied. Run BEGIN again, or ROLLBACK to continue without a transaction"
         else:
             then = (
-                "The transaction had only read. If another client writes before your next statement, that statement "
-                "fails. Otherwise, dqshell begins the transaction again for you"
+                "The transaction had only read. dqshell begins it again for you at your next statement. If another "
+                "client has written by then, your statement fails instead"
             )
         if link.is_open:
             link.listener.idle(f"the transaction was rolled back, because {reason}. {then}")
@@ -227,7 +227,9 @@ class IdleTransaction:
             return
         connection.exec(ROLLBACK)
         setting = "; see the setting idle_timeout" if self._is_by_limit else ""
-        transaction.was_undone(f"{self._reason}, and the data that it had read may have changed since{setting}")
+        transaction.was_undone(
+            f"{self._reason}, and the data that the transaction had read may have changed since{setting}"
+        )
         if statement.writes:
             raise BusySnapshot("database is locked", code=517, node=connection.address)  # SQLITE_BUSY_SNAPSHOT
         raise transaction.refuse(statement, "")

@@ -161,7 +161,7 @@ class RetryRule:
         if suspect.grounds.startswith("may "):  # an estimate of its work
             grounds = f"By dqshell's worst-case estimate, the statement {suspect.grounds}"
             if any(Statement(sql).changes_rows for sql, _ in suspect.parts):
-                grounds += ". That includes any triggers and foreign keys that the statement sets off"
+                grounds += ". The estimate includes the work of triggers and foreign keys"
         return (
             f"The statement was not retried, because it may have stopped {suspect.node}. {grounds}. "
             "Check the SQL before you run it again, because it could stop the next leader, too. "
@@ -183,8 +183,8 @@ class RetryRule:
             self.suspect = None
             return
         raise Refused(
-            f"an earlier statement may have stopped {suspect.node}, and this one could stop the next leader: it "
-            f"{reason}",
+            f"an earlier statement may have stopped {suspect.node}, and this statement could stop the next leader, "
+            f"because it {reason}",
             advice=f"This statement was not sent. Check its SQL, and run it when {suspect.node} answers again.",
             statement=statement.sql,
         )

@@ -179,7 +179,11 @@ class Run:
         state.temporary.check(statement)
         then = ""
         if is_retry:
-            then = "the query is run again" if statement.reads else "the statement was not applied, and is run again"
+            then = (
+                "The query is being run again"
+                if statement.reads
+                else "The statement was not applied, so dqshell runs it again"
+            )
         connection = state.ready(then, is_for_reading=statement.reads)
         if state.load.must_wait and statement.lasts and not state.transaction.is_open:
             state.load.wait()

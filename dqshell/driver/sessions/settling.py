@@ -227,7 +227,8 @@ class Settlement:
         sender.phase = Phase.UNSENT
         self._attempts.check(error.converted(NotApplied).amended(Effect.SETTLED_AS_NOT_APPLIED))
         state.link.listener.notice(
-            f"{cause}; {sender.statement.verb} was in doubt, and was settled: it was not applied, and is run again"
+            f"{cause}. dqshell has settled the in-doubt {sender.statement.verb}: it was not applied, so dqshell runs "
+            "it again"
         )
         _log.info("retrying the statement: its commit token proves that it was not applied")
         self._was_run_again = True

@@ -98,8 +98,8 @@ def split_address(address: str) -> tuple[str, int]:
     """Host and port of `host:port` or `[ipv6]:port`. Raises ConfigurationError."""
     if "://" in address:
         raise ConfigurationError(
-            f"{address!r} is a URL, but an address has the form host:port. Only if the node "
-            "needs TLS or HTTPS, choose that with --transport"
+            f"{address!r} is a URL, but an address has the form host:port. If the node "
+            "needs TLS or HTTPS, also use --transport"
         )
     host, _, port = address.rpartition(":")
     if host.startswith("[") and host.endswith("]"):
@@ -119,8 +119,8 @@ def check_address(address: str) -> None:
     """Raise ConfigurationError if `dial` could never use this address."""
     if address.startswith("@"):
         raise ConfigurationError(
-            f"{address!r} is an abstract unix socket, which only its own process can use: "
-            "use the address at which that program accepts clients"
+            f"{address!r} is an abstract unix socket, which only the program that created it can use. "
+            "Give the address at which that program accepts clients"
         )
     if not address.startswith("unix:"):
         split_address(address)

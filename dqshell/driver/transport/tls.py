@@ -148,7 +148,7 @@ class Client:
     ) -> None:
         if not (tls.cert or tls.ca or tls.pin or tls.insecure):
             raise ConfigurationError(
-                "TLS needs a certificate to trust",
+                "TLS needs a certificate to trust, and none was given",
                 advice="Name your certificate and its key with --cert and --key. If the nodes have a different "
                 "certificate, name their certificate with --ca or --pin.",
             )
@@ -448,7 +448,10 @@ class Client:
             reason = f"it is not for {name!r}"
             remedy = "If this is the right node, use --server-name with a name in its certificate, or --pin."
         elif "expired" in reason:
-            remedy = f"{HOW_TO_RENEW} Until then, --pin accepts it regardless of dates, if this is the right node."
+            remedy = (
+                f"{HOW_TO_RENEW} Until then, if this is the right node, give its certificate to --pin, "
+                "which ignores the dates."
+            )
         elif self.own and self.own.days_left < 0:
             remedy = (
                 "Renew our certificate, which has expired. If the nodes share a certificate and a key, copy "

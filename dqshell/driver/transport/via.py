@@ -23,7 +23,7 @@ from .stream import Stream
 _log = Logger(__name__)
 
 _FIRST_PORT = 19001  # of the tunnels that are suggested
-_FORM = "Write the member's address in the cluster, then where to dial it: 10.0.0.1:9001=127.0.0.1:19001."
+_FORM = "Write the member's address, then = and the address of its tunnel, as in 10.0.0.1:9001=127.0.0.1:19001."
 
 
 class Via:

@@ -143,7 +143,7 @@ def test_a_settled_write_says_so_if_its_number_of_rows_is_lost(sim, once, sql, l
     session = once()
     sim.fail("COMMIT", APPLIED_UNANSWERED)
     session.run(sql)
-    assert (sim.told.notices[-1] == Facts("how many rows")) == lacks_count
+    assert (sim.told.notices[-1] == Facts("number of changed rows")) == lacks_count
 
 
 @pytest.mark.parametrize("during", [CLAIM, "SELECT sequence"])

@@ -128,7 +128,7 @@ class Absent:
             condition = "If a node does not answer on its own machine either, and you cannot wait"
         return (
             f"{state} If a client's long query keeps a node busy, the node answers again when the query ends. Do not "
-            f"repeat such a query. {condition}, "
+            f"repeat that query. {condition}, "
             f"restart {plural(count, 'the node', 'these nodes')}, with `kill -9` if necessary."
         )
 
@@ -178,7 +178,7 @@ class Absent:
         if leader in self.refused_or_closed:
             advice = (
                 f"{leader} takes no connections. If it has just stopped, the other voters elect a new leader "
-                f"within seconds, so try again. If they still name it as the leader, {other_ways}."
+                f"within seconds, so try again. If the voters still name it as the leader, {other_ways}."
             )
         return "this machine cannot reach it", advice
 

@@ -125,14 +125,14 @@ class Outage:
         for stranger in sorted(self.led):
             if not keys(self.members).isdisjoint(keys(self.strangers[stranger])):
                 text = (
-                    f"the node {stranger} now belongs to a cluster with other members than dqshell expected. Nodes of "
-                    "the expected cluster may have been removed from it"
+                    f"the node {stranger} now belongs to a cluster with other members than dqshell expected. Some "
+                    "of the expected members may have been removed"
                 )
                 health = shell_command("dqshell", "health", "-s", stranger)
                 return [
                     Finding(
                         text,
-                        f"Do not start any node. To see that cluster, run `{health}`. {go_to(stranger)}",
+                        f"Do not start any node. To see the cluster of {stranger}, run `{health}`. {go_to(stranger)}",
                         fact=Fact.CONFLICT,
                     )
                 ]
@@ -209,7 +209,7 @@ class Outage:
     def _beside_empty_nodes(self, absent: Absent, faulty: Collection[str]) -> str:
         """The step if no voter is known, because the nodes that answer have no data."""
         empty = sorted(self.lists)
-        cure = absent.how_to_get_back(faulty) if absent else "start its voters, and name them as servers"
+        cure = absent.how_to_get_back(faulty) if absent else "start its voters, and add them to your list of servers"
         return (
             f"{listed(empty)} {plural(len(empty), 'has', 'have')} no data, like any spare or new node, and cannot take "
             f"over. To reach the cluster, {cure}. If all voters are lost for good, you need a backup or an archive."

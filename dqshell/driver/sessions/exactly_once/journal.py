@@ -134,9 +134,9 @@ def _read(path: str) -> list[Doubt]:
         if session and number.isdecimal():
             advice = (
                 f"By its name, the file is about transaction {number} of the session {session}. Run "
-                f"`{shell_command('dqshell', 'sessions', 'DATABASE')}` for the database that you wrote to. The "
-                f"transaction was applied if that shows {number} as applied for this session. When you know the "
-                "outcome, move the file out of its folder."
+                f"`{shell_command('dqshell', 'sessions', 'DATABASE')}` for the database that you wrote to. If "
+                f"the output shows {number} as applied for this session, the transaction was applied. When you know "
+                "the outcome, move the file out of its folder."
             )
     raise ConfigurationError(f"cannot read {directories.newest(path)}: {problem}", advice=advice)
 

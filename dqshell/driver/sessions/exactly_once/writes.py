@@ -284,9 +284,9 @@ class ExactlyOnce:
             )
         if fate is Fate.NOT_APPLIED:
             return None
-        count = ", but to how many rows is not known" if self._lacks_row_count else ""
+        count = ", but the number of changed rows is not known" if self._lacks_row_count else ""
         verb = Statement(doubt.statement).verb
-        self._link.listener.notice(f"{cause}; {verb} was in doubt, and was settled: it was applied{count}")
+        self._link.listener.notice(f"{cause}. dqshell has settled the in-doubt {verb}: it was applied{count}")
         return self._result or Result(self._link.address)
 
     def _still_in_doubt(self, verdict: DatabaseError, obstacle: Error) -> DatabaseError:
@@ -304,7 +304,7 @@ class ExactlyOnce:
                 obstacle = by_our_lock
                 advice = f"{advice} {obstacle.advice}"
         return verdict.amended(
-            detail=f"dqshell could not settle the transaction yet: {obstacle.message}", advice=advice
+            detail=f"dqshell could not settle the transaction yet. Reason: {obstacle.message}", advice=advice
         )
 
     def postpone(self) -> str | None:
