@@ -93,7 +93,7 @@ class MisplacedFiles:
             try:
                 other = self._read(Subfolder(self._files, folder, paths))
                 if self._is_of_another_cluster(other):
-                    self._note(f"{folder}/", ASIDE, "it has data of a cluster with other members")
+                    self._note(f"{folder}/", ASIDE, "this subfolder has data of a cluster with other members")
                 elif any(basename(path) in METADATA for path in paths):
                     self._check_copy(f"{folder}/", other)
                 else:

@@ -231,9 +231,7 @@ def test_the_directory_tells_why_the_node_of_this_machine_is_down(juju):
     assert re.search(f"has damage in .*/{segment}", dqshell("health").stdout)
     assert "has damage" not in dqshell("health", "-f", "prometheus").stdout
 
-    for step in (
-        dqshell("health").stdout.partition("leader can send. ")[2].splitlines()[0].split("Run: ")[1].split(" && ")
-    ):
+    for step in dqshell("health").stdout.partition("leader can send. ")[2].splitlines()[0].split("`")[1].split(" && "):
         words = shlex.split(step)
         assert (dqshell(*words[3:]).code if words[0] == "dqshell" else subprocess.call(words)) == 0
     sandbox.start(1)

@@ -273,7 +273,7 @@ def test_a_voter_with_a_damaged_log_is_a_voter_again_after_the_repair(fresh_clus
     os.truncate(max(Path(node.home).glob("0*"), key=os.path.getsize), 600)
     said = run(cluster, "health", "--directory", node.home).stdout
     assert "gone for good" not in said
-    [commands] = re.findall(" Run: (.*)", said)
+    [commands] = re.findall(" Run: `(.*?)`", said)
     subprocess.run(f'dqshell() {{ "{sys.executable}" -m dqshell "$@"; }}; {commands}', shell=True, check=True)
     cluster.start(node.number)
     type_in(said, "assign", "--yes")

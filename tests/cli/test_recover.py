@@ -183,7 +183,7 @@ def test_a_node_keeps_its_data_under_a_new_address_and_gets_the_old_one_back(fre
         (["DIR"], 2, "--keep"),
         (["DIR", "--keep", "9"], 2, "'9' is not a node"),
         (["DIR", "--keep", "1", "--move", "1"], 2, "NODE=ADDRESS"),
-        (["--undo", "DIR"], 2, "was not recovered here"),
+        (["--undo", "DIR"], 2, "there is no recovery of"),
         (["EMPTY", "--keep", "1"], 1, "contains no dqlite data"),
     ],
 )

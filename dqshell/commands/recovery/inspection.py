@@ -218,7 +218,7 @@ def _damage_and_losses(inspection: Inspection) -> Iterator[str]:
         yield f"  Not in the log: {dropped.described()} of {dropped.file}"
     if any(diagnosis.is_loss for diagnosis in inspection.damage) and directory.last.index:
         yield ""
-        yield f"  To get the data out, up to entry {directory.last.index}:"
+        yield f"  To back up the readable data, up to entry {directory.last.index}:"
         command = shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", inspection.place.shown)
         yield f"    {command}"
 
@@ -332,6 +332,6 @@ def _own_parts(inspections: Sequence[Inspection], newest: str) -> Iterator[str]:
         elif inspection.alone:
             first, last = inspection.alone
             which = f"entries {first} to {last}" if last > first else f"entry {first}"
-            yield f"{shown} has {which}, which {newest} lacks, but which a majority never confirmed"
+            yield f"{shown} has {which}, which {newest} lacks. A majority never confirmed those changes"
         elif not inspection.newest:
             yield f"{shown} has nothing that {newest} lacks"

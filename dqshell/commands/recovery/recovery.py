@@ -119,7 +119,7 @@ def recover(
         _undo(call, paths[0], dry_run)
         return
     if not nodes:
-        raise InterfaceError("name the remaining nodes: --keep NODE,NODE")
+        raise InterfaceError("name the remaining nodes with --keep NODE,NODE")
     console = call.console
     if not dry_run:
         # An earlier run may have been killed while the directory had another name.
@@ -347,7 +347,9 @@ def _explain_steps(console: Console, recovery: Recovery) -> None:
         console.notice(f"run the commands above on the machine of {first}, unless a step names another machine")
     elif machine and not places_files and os.stat(recovery.target.path).st_uid == 0:
         chown = shell_command("chown", "-R", "USER:", "--", shown)
-        console.notice(f"the files belong to root; if the node runs as another user, first run here:\n  {chown}")
+        console.notice(
+            f"the files belong to root; if the node runs as another user, run this before its start:\n  {chown}"
+        )
 
 
 def _undo(call: Call, directory: str, dry_run: bool) -> None:
@@ -382,9 +384,9 @@ def _undo(call: Call, directory: str, dry_run: bool) -> None:
     # This is no reason to refuse: that cluster may be the old one, to which the undo brings the node back.
     if not recovered and (sign := _ask(call, now, now.directory.members).sign_of_life):
         console.caveat(
-            f"the cluster is running: {sign}. The undo changes nothing on the other machines. If the running cluster "
-            "was formed by the recovery that you are undoing, do not start this node afterwards, because its old "
-            "data must not return to that cluster"
+            f"the cluster is running: {sign}. The undo changes nothing on the other machines. If the recovery has "
+            "formed this running cluster, do not start this node after the undo. The node's old data must not get "
+            "into the recovered cluster"
         )
     loss = "the undo brings back the old data, which lacks all changes made since the recovery"
     result = partial(
@@ -419,7 +421,8 @@ def _check_no_mount_point(directory: str) -> None:
         back = copy_data(older[0], directory, folder_for_replaced(older[0]))
         raise Refused(
             f"{directory} is a mount point, so it cannot be replaced",
-            advice="The old files lack all changes since the recovery. To go back to them, stop the node, and run:\n"
+            advice="You can copy the old files back by hand, but they lack all changes made since the recovery. To "
+            "copy them back, stop the node, and run:\n"
             f"  {back}",
         )
 
@@ -428,12 +431,16 @@ def _nothing_to_undo(directory: str) -> InterfaceError:
     """The error for a directory that has no old version beside it."""
     if recover_directory.is_half_exchanged(directory):
         return InterfaceError(
-            f"an earlier run was interrupted while it renamed {directory}", advice="Run this without --dry-run."
+            f"an earlier run was interrupted while it renamed {directory}",
+            advice="A dry run cannot repair the directory. Run the command again without --dry-run.",
         )
     if undone := recover_directory.copies_undone(directory):
         recovered = _as_named(directory, undone[0])
         return InterfaceError(f"the recovery of {directory} is already undone; the recovered directory is {recovered}")
-    return InterfaceError(f"{directory} was not recovered here: there is no {os.path.realpath(directory)}.before-...")
+    return InterfaceError(
+        f"there is no recovery of {directory} to undo. A recovery keeps the old data as "
+        f"{os.path.realpath(directory)}.before-TIME, but no directory with such a name was found"
+    )
 
 
 def _put_old_back(console: Console, now: NodeDirectory, before: str) -> str:
@@ -483,9 +490,9 @@ def _remedy(recovery: Recovery) -> str:
         return "If this recovery was already done on another machine, follow the steps that were printed there."
     if recovery.splits_the_cluster and (len(recovery.before) > 1 or not recovery.running):
         return (
-            "A recovery would split the cluster in two. Start this node without a recovery, or replace the node if "
-            "it is damaged or has moved. To practise, recover a copy, and give it an unused address with --move. To "
-            "recover anyway, first stop the nodes on all machines."
+            "A recovery would split the cluster in two. Start this node without a recovery. If the node is damaged or "
+            "has a new address, replace the node instead. To practise a recovery, use a copy of the directory, and "
+            "give the copy an unused address with --move. To recover anyway, first stop the nodes on all machines."
         )
     if recovery.objection and not recovery.splits_the_cluster:
         return _how_to_find_out(recovery.answers)
@@ -511,11 +518,11 @@ def _remedy(recovery: Recovery) -> str:
 
 def _how_to_find_out(answers: MemberAnswers) -> str:
     """The advice if members are running that cannot be asked."""
-    cause = "If the nodes need certificates, check that -C names a cluster that has the right ones."
+    cause = "If the nodes need certificates, check that -C names a cluster with the right certificates."
     if answers.rejecting:
         cause = (
-            "This member may have been removed from the cluster, for example by an earlier recovery, or its "
-            "certificate may no longer be trusted."
+            "The member that you are recovering may have been removed from the cluster, for example by an earlier "
+            "recovery, or its certificate may no longer be trusted."
         )
     return (
         f"A recovery could split the cluster in two. {cause} To see whether the cluster works, "
@@ -532,7 +539,7 @@ def _check_application(homes: Sequence[NodeDirectory], cluster: str | None, forc
     """
     newest = max(homes, key=lambda home: election_rank(home.directory))
     application = application_of(newest.owner, newest.directory, newest.shown, cluster)
-    problem = f"{newest.shown} belongs to an application that also keeps its own list of members"
+    problem = f"{newest.shown} belongs to an application that keeps its own list of members besides dqlite's list"
     if not newest.archived and (command := application.recover_command(newest.path)):
         raise Refused(
             problem,

@@ -173,11 +173,10 @@ def _refill_advice(inspection: Inspection, application: Application, view: View,
     if application is PLAIN and INFO not in inspection.directory.foreign and member.role != SPARE:
         # Without an application or go-dqlite's info.yaml, no program assigns roles. Only a running node gets one.
         assign = application.dqshell("assign", member.address, role_name(member.role))
-        promotion = f" Third, give the node its role back with `{assign}`."
+        promotion = f" Finally, give the node its role back with `{assign}`."
     return (
-        "With the node stopped, first run the long command at the end of this message, on this machine. It moves the "
-        f"damaged log aside, and adds the node to the cluster again. Second, start the node.{promotion} Run:\n  "
-        f"{commands}"
+        "With the node stopped, use the following command on this machine to move the damaged log aside, and to add "
+        f"the node to the cluster again. Run:\n  {commands}\nThen start the node.{promotion}"
     )
 
 

@@ -135,7 +135,10 @@ def _may_be_data(name: str) -> bool:
 
 
 def _no_data(shown: str) -> Error:
-    return Error(f"{shown} contains no dqlite data", advice="Name the directory with the files metadata1 and open-1.")
+    return Error(
+        f"{shown} contains no dqlite data",
+        advice="Name a node's data directory, which has files such as metadata1 and open-1.",
+    )
 
 
 class _Archive:

@@ -148,7 +148,7 @@ class Diagnostician:
             if len(self._directory.members) > 1:  # inspect may advise a recovery on the other machines, too
                 condition = (
                     " Recover only once, on one machine. If other nodes still have data, also name copies of their "
-                    "directories in the command, and add their addresses to the nodes that it keeps."
+                    "directories in the command, and list their addresses among the nodes to keep."
                 )
             goal = "form a new cluster from the data that is still readable"
             address = self._member.address if self._member else "ADDRESS"
@@ -159,15 +159,15 @@ class Diagnostician:
             command = shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", self._shown)
         if self._is_needed and self._knows_the_voters:
             remedy = (
-                "Do not start this node, and keep its data. The cluster has no majority without this node, so it "
-                f"cannot repair the node.{condition} To {goal}:"
+                "Do not start this node, and keep its data. The other nodes cannot repair this node, because they "
+                f"have no majority without it.{condition} To {goal}:"
             )
         elif self._is_needed:
             remedy = (
-                "Do not start this node, and keep its data. Its files do not show whether the cluster works without "
-                "this node. Start the other nodes, if there are any. Once they have a leader, remove this node from "
-                "the cluster, and add a new node. Use the command below only if no other node can become the "
-                f"leader.{condition} To {goal}:"
+                "Do not start this node, and keep its data. dqshell cannot tell from the files whether the cluster "
+                "works without this node. Start the other nodes, if there are any. Once they have a leader, remove "
+                "this node from the cluster, and add a new node. Use the command below only if no other node can "
+                f"become the leader.{condition} To {goal}:"
             )
         else:
             release = " with dqlite 1.18.3 or later" if finding.kind == DELETED else ""
@@ -333,8 +333,8 @@ class Diagnostician:
         return Diagnosis(
             finding,
             means,
-            "If the machine has lost power, or you have extended this file with truncate, just start the node. "
-            "Otherwise, check the disk first.",
+            "If the machine has lost power, just start the node. Do the same if you have already repaired this file "
+            "with truncate. Otherwise, check the disk first.",
         )
 
     def _diagnose_cut_off(self, finding: FileFinding) -> Diagnosis:
@@ -344,15 +344,15 @@ class Diagnostician:
         fill the file up with zeros.
         """
         missing = entries(finding.first, finding.last).capitalize()
-        means = f"{self._prediction} {missing} and all that follows are missing."
+        means = f"{self._prediction} {missing} and any later entries are missing."
         with self._directory.files.source(finding.file) as source:
             if source.size >= OPEN_SEGMENT_BYTES:  # only a batch that outgrows the allocated space is cut off here
                 means += " Such damage is typical of a kill or a power cut during a large commit."
         condition = "Otherwise,"
         if self._would_lead_alone:
             condition = (
-                f"The rest of this advice is for a directory that you cannot copy again. {_UNLESS_ALONE} If this node "
-                "has always been the only voter,"
+                f"Read on only if you cannot make a new copy. {_UNLESS_ALONE} If this node has always been the only "
+                "voter,"
             )
         advice = (
             f"If this directory is a copy, make a new copy while the node is stopped. {condition} run this command in "
@@ -395,7 +395,7 @@ def explain_note(finding: FileFinding, directory: DataDirectory) -> Diagnosis:
     if finding.kind == UNCHECKED and finding.file:
         return Diagnosis(finding, "No damage was found in the rest of the database.", ASK_THE_SERVER)
     if finding.kind == UNCHECKED:
-        return Diagnosis(finding, "The node's files were checked.", "")
+        return Diagnosis(finding, "dqshell has still checked the node's files themselves.", "")
     left_out = next((one for one in directory.left_out if one.file == finding.file), None)
     contents = ""
     if left_out:

@@ -58,7 +58,7 @@ def emptied_files(directory: str) -> Iterator[tuple[str, str]]:
             inspect = shell_command("dqshell", "inspect", directory)
             yield (
                 f"may not start again, because its {name} is empty",
-                f"For the remedy, run this on this machine:\n  {inspect}",
+                f"To see the remedy, run on this machine:\n  {inspect}",
             )
 
 
@@ -71,11 +71,11 @@ def dropped_files(directory: str) -> Iterator[tuple[str, str]]:
     if names := sorted(name for name in os.listdir(directory) if name.startswith(PUT_ASIDE)):
         inspect = shell_command("dqshell", "inspect", directory)
         cure = (
-            f"Check the disk, and inspect the files with the command below. Afterwards, move the {PUT_ASIDE}* files "
-            f"out of the data directory, which ends this warning. Run on this machine:\n  {inspect}"
+            f"Check the disk. This warning ends when you move the {PUT_ASIDE}* files out of the data directory. Before "
+            f"you move them, inspect them on this machine:\n  {inspect}"
         )
-        fault = f"has put damaged data aside as {listed(names)}"
-        yield f"{fault}. The transactions in that data survive only if another node had them, too", cure
+        fault = f"has found damage in its log, and has put the damaged part aside as {listed(names)}"
+        yield f"{fault}. The transactions in that part are lost unless another node has them", cure
 
 
 def _size(directory: str, name: str) -> int | None:

@@ -84,9 +84,12 @@ def describe_losses(
         lost += _how_to_find_out(source, used, ids)
     elif left_behind and not is_complete:
         lost.append(
-            f"perhaps lost: all changes after entry {used.last.index}, which may be many, because {left_behind}"
+            f"perhaps lost: all changes after entry {used.last.index}. Many changes may be missing, because "
+            f"{left_behind}"
         )
-        lost.append("a voter, a stand-by, a backup or an archive may have much newer data")
+        lost.append(
+            "before you recover, look for much newer data on a voter or a stand-by, or in a backup or an archive"
+        )
         lost += _how_to_find_out(source, used, ids)
     elif not lost or len(voters & ids) < majority(len(voters)):
         # This vague line is left out if a majority was read, and `lost` already says what is missing.
@@ -123,8 +126,8 @@ def _lost_side(shown: str, other: DataDirectory, source: str, parting: Parting) 
     """The line for the entries that only `other` has, from the point at which the two logs have parted."""
     label = "lost" if parting.is_certain else "perhaps lost"
     return (
-        f"{label}: {describe_own_part(other, parting)}, which only {shown} has. The recovery uses {source}, and the "
-        f"two logs {parting}"
+        f"{label}: {describe_own_part(other, parting)}, which only {shown} has. The recovery uses the log of "
+        f"{source} instead. The two logs {parting}"
     )
 
 
@@ -158,11 +161,14 @@ def _lost_in_source(shown: str, source: DataDirectory) -> list[str]:
     lost += [f"perhaps lost: the changes in {shown}/{line}" for line in _notes(source, NEWER)]
     kinds = {finding.kind for finding in source.damage}
     if WRONG_PAGES in kinds:
-        lost.append("perhaps lost: rows of the damaged databases, because a recovery does not repair databases")
+        lost.append(
+            "perhaps lost: the damaged databases may already lack rows. A recovery does not repair databases, so it "
+            "will not bring those rows back"
+        )
     if ODD_ENTRY in kinds:
         lost.append(
-            "perhaps lost: one transaction, because the directories have different contents for the same entry, and "
-            f"the recovery keeps only the version in {shown}"
+            "perhaps lost: one transaction may be lost, because the directories have different contents for the same "
+            f"entry. The recovery keeps only the version in {shown}"
         )
     return lost
 

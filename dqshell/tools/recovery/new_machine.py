@@ -80,7 +80,7 @@ class NewMachine:
         if self.lacks:
             yield (
                 f"the archive lacks this member's {listed(self.lacks)}. {title[0].upper()}{title[1:]} does not work "
-                "until you bring back what is missing from another copy"
+                "until you restore each missing file from another copy"
             )
         if not self.application.files.is_tested:
             yield (
@@ -146,17 +146,17 @@ class NewMachine:
         )
         if not is_in_place:
             yield NextStep(
-                f"Copy the recovered data to where {title} had its data. Paste the long command below as it is. It "
-                f"first moves the files that are there to {replaced}, so they are not lost",
+                f"Copy the recovered data to where {title} had its data. Any files that are already there are first "
+                f"moved to {replaced}, so they are not lost. Paste this long command as it is",
                 placing.copy_data(shown, place, replaced),
             )
         if self.files:
             unpack = placing.unpack_files(os.path.join(place, MEMBER), root, replaced)
             yield NextStep(
-                f"Restore the member's files ({listed(list(self.files), 6)}). Paste the long command below as it is. "
-                f"It moves the files that it replaces to {replaced}, unpacks the copy of {MEMBER} in the data "
-                "directory, and then deletes that copy",
+                f"Restore the member's files ({listed(list(self.files), 6)}). They are unpacked from the data "
+                f"directory's copy of {MEMBER}, which is then deleted. Existing files with the same names are first "
+                f"moved to {replaced}. Paste this long command as it is",
                 unpack,
             )
         if not is_in_place and placing.is_inside(shown, place):
-            yield NextStep(f"Move {shown} out of the data directory, which has a copy of its files now")
+            yield NextStep(f"Move {shown} out of the data directory, because its files have now been copied into place")

@@ -113,9 +113,8 @@ class MemberAnswers:
         if listening := {address: why for address, why in self.listening.items() if address not in self.rejecting}:
             yield (
                 f"the cluster may still work, because a program listens at {_with_reasons(listening)}. dqshell could "
-                "not talk to that program, so check the cluster on the other machines. If the nodes need "
-                "certificates, use -C "
-                "to name a cluster whose settings have them"
+                "not talk to that program. Check on the other machines whether the cluster works. If the nodes need "
+                "certificates, use -C to name a configured cluster that has those certificates"
             )
         if unreached := {address: why for address, why in self.unreached.items() if address not in read}:
             they_are = plural(len(unreached), "this node is", "these nodes are")

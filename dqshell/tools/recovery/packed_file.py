@@ -142,7 +142,7 @@ def _unpack_all(file: BinaryIO, size: int) -> BinaryIO:
         for piece in _decompress_parts(file):
             _append(content, piece)
         if content.tell() != size:
-            raise OSError(f"it is damaged: {content.tell()} bytes instead of {size}")
+            raise OSError(f"the file is damaged: {content.tell()} bytes instead of {size}")
     except BaseException:
         content.close()
         raise
@@ -167,11 +167,11 @@ def _decompress_parts(file: BinaryIO) -> Iterator[bytes]:
         if decompressor.needs_input:
             piece = file.read(_PIECE_BYTES)
             if not piece:
-                raise OSError("it is damaged: the file ends too early")
+                raise OSError("the file is damaged: the file ends too early")
         try:
             part += decompressor.decompress(piece, _CHECKSUM_PART_BYTES - len(part))
         except lzma.LZMAError as error:
-            raise OSError(f"it is damaged: {error}") from None
+            raise OSError(f"the file is damaged: {error}") from None
         if len(part) == _CHECKSUM_PART_BYTES or decompressor.eof:
             yield part
             part = b""
@@ -208,7 +208,7 @@ class _Unpacking(RawIOBase):
         while self._end < min(self._position + len(buffer), self._head.size):
             part = next(self._parts, b"")
             if not part or crc32(part) != self._head.parts[self._end // _CHECKSUM_PART_BYTES]:
-                raise OSError("it is damaged: a checksum is wrong")
+                raise OSError("the file is damaged: a checksum is wrong")
             _append(self._content, part)
             self._end += len(part)
         self._content.seek(self._position)
@@ -224,17 +224,17 @@ def read_head(file: BinaryIO) -> FileHeader:
     try:
         version, size = map(int, first.removeprefix(_FORMAT).split())
         if not first.startswith(_FORMAT) or not 1 <= version <= FORMAT_VERSION:
-            raise OSError("it is damaged, or has a newer format")
+            raise OSError("the file is damaged, or has a newer format")
         # The header ends with an empty line, or with the file.
         lines = list(iter(lambda: file.readline(_MAX_LINE_BYTES) or b"\n", b"\n"))
         if version > 1 and (not lines or lines.pop() != _checksum_line(b"".join([first, *lines]))):
-            raise OSError("it is damaged: the checksum of its first lines is wrong")
+            raise OSError("the file is damaged: the checksum of its header is wrong")
         # The optional lines are taken from the end, so that only the marks remain.
         parts = [int(crc, 16) for crc in _pop_line(lines, b"parts ").split()]
         outline = b64decode(_pop_line(lines, b"outline "))
         marks = [TimeMark(int(entry), float(time), *map(int, rest)) for entry, time, *rest in map(bytes.split, lines)]
     except (ValueError, TypeError):
-        raise OSError("it is damaged: its first lines are wrong") from None
+        raise OSError("the file is damaged: its header is invalid") from None
     return FileHeader(version, size, marks, outline, parts)
 
 

@@ -257,8 +257,8 @@ class Recovery:
         if self.is_drill:
             return [
                 f"the cluster is still running ({self.answers.sign_of_life}), so this recovery makes a second, "
-                "separate cluster, which is good only for practice. If a node has only moved, do not recover it. "
-                "Remove the node instead, and add it under its new address"
+                "separate cluster, which is good only for practice. If you only want to change a node's address, "
+                "do not use a recovery. Remove the node instead, and add it under its new address"
             ]
         doubts = list(self.answers.doubts(self._read_addresses))
         with_data = {member.id for member in self.before if member.role != SPARE}
@@ -277,8 +277,8 @@ class Recovery:
             doubts += self.machine.doubts()
         elif self.lacks:
             doubts.append(
-                f"this member lacks {listed(self.lacks)}, without which {self.application.title} does not work. Put "
-                "back what is missing from a backup of this machine before you start the node"
+                f"this member lacks {listed(self.lacks)}, without which {self.application.title} does not work. Before "
+                "you start the node, restore each missing file from a backup of this machine"
             )
         return doubts
 
@@ -330,14 +330,14 @@ class Recovery:
         if self.source is not self.target:
             written += f" with the data of {self.source.shown}"
         if self.is_written:
-            lines.append(f"already recovered with these members: {written}, which stays as it is")
+            lines.append(f"already recovered with these members: {written}. The directory is not changed again")
         elif with_minor or self.source is not self.target:
             lines.append(f"to be written: {written}; the old directory is kept beside it")
         if not (self.machine or self._is_in_place) and (needed := self._not_beside):
             lines.append(
                 f"not checked: whether the member's machine still has {listed(needed)}. The member does not work "
-                "without such files, so look for them on that machine, in the directory in which "
-                f"{self.application.title} keeps its settings"
+                f"if any is missing. Look on that machine, in the directory in which {self.application.title} "
+                "keeps its settings"
             )
         if INFO in (texts := {} if self.is_written else self.texts()):
             lines.append(f"{INFO} gets: ID {self.after[0].id}, address {self.after[0].address}")
@@ -486,7 +486,7 @@ def _choose_source(homes: Sequence[NodeDirectory]) -> NodeDirectory:
     if not source.directory.has_all_pages:
         raise Error(
             f"the snapshot in {source.shown} is damaged, and no node can start with it",
-            advice="Save what can be read:\n  "
+            advice="To save the data that is still readable, run:\n  "
             + shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", source.shown),
         )
     if not source.directory.members:

@@ -53,8 +53,8 @@ def next_steps(recovery: Recovery) -> Iterator[NextStep]:
     yield from _growing(recovery)
     for place in recovery.outdated_servers:
         yield NextStep(
-            f"Add {listed([member.address for member in recovery.kept])} to {place}, because that setting names no "
-            "remaining node. Do that here, and on every machine with the same setting"
+            f"Add {listed([member.address for member in recovery.kept])} to {place}, because no remaining node is "
+            "listed there. Make this change on every machine that has the setting, including this one"
         )
 
 
@@ -89,7 +89,8 @@ def _before_the_start(recovery: Recovery) -> Iterator[NextStep]:
         undo = shell_command("dqshell", "recover", "--undo", target.shown)
         yield NextStep(
             f"Check on the {plural(len(running), 'machine', 'machines')} of {listed(running)} whether the cluster "
-            f"still works. If it does, run `{undo}` here, and skip the other steps. If not, stop the nodes there"
+            f"still works. If the cluster works, run `{undo}` on this machine, and skip the other steps. Otherwise, "
+            f"stop the nodes on {plural(len(running), 'the machine', 'the machines')} that you have checked"
         )
     if recovery.is_apart and application is not PLAIN:
         yield NextStep(
@@ -101,9 +102,9 @@ def _before_the_start(recovery: Recovery) -> Iterator[NextStep]:
     if machine and machine.lacks and application.database and application.files.is_tested:
         save = shell_command("dqshell", "backup", application.database, "FILE", "--directory", target.shown)
         yield NextStep(
-            f"Find this member's {listed(recovery.lacks)}. If you find a copy, go on with the next step. Without a "
-            "copy, the other steps cannot work. In that case, make a backup with the following command, set "
-            f"{application.title} up anew with the members' old names, and restore that backup",
+            f"Find this member's {listed(recovery.lacks)}. If you find a copy, go on with the next step. If you "
+            f"find no copy, the other steps cannot work. You must then make a backup, set {application.title} up anew "
+            "with the members' old names, and restore the backup. To make the backup, run",
             save,
         )
     if machine and machine.saved:
@@ -147,14 +148,14 @@ def _starting(recovery: Recovery, service: Service) -> Iterator[NextStep]:
         yield start(after=f"The node may abort, at once or later, because {recovery.obstacles[0]}.")
         save = shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", target.shown)
         yield NextStep(
-            "If the node aborts, keep the data of all nodes, and save what can be read for a new cluster", save
+            "If the node aborts, keep the data of all nodes. Back up the data that is still readable, so that you can "
+            "restore it into a new cluster",
+            save,
         )
     elif recovery.lacks:
         yield start(after=f"The node works only with its former {listed(recovery.lacks, 6)}.")
     elif recovery.machine and not recovery.machine.application.files.is_tested:
-        yield start(
-            after="Check the application's log for errors, because it may need files that the archive does not have."
-        )
+        yield start(after="The application may need files that the archive does not have, so check its log for errors.")
     else:
         yield start(after="It leads within seconds.")
     if not others:
@@ -169,7 +170,7 @@ def _starting(recovery: Recovery, service: Service) -> Iterator[NextStep]:
     if recovery.is_drill:  # the logs of their copies have the old members, whom they would ask for votes
         yield NextStep(f"Start {named(*others)} only on a network without a route to the original cluster")
     else:
-        yield NextStep(f"Start {named(*others)} as usual. Do not run a recovery there, and do not change the data")
+        yield NextStep(f"Start {named(*others)} as usual. Do not run a second recovery, and do not change the data")
 
 
 def _about_the_lost(recovery: Recovery) -> Iterator[NextStep]:
@@ -248,6 +249,6 @@ def _growing(recovery: Recovery) -> Iterator[NextStep]:
     elif not has_only_moved:
         if command := application.add_command():
             when = f", once {application.title} lists this member as online" if application.has_heartbeats else ""
-            yield NextStep(f"Add new nodes{when}", command, "The application makes them voters.")
+            yield NextStep(f"Add new nodes{when}", command, "The application makes the new nodes voters.")
         else:  # a node that joins through a stand-by waits forever, because only voters name the leader
             yield NextStep(f"Add new nodes in the application's usual way, and let them join through {first.address}")

@@ -52,7 +52,7 @@ def why_left_behind(files: Folder, owner: Owner, members: Collection[StoredMembe
     if _has_entries_after(files, member_list):
         return ""
     state = "no longer a member" if is_removed else "a spare"
-    return f"{basename(member_list)} says that {owner.address} is {state}, so that node gets no changes"
+    return f"{basename(member_list)} says that {owner.address} is {state}, which means that the node gets no changes"
 
 
 def caveats_if_left_behind(place: DataPlace, members: Collection[StoredMember]) -> list[str]:

@@ -46,8 +46,8 @@ def two_clusters(inspection: Inspection, service: Service, view: View, ask: Ask 
         if not keys(members).isdisjoint(keys(leader.members)):
             text = f"{own.address} is not a member any more: {leader.address} leads a cluster without that node"
             step = (
-                "Start no former member with its old data. Move the old data aside, and let the node join as a new "
-                "member."
+                "Do not start any former member with its old data. Move the old data aside, and let the node join as a "
+                "new member."
             )
             return [Finding(text, step, fact=Fact.CONFLICT)]
     return conflicts_in({node.address: node.members for node in nodes} | {own.address: members})

@@ -75,7 +75,7 @@ def test_only_a_whole_log_shows_that_the_node_is_needed_for_a_majority(tmp_path:
     home = Home(tmp_path, term=1)
     home.snapshot(4, members=ONE)
     segment = home.closed(5, 7, term=3)
-    assert inspected(home) == (1, Facts("no majority without this node"))
+    assert inspected(home) == (1, Facts("no majority without it"))
     flip(segment, 60)
     assert "no majority" not in inspected(home)[1]
 
@@ -139,7 +139,7 @@ def test_a_node_that_was_killed_during_a_large_commit_starts_after_the_advice(fr
     assert (done.code, " ".join(done.stdout.split())) == (1, Facts("does not start", "a kill", "in the data directory"))
     [command] = re.findall("truncate .*", done.stdout)
     subprocess.run(command, shell=True, cwd=home, check=True)
-    assert " ".join(within("inspect", str(home)).stdout.split()) == Facts("truncate, just start the node")
+    assert " ".join(within("inspect", str(home)).stdout.split()) == Facts("just start the node", "with truncate")
     cluster.start(1)
     with Session(cluster.addresses, "d") as session:
         session.run("INSERT INTO t VALUES ('later')")
