@@ -219,7 +219,7 @@ def test_a_file_in_another_format_is_not_taken_for_csv(into: Into) -> None:
 
 def test_an_object_without_keys_names_no_columns(into: Into) -> None:
     done = into.run("{}\n{}\n", name="data.jsonl")
-    assert (done.code, done.first) == (2, Facts("no table t", "names no columns"))
+    assert (done.code, done.first) == (2, Facts("no table t", "has no keys to name its columns"))
 
 
 def test_rejects_are_of_what_a_next_run_passes_over_and_are_added_to_by_it(into: Into, tmp_path: Path) -> None:

@@ -88,7 +88,9 @@ def test_a_rejected_record_is_not_said_to_be_imported(on_sim: Program, sim, opti
     sim.sqlite.execute("CREATE TABLE p (id INTEGER PRIMARY KEY, name TEXT, n INT)")
     Path("p.csv").write_text(f"id,name,n\n1,a,1\n2,b,2\n3,c,3\nTotal,,{10**20}\n")
     done = on_sim("import", "db", "p.csv", "--table", "p", "-H", *options.split())
-    assert done.stderr == Facts("3 rows imported", "1 rejected", "'Total'", "only if its record was imported")
+    assert done.stderr == Facts(
+        "3 rows imported", "1 rejected", "'Total'", "except in the records that it has left out"
+    )
     assert not re.search("line 5 was imported|has rounded", done.stderr)
 
 
@@ -116,9 +118,9 @@ def test_the_hint_resumes_an_import_into_a_table_named_after_the_file(on_sim: Pr
     ("words", "statement", "fault", "hint"),
     [
         ("import db t.csv --table t -H", "INSERT INTO", NOT_LEADER, " Run the import again."),
-        ("export db t", "SELECT", NOT_LEADER, " Run the command again."),
+        ("export db t", "SELECT", NOT_LEADER, " Run the command again when the cluster answers."),
         ("export db t", "SELECT", CTRL_C, f" {ANSWERS_NOTHING}"),
-        ("db .dump", "SELECT", NOT_LEADER, " Run the command again."),
+        ("db .dump", "SELECT", NOT_LEADER, " Run the command again when the cluster answers."),
     ],
 )
 def test_a_user_without_a_transaction_is_not_told_to_roll_back(on_sim, sim, monkeypatch, words, statement, fault, hint):

@@ -103,10 +103,10 @@ def test_what_was_found_out_is_said(into: Into) -> None:
 @pytest.mark.parametrize(
     ("data", "name", "cause", "hint"),
     [
-        ("a,b\nGenève,1\n".encode("cp1252"), "a.csv", "is not UTF-8 (line 2, byte 0xe8)", "place reads 'Genève,1'"),
+        ("a,b\nGenève,1\n".encode("cp1252"), "a.csv", "is not UTF-8 (line 2, byte 0xe8)", "would read 'Genève,1'"),
         ("a,b\nПривет,1\n".encode("cp1251"), "a.csv", "is not UTF-8 (line 2, byte 0xcf)", "--encoding. With cp1252"),
-        (b"Report\n\na,b\n1,2\n3,4\n", "a.csv", "line 1 does not name the 2 columns", "--skip-lines 2"),
-        (b"Report,,\n,,\na,b,c\n1,2,3\n3,4,5\n", "a.csv", "line 1 does not name the 3 columns", "--skip-lines 2"),
+        (b"Report\n\na,b\n1,2\n3,4\n", "a.csv", "names for the file's 2 columns", "--skip-lines 2"),
+        (b"Report,,\n,,\na,b,c\n1,2,3\n3,4,5\n", "a.csv", "names for the file's 3 columns", "--skip-lines 2"),
         (b"a;b|c;d\n1;2|3;4\n", "a.csv", "separated by semicolons or vertical bars", "--delimiter"),
         (b"SQLite format 3\0" + bytes(100), "a.csv", "is an SQLite database", "dqshell restore"),
         (b"PAR1....", "a.csv", "is a Parquet file", "csv"),
@@ -279,7 +279,7 @@ def test_a_pipe_with_a_name_loses_nothing(into: Into) -> None:
     done = within(*into.words("-H", file="pipe"))
     writer.join()
     assert done.code == 0, done
-    assert done.stderr == Facts("with the columns id, name, city", "All columns are TEXT", "--types")
+    assert done.stderr == Facts("with the columns 'id', 'name', 'city'", "All columns are TEXT", "--types")
     assert into.sql("SELECT * FROM t") == ROWS.replace("1,", "'1',").replace("2,", "'2',")
 
 
@@ -290,7 +290,7 @@ def test_a_title_hides_neither_the_separator_nor_the_header(into: Into) -> None:
             done = into.run((title + table).replace(";", separator), "-H", name="a.txt")
             line = title.count("\n")
             assert (done.code, done.first) == (2, Facts("notice", "separated by")), done
-            assert "does not name the 3 columns" in done.stderr
+            assert "does not have names for the file's 3 columns" in done.stderr
             assert f"`--skip-lines {line}`. If the file has no header" in done.stderr, done
             into.sql("DROP TABLE IF EXISTS t")
 
@@ -438,11 +438,11 @@ def test_a_late_backslash_that_is_data_is_an_error(into: Into) -> None:
 def test_records_under_a_key_are_imported(into: Into) -> None:
     answer = '{"count": 2, "data": {"results": [{"id": 1, "name": "Anna"},\n {"id": 2, "name": "Bob"}]}, "next": null}'
     done = into.run(answer, name="a.json")
-    assert "the records under 'data.results' are imported" in done.stderr
+    assert "the records under the JSON key 'data.results' are imported" in done.stderr
     assert into.sql("SELECT * FROM t") == "1,'Anna'\n2,'Bob'\n"
     assert "2 rows imported" in into.run(answer.replace("\n", ""), name="answer").stderr
     done = into.run('{"a": [{"id": 1}], "b": [{"id": 2}]}', name="a.json")
-    assert (done.code, done.first) == (2, "error: there are records under 'a' and under 'b'")
+    assert (done.code, done.first) == (2, "error: the file has records under several JSON keys: 'a', 'b'")
     assert "--sheet a" in done.stderr
     big = 2**53 + 1
     assert into.run(f'{{"a": [{{"id": 1}}], "b": [{{"id": {big}}}]}}', "--sheet", "b", name="a.json").code == 0
@@ -522,7 +522,7 @@ def test_a_hidden_sheet_is_not_the_first(into: Into) -> None:
     hidden.append(["no"])
     book.save(into.directory / "b.xlsx")
     done = into.run((into.directory / "b.xlsx").read_bytes(), "-H", name="b.xlsx")
-    assert "'Sheet' is imported, one of 2" in done.stderr
+    assert "has 2 sheets, and only 'Sheet' is imported" in done.stderr
     assert into.sql("SELECT shown FROM t") == "'yes'\n"
 
 
@@ -532,7 +532,7 @@ def test_titles_and_totals_as_wide_as_the_table_are_noticed(into: Into) -> None:
     assert done.code == 2
     assert "--skip-lines 2" in done.stderr
     done = into.run(f"Report;2024;draft\n{table}", "-H", "--table", "u")
-    assert "line 2 looks like a header, too" in done.stderr
+    assert "line 2 also looks like a header" in done.stderr
     done = into.run(f"{table}Total;;8,0\n", "-H")
     assert "line 4 was imported, but looks different" in done.stderr
 

@@ -33,7 +33,7 @@ ALLOWED: dict[str, str | tuple[str, ...]] = {
     "commands/kube/history.py": "a backup of `microk8s dbctl`",
     "cluster/maintenance/rolling/unfinished.py": "sudo ",  # adds an option to the sudo that is there
     "tools/kube/dbctl.py": "Use another backup. `microk8s dbctl backup` can",
-    "tools/backups/companions.py": "Copy both files",
+    "tools/backups/companions.py": " into one directory with `cp -L`",
     "tools/import_export/importing/reading.py": "Export the data again",
     "sandbox/forming.py": "",  # a sandbox needs no sudo
     "sandbox/starting.py": "Install it",

@@ -377,7 +377,7 @@ def test_a_dump_loads_without_the_line_that_violates_a_constraint(tmp_path: Path
     at = 4 * 4096 + 2048
     path.write_bytes(data[:at] + bytes(SECTOR_BYTES) + data[at + SECTOR_BYTES :])
     done = within("--directory", str(path), "-e", ".dump")
-    assert done.stderr == Facts("violates a constraint, delete its line")
+    assert done.stderr == Facts("violates a constraint", "delete its line")
     with pytest.raises(sqlite3.IntegrityError):
         rows_in_dump(done.stdout)
     assert len(rows_in_dump(re.sub(r"(?m)^.*char\(0\).*\n", "", done.stdout))) > 950

@@ -144,7 +144,7 @@ def test_a_member_with_another_name_and_address_is_renamed(rack: Rack, kind: typ
     new = kind([one])
     new.continue_from(old)
     one.as_root(f"{kind.client} cluster rename n1 other")
-    assert "Its members are named n1" in restore(new, one, code=7).err
+    assert "The backup's members are named n1" in restore(new, one, code=7).err
     one.as_root(f"{kind.client} cluster rename other n1")
     restore(new, one)
     check_after_reboot(new)

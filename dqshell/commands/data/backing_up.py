@@ -97,7 +97,8 @@ class _Content:
             models = shell_command("dqshell", "models")
             console.reminder(
                 f"the backup has only the database {database!r}. The models of {application.title} are not in it",
-                f"Each model has a database of its own, so back it up by its name. This lists them:\n  {models}",
+                "Each model has a database of its own. Back up each model by its name. To list the models, run:\n  "
+                f"{models}",
             )
 
     def warn_unless_restorable(self, console: Console, name: str) -> None:
@@ -255,8 +256,8 @@ def _verdict_without_manifest(console: Console, path: str, plain: str, cause: Er
     state = "undamaged as far as it was checked" if file.unchecked else "undamaged"
     return cause.amended(
         context=f"{path} itself is {state}, but was not compared with a manifest",
-        advice="The file can be restored. But only a manifest shows whether the file was changed after the backup. A "
-        "backup that was written to a pipe has no manifest.",
+        advice="The file can be restored. Without a manifest, dqshell cannot tell whether the file was changed after "
+        "the backup. A backup that was written to a pipe has no manifest.",
     )
 
 

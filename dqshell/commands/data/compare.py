@@ -203,8 +203,8 @@ def _advice(results: Sequence[ComparisonResult], are_stopped: bool) -> str:
     if parted := next((result for result in results if result.problem == PARTED), None):
         inspect = shell_command("dqshell", "inspect", parted.node, parted.other)
         return (
-            "these directories belong to two separate clusters, so keep the data of both. To see what each has on "
-            f"its own, run:\n  {inspect}"
+            "these directories belong to two separate clusters, so keep both directories. To see the changes that "
+            f"only one of them has, run:\n  {inspect}"
         )
     first = next(result for result in results if result.state == DIFFERS)
     compared = [result for result in results if result.database == first.database and result.state in (SAME, DIFFERS)]
@@ -212,7 +212,7 @@ def _advice(results: Sequence[ComparisonResult], are_stopped: bool) -> str:
     if len(compared) > 1 and all((result.pages, result.changes) == (first.pages, first.changes) for result in compared):
         return (
             f"the other nodes agree with each other, so {first.other} may have the wrong data. Do not copy its data "
-            "to them"
+            "to the other nodes"
         )
     if not any(result.state == SAME for result in compared):
         return "no two nodes agree, so dqshell cannot tell which is right. Keep all nodes' data, and check the rows"

@@ -49,7 +49,9 @@ def dump(call: Call, *words: str, leader: bool, output: str, unsafe: bool) -> Co
         raise InterfaceError("--leader takes only the database", advice="To choose the target directory, use -o DIR.")
     if not leader and _lacks_node(call, words):
         advice = _with_databases(call, _kinds_of_copies(call, words))
-        raise InterfaceError("name a node, or use --leader; then name the database", advice=advice)
+        raise InterfaceError(
+            "name a node and then the database, or use --leader and name only the database", advice=advice
+        )
     if os.path.lexists(output) and not os.path.isdir(output):
         raise InterfaceError(f"--output: {output!r} is not a directory")
     node = None if leader else words[0]

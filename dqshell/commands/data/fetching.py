@@ -73,6 +73,6 @@ def from_leader(console: Console, target: Target, copy: Callable[[Connection], C
                 if attempt == _MAX_ATTEMPTS or not may_try_again:
                     raise
                 console.notice(
-                    f"the attempt to copy from {connection.address} failed, so dqshell is copying again: {error.reason}"
+                    f"the attempt to copy from {connection.address} failed: {error.reason}. dqshell is copying again"
                 )
     raise AssertionError("the last attempt ends")

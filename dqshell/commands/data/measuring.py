@@ -84,7 +84,8 @@ def _warn_of_dumps(session: Session, console: Console, sizes: DatabaseSizes) -> 
         shape = Shape.from_row(session.run(SHAPE).fetchall()[0])
         console.caveat(
             "after a VACUUM, a node may crash if another program dumps this database. "
-            "To end that danger, run this shell command after the VACUUM. It adds 4.2 MB of free pages again:\n"
+            "To prevent the crash, run this shell command after the VACUUM. It adds 4.2 MB of free pages to the "
+            "database:\n"
             f"  {shape.curing_command(session.database)}"
         )
 

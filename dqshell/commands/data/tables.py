@@ -132,7 +132,7 @@ _WITH_HEADER = ("csv", "tsv", "tabs", "list", "xlsx")  # the modes that have a h
 )
 @click.option(
     "--reject",
-    type=PathKind("FILE", "rejected records are kept in a file, to which a resumed import adds"),
+    type=PathKind("FILE", "rejected records must go to a file, so that a resumed import can append to it"),
     default="",
     help="write bad records to FILE, with the reasons; with --skip, append them",
 )
@@ -532,7 +532,7 @@ def _database_and_table(
     advice = f"Type:\n  {shell_command('dqshell', 'export', *options, '--', database, 'TABLE')}"
     if database == "DATABASE":
         advice += f"\n{call.which_databases()}"
-        raise InterfaceError("name a table and its database, because none is configured", advice=advice)
+        raise InterfaceError("name a database and a table, because no database is configured", advice=advice)
     raise InterfaceError("name a table, or use `--query SQL`", advice=advice)
 
 
@@ -540,9 +540,9 @@ def _check_output(path: str | None, private: bool, format: str | None) -> None:
     """Raise InterfaceError if an export cannot go to this file, or to standard output if that is None."""
     if path is None:
         if private:
-            raise InterfaceError("--private needs a file: `-o FILE`")
+            raise InterfaceError("--private needs an output file, so add `-o FILE`")
         if format == "xlsx":
-            raise InterfaceError("a spreadsheet must be a file: `-o FILE.xlsx`")
+            raise InterfaceError("a spreadsheet can only be written to a file, so add `-o FILE.xlsx`")
     elif os.path.isdir(path):
         raise InterfaceError(f"--output: {path!r} is a directory")
 

@@ -77,7 +77,8 @@ def new_backup(path: str) -> Iterator[tuple[AtomicFile, AtomicFile]]:
     with AtomicFile(path) as main, AtomicFile(path + ".json") as manifest_file:
         if logs := logs_of(path):
             raise Refused(
-                f"no backup was made, because {logs[0]} exists, and SQLite would apply that file to the backup",
+                f"no backup was made, because {logs[0]} exists, and SQLite would apply the changes in that file to "
+                "the backup",
                 advice="Choose another name for the backup, or move that file aside.",
             )
         yield main, manifest_file
@@ -130,7 +131,7 @@ def check_copy(
         salvage = shell_command("sqlite3", "--", main.path, ".recover")
         raise Error(
             f"{main.path} has a damaged copy of {database}: {'; '.join(integrity.flaws)}",
-            advice=f"{advice} This prints the rows that are left as SQL:\n  {salvage}",
+            advice=f"{advice} To print the readable rows of the damaged copy as SQL, run:\n  {salvage}",
         )
     for line in integrity.notices(main.path):
         notice(line)
@@ -346,8 +347,10 @@ def compare_with_manifest(path: str, progress: ReportProgress) -> Manifest:
         )
     for log in logs_of(path):
         if log.endswith("-wal") and os.path.isfile(log) and os.path.getsize(log):
-            advice = "Move that file away to get the backup as it was made."
-            raise Error(f"{path} is not the original backup: SQLite would apply {log} to it", advice=advice)
+            advice = f"Move {log} away to get the backup as it was made."
+            raise Error(
+                f"{path} is not the original backup: SQLite would apply the changes in {log} to it", advice=advice
+            )
     return manifest
 
 

@@ -53,5 +53,5 @@ def check_logs_are_found(path: str) -> None:
         if os.path.isfile(log) and os.path.getsize(log) and not os.path.exists(beside(path, suffix)):
             raise Error(
                 f"{path} is a link to {os.path.realpath(path)}, so SQLite would ignore the changes in {log}",
-                advice="Copy both files into one directory with `cp -L`, and use that copy.",
+                advice=f"Copy {path} and {log} into one directory with `cp -L`, and use the copy of {path}.",
             )

@@ -70,7 +70,7 @@ _log = Logger(__name__)
 _VOTER_POLL_SECONDS = 0.1
 _SQLITE_BUSY = 5
 _NO_DATABASE_CODE = 1002  # dqlite's code
-_NEEDS_MEMORY = "A node needs as much free memory as the database has."
+_NEEDS_MEMORY = "To send a copy, a node needs free memory of the size of the database."
 _OTHER_WAYS = (
     "To copy the node's data safely from its files, run `backup --directory DIR` on its machine. To accept the risk "
     "of a crash, use `dump --unsafe`."

@@ -103,7 +103,7 @@ def _lacking_identity(restored: Roster, saved: Roster, live: Roster) -> str:
     found = {(member.row, member.name, member.address) for member in restored.members}
     if names := [member.name for member in live.members if (member.row, member.name, member.address) not in found]:
         return (
-            "dqshell has tried that on a copy of the backup, but the copy still lacked the present id, name and "
+            "dqshell wrote them into a trial copy of the backup, but the copy still lacked the present id, name and "
             f"address of {listed(names)}"
         )
     # The application finds a certificate by its fingerprint. If the backup has a certificate for it, we expect that
@@ -115,7 +115,7 @@ def _lacking_identity(restored: Roster, saved: Roster, live: Roster) -> str:
     ]
     if locked_out:
         return (
-            "dqshell has tried that on a copy of the backup, but the copy still lacked the present certificate of "
+            "dqshell wrote them into a trial copy of the backup, but the copy still lacked the present certificate of "
             f"{listed(locked_out)}"
         )
     return ""

@@ -169,7 +169,7 @@ class MemberCheck:
                 shared = "name" if any(member.name == one.name for one in taken) else "address"
                 raise refusal(
                     f"{file} lists a former member {_named([member])}, whose {shared} now belongs to {_named(taken)}. "
-                    "Two members cannot share a name or an address",
+                    f"The restore would bring {member.name} back, but two members cannot share a name or an address",
                     self._how_to_rebuild(saved),
                 )
         if application.identities:
@@ -260,7 +260,7 @@ class MemberCheck:
             if old.name != new.name:
                 text += f". The instances and settings that the backup has for {old.name} will belong to {new.name}"
         if any(old.name != new.name for old, new in pairs):
-            text += ". If you do not want that, give the members their names from the backup, and restore it then"
+            text += ". To avoid that, rename the members to their names in the backup before you restore"
         self._warn(text)
 
     def _cannot_keep(self, fault: str, saved: Roster, pairs: Sequence[Pair]) -> Refused:
@@ -271,8 +271,8 @@ class MemberCheck:
         if any(old.name != new.name for old, new in pairs):  # LXD refuses a member with the name of a client
             names = listed([member.name for member in saved.members if not member.is_pending])
             advice += (
-                " The cause may be that the members have other names than in the backup. In that case, build the "
-                f"cluster again with the backup's member names: {names}."
+                " The restore may have been refused because the members have other names than in the backup. In that "
+                f"case, build the cluster again with the backup's member names: {names}."
             )
         what = f"{self._source.name} does not fit the present members of {self._application.title}"
         why = "A restore must carry their present names, addresses and certificates over into the restored data"
@@ -316,14 +316,15 @@ class MemberCheck:
             return self._without_identities()
         names = listed([member.name for member in saved.members if not member.is_pending])
         return (
-            f"Check that this is the right backup. Its members are named {names}. To restore it, first rename or add "
-            "members until the cluster has a member with each of these names."
+            f"Check that this is the right backup. The backup's members are named {names}. A restore matches members "
+            "by name, so first rename or add members until the cluster has a member with each of these names."
         )
 
     def _without_identities(self) -> str:
         return (
             "Use a backup that was made with the present members, or recover the old cluster from an archive. "
-            f"Restoring into other members was not tested with {self._application.title}.{self._how_to_look()}"
+            "A restore into a cluster with other members was not tested with "
+            f"{self._application.title}.{self._how_to_look()}"
         )
 
     def _how_to_look(self) -> str:

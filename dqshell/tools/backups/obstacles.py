@@ -38,8 +38,8 @@ class Obstacle(NamedTuple):
 
 
 ONLY_A_PART = Obstacle(
-    "it was made in the middle of a restore, and so holds only part of the data",
-    "Use an older backup, or the file that was being restored at that time.",
+    "the backup was made in the middle of a restore, and so holds only part of the data",
+    "Use an older backup, or the file that was being restored when this backup was made.",
     error=Refused,
 )
 
@@ -94,8 +94,8 @@ def _obstacles(schema: SchemaReader) -> Iterator[Obstacle]:
         table = readable.get(name)
         if table is None:
             advice = (
-                "The SQLite that dqshell gets from Python is probably too old, or else the file is damaged. To "
-                "restore the file, run dqshell on a machine whose SQLite is as new as the "
+                "The SQLite on this machine, which comes with Python, is probably too old, or else the file is "
+                "damaged. To restore the file, run dqshell on a machine whose SQLite is as new as the "
                 f"server's.\n{_from_archive()}"
             )
             yield Obstacle(f"{THIS_SQLITE} cannot read the SQL of the table {name!r}", advice)
@@ -132,7 +132,7 @@ def _from_archive() -> str:
     archive = remote_command("dqshell", "archive", "DIR", "ARCHIVE")
     recover = remote_command("dqshell", "recover", "COPY", "--keep", "ADDRESS")
     return (
-        "To protect this database in a way that has no such limit, keep an archive of a node's data directory. Run "
-        f"this on the machine of a node:\n  {archive}\nIf the cluster is ever lost, this command rebuilds the node "
+        "To protect this database without relying on backups, keep an archive of a node's data directory. Run this "
+        f"on the machine of a node:\n  {archive}\nIf the cluster is ever lost, this command rebuilds the node "
         f"from a copy of the archive:\n  {recover}"
     )

@@ -55,7 +55,7 @@ class Reloading:
         if self.patches:
             abilities = " or ".join(patch.needed_to for patch in self.patches)
             yield (
-                f"{file} lacks data fixes (patches) without which newer releases of {title} cannot {abilities}. "
+                f"{file} lacks data fixes (patches) that newer releases of {title} need in order to {abilities}. "
                 f"dqshell has not checked for other patches. The command below makes {title} apply the missing "
                 "patches again. Run it on each member after the restore and before the restart, even if you plan to "
                 f"downgrade {title}:\n  {application.repeat_patches_command(self.patches)}"

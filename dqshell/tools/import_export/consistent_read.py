@@ -65,7 +65,8 @@ def read_consistently(
         _read_until_done(session, console, plan, work, write)
     except Error as error:
         if error.asks_for_rollback and not user_has_transaction:  # the user has nothing to roll back
-            raise error.amended(advice="" if isinstance(error, Interrupted) else "Run the command again.") from None
+            advice = "" if isinstance(error, Interrupted) else "Run the command again when the cluster answers."
+            raise error.amended(advice=advice) from None
         raise
 
 

@@ -157,8 +157,8 @@ class SqlDump:
         saved = [f"{counted(count, 'row')} of {name!r}" for name, count in self._saved.items()]
         advice = (
             f"From the damaged {plural(len(saved), 'table')}, the dump has what could be read: {listed(saved)}. "
-            "No damage was found in the other tables. A row next to the damage may have wrong values. If it violates "
-            "a constraint, delete its line."
+            "No damage was found in the other tables. A row next to the damage may have wrong values. If a row "
+            "violates a constraint when you load the dump, delete its line from the dump."
         )
         if not self._data_only:
             advice += " To load the dump, change the ROLLBACK in its last line to COMMIT."

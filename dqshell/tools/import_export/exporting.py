@@ -160,9 +160,15 @@ def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Calla
             "exactly. For an exact copy, export to .sql"
         )
     if settings.mode in ("json", "jsonl") and len(set(columns)) < len(columns):
-        tell("some columns have the same name, and readers of JSON keep only the last one; rename them with AS")
+        tell(
+            "some columns have the same name, and programs that read JSON keep only the last of them. Rename the "
+            "columns with AS"
+        )
     if not is_unambiguous:
-        tell("some texts contain a separator, a line end or a quote; to read them back, use `-f csv` instead of list")
+        tell(
+            "some texts contain a separator, a line end or a quote, so this list output is ambiguous. If a program "
+            "is to read it, use `-f csv`"
+        )
 
 
 def _is_unambiguous(page: str | Page, separator: str) -> bool:

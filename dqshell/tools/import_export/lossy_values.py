@@ -109,7 +109,7 @@ def report(whole: WholeTexts, settings: Settings, console: Console) -> None:
         effects[ColumnFindings.NUL] = "refuse the texts that have a NUL character in the {}"
     if parts := [effect.format(named_columns(names[found])) for found, effect in effects.items() if names[found]]:
         tell = console.warning if names[ColumnFindings.BLOB] else console.notice
-        all_effects = ". It would also ".join(parts)
+        all_effects = ". The import would also ".join(parts)
         tell(
             f"if you later import this export to add its rows to a table, the import would {all_effects}. For an "
             "exact copy, export to .sql"

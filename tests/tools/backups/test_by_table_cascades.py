@@ -71,7 +71,7 @@ def test_nothing_is_said_if_nothing_has_cascaded(live, sql):
 
 
 @pytest.mark.parametrize("encoding", ["UTF-8", "UTF-16le"])
-@pytest.mark.parametrize(("action", "cost"), [("CASCADE", "costs no rows"), ("SET NULL", "1 newer row of 'rooms'")])
+@pytest.mark.parametrize(("action", "cost"), [("CASCADE", "loses no rows"), ("SET NULL", "1 newer row of 'rooms'")])
 def test_a_key_may_have_several_columns_of_any_type(live, encoding, action, cost):
     live.begin(f"""PRAGMA encoding='{encoding}';
         CREATE TABLE floors (house COLLATE NOCASE, height, PRIMARY KEY (house, height)) WITHOUT ROWID;
@@ -100,7 +100,7 @@ def test_a_drop_cascades_to_all_levels(live):
     live.begin(PROFILES)
     live.change("DROP TABLE profiles")
     done = live.restore("profiles")
-    assert done.stderr == Facts("cascaded", "'devices' and 'options' may have lost", "costs no rows")
+    assert done.stderr == Facts("cascaded", "'devices' and 'options' may have lost", "loses no rows")
     follow(live, done)
 
 

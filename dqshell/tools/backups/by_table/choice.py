@@ -144,8 +144,8 @@ class TableComparison:
         fed |= written_by(its_objects, self._live_objects + self._saved_objects)
         if fed:
             raise refusal(
-                f"{the_table(table.name)} cannot be restored alone, because it feeds the virtual table "
-                f"{listed([repr(name) for name in sorted(fed)])}, whose data would no longer match",
+                f"{the_table(table.name)} cannot be restored alone, because it supplies the data of the virtual table "
+                f"{listed([repr(name) for name in sorted(fed)])}, which would then be out of date",
                 WHOLE_INSTEAD,
             )
 
@@ -163,7 +163,7 @@ class TableComparison:
         if taken:
             raise refusal(
                 f"{the_table(table)} cannot be created, because {self._database} already has {listed(taken)}. The "
-                f"restore needs the same {plural(len(taken), 'name')}",
+                f"restore needs {plural(len(taken), 'that name', 'those names')} for what it creates",
                 f"If {table!r} was renamed after the backup, rename it back. Otherwise, rename the existing "
                 f"{plural(len(taken), 'object')} that the error names. Then run the restore again.",
             )

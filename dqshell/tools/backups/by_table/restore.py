@@ -133,8 +133,8 @@ class TableRestore(restore.Restore):
         if dangling := self._references.dangle_now():
             raise refusal(
                 self._describe(dangling),
-                "The foreign keys were in order when the restore began, so a program may have written meanwhile. Run "
-                "the restore again to check them anew.",
+                "The foreign keys were in order when the restore began, so a program may have changed rows during "
+                "the restore. Run the restore again, which checks the foreign keys again.",
             )
 
     def _describe(self, dangling: Sequence[FoldedReference]) -> str:
@@ -186,7 +186,7 @@ class TableRestore(restore.Restore):
         cost = (
             f"but deletes or overwrites {listed(losses)}"
             if losses
-            else "which costs no rows that were written after the backup"
+            else "and loses no rows that were written after the backup"
         )
         return f"The following command restores {the_table(*others)} too, {cost}:\n  {command}"
 
@@ -234,8 +234,8 @@ class TableRestore(restore.Restore):
             lacking = [f"the {item.kind} {item.name!r}" for item in table.saved if fold(item.name) not in kept]
             if lacking:
                 yield (
-                    f"only the rows of {the_table(table.name)} are restored, and not {listed(lacking)}, which you can "
-                    "create yourself if needed"
+                    f"only the rows of {the_table(table.name)} are restored. The restore does not bring back "
+                    f"{listed(lacking)}, which you can create yourself if needed"
                 )
             if absent := sorted(map(self._spelled, trigger_targets(table.objects("trigger")) - present)):
                 yield (

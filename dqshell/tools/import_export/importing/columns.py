@@ -26,6 +26,7 @@ from ....output.console import Console
 from ....output.progress import ProgressLine
 from ....shell_command import shell_command
 from ....sqltext.quoting import fold
+from ....wording import plural
 from ..marks import EXACT, HEADERLESS, has_mark
 from .delimited import OpenFields
 from .first_record import field_texts
@@ -109,7 +110,9 @@ class ColumnChoice:
             self._console.tell("warning", self._plan.form.header_warning, shown=True)
             self._console.tell("hint", _IF_IT_IS_A_ROW, shown=True)
         else:
-            self._console.caveat(f"line {first[0]} was taken as the header and not imported, as with -H")
+            self._console.caveat(
+                f"line {first[0]} was taken as the header, as if you had given -H, and was not imported"
+            )
         return columns, []
 
     def without_header(self, records: Records, known: Columns | None, source: ImportSource) -> Chosen:
@@ -131,7 +134,10 @@ class ColumnChoice:
             if not self._plan.skip:  # with --skip, this record is not imported, so a header does no harm
                 self._check_for_header(first[0], names, known)
             return known, [first]
-        self._console.caveat("the first record names the columns, so it is not imported, as with -H")
+        self._console.caveat(
+            "the first record names the columns, so it is taken as the header, as if you had given -H, and is not "
+            "imported"
+        )
         self.has_found_header = True
         return self._columns_named(known, names, source), []
 
@@ -156,14 +162,14 @@ class ColumnChoice:
             f"{shell_command('--skip', '1', '--columns', names)}"
         )
         if self._plan.updates:  # it would overwrite rows from the wrong fields
-            advice = f"If it is a row, name the columns with `--columns NAME,...`. {way_on}"
+            advice = f"If line {line} is a row of data, name the columns with `--columns NAME,...`. {way_on}"
             raise InterfaceError(f"{problem}, so nothing was imported", advice=advice)
-        warning = f"{problem}. It is read as a row, and all fields go into the columns by position"
+        warning = f"{problem}. The line is read as a row, and all fields go into the columns by position"
         self._console.tell("warning", warning, shown=True)
         self._console.tell(
             "hint",
-            "If it is a header, check the rows that this import writes, and remove wrong rows before you import "
-            f"again. {way_on}",
+            f"If line {line} is a header, check the rows that this import writes, and remove wrong rows before you "
+            f"import again. {way_on}",
             shown=True,
         )
 
@@ -212,27 +218,27 @@ class ColumnChoice:
             self._explain_texts({names[place]: value for place, value in sorted(obstacles.items())})
         elif is_detected and not set(types) <= {"TEXT", ""}:
             how = "use" if self._loader.resuming else "use the import subcommand with"  # only .import lacks `resuming`
-            self._console.notice(f"the types are guessed; to keep digits as texts, {how} `--types text`")
+            self._console.notice(f"the column types are guessed. To store numbers as text, {how} `--types text`")
         return list(zip(names, types, strict=True))
 
     def _explain_texts(self, obstacles: dict[str, str]) -> None:
         """Say why these columns of numbers are TEXT, in which max() and > give answers that few would expect."""
         sentences = []
         for name, value in islice(obstacles.items(), _MAX_EXPLAINED_COLUMNS):
-            reason = "would change as a number" if is_number(value) else "is not a number"
+            reason = "would change if stored as a number" if is_number(value) else "is not a number"
             if is_number_with_comma(value):
                 reason = "has a comma"
             sentences.append(f"{name!r} is TEXT, because its value {reprlib.repr(value)} {reason}")
+        notice = f"the column {'. The column '.join(sentences)}"
         if len(obstacles) > _MAX_EXPLAINED_COLUMNS:
-            sentences.append(f"{len(obstacles)} columns in all are TEXT for such reasons")
-        notice = f"the column {'; '.join(sentences)}"
+            notice += f". {len(obstacles)} columns in all are TEXT for such reasons"
         if not all(is_number(value) or is_number_with_comma(value) for value in obstacles.values()):
             notice += (
                 ". If a value that is not a number stands for NULL, drop the table and import again with `--null VALUE`"
             )
         if any(map(is_number_with_comma, obstacles.values())):
             notice += (
-                ". To store a value with a comma as a number, write it like 1234.5, drop the table and import again"
+                ". To get numbers, write such values like 1234.5, without a comma. Then drop the table and import again"
             )
         if numeric := {name: "numeric" for name, value in obstacles.items() if is_quantity(value)}:
             types = ",".join(f"{name}={kind}" for name, kind in (self._plan.named_types | numeric).items())
@@ -301,11 +307,15 @@ class ColumnChoice:
                 names.update((fold(name), name) for name in value if fold(name) not in names)
             elif not names:
                 raise InterfaceError(
-                    f"there is no table {self._table.shown}, and arrays do not name columns", advice=_NAME_THEM
+                    f"there is no table {self._table.shown}, and the file's JSON arrays have no keys to name its "
+                    "columns",
+                    advice=_NAME_THEM,
                 )
         if not names:
             raise InterfaceError(
-                f"there is no table {self._table.shown}, and the first object names no columns", advice=_NAME_THEM
+                f"there is no table {self._table.shown}, and the file's first JSON object has no keys to name its "
+                "columns",
+                advice=_NAME_THEM,
             )
         self._loader.added = lambda name: self._console.notice(f"the column {name} was added to {self._table.shown}")
         return self._create(list(names.values()), source)
@@ -317,7 +327,9 @@ def _describe_columns(names: Sequence[str], types: Sequence[str]) -> str:
         return f"{len(names)} columns"
     if not set(types) <= {"TEXT", ""}:
         names = [f"{name} {type}" for name, type in zip(names, types, strict=True)]
-    return f"the columns {', '.join(names)}"
+    else:
+        names = list(map(repr, names))
+    return f"the {plural(len(names), 'column')} {', '.join(names)}"
 
 
 def _are_columns(names: Sequence[str], columns: Columns) -> bool:

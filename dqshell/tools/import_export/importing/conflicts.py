@@ -100,7 +100,8 @@ class Conflicts:
         if table is None:
             raise InterfaceError(
                 f"--on-conflict needs a table with a key, but there is no table {target.shown}",
-                advice="Name an existing one with --table, or create it with a primary key or a unique column.",
+                advice="Name an existing table with --table, or first create the table with a primary key or a "
+                "unique column.",
             )
         objects = schema.objects(table=target.name)
         if not any(entry.is_stored_table for entry in objects):
@@ -152,7 +153,7 @@ class Conflicts:
         return InterfaceError(
             f"--on-conflict needs a primary or unique key of the table {self._target.shown}, but the file lacks the "
             "columns of such a key, so nothing was imported",
-            advice=f"Add the key to each record: {', or '.join(keys)}. {advice}".rstrip(),
+            advice=f"To give each record a key, add {', or '.join(keys)}. {advice}".rstrip(),
         )
 
     def merge(self, columns: Sequence[str], number_places: Collection[int]) -> Merge:

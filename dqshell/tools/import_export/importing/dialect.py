@@ -257,13 +257,15 @@ def _check_title(records: Sequence[Numbered], listener: Listener) -> None:
         last_line = sample[0][0] + "".join(map(str, sample[0][1])).count("\n")
         if sample[1][0] == last_line + 1:  # no blank line between them
             listener.caveat(
-                f"line {sample[1][0]} looks like a header, too; to leave out the lines above it, use --skip-lines"
+                f"line {sample[1][0]} also looks like a header. If it is the real header, leave out the lines above "
+                "it with --skip-lines"
             )
             return
     for line, record in sample[1:]:
         if _names_most(record, width):
             raise InterfaceError(
-                f"line {sample[0][0]} does not name the {width} columns, so it cannot be the header",
+                f"line {sample[0][0]} cannot be the header, because it does not have names for the file's {width} "
+                "columns",
                 advice=f"If line {line} is the header, use `--skip-lines {line - 1}`. If the file has no header, name "
                 "the columns with `--columns NAME,...`.",
             )

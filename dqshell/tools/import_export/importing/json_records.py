@@ -210,7 +210,7 @@ def _path_to_records(value: Any, columns: set[str], listener: Listener, wanted: 
     if wanted:
         if wanted not in candidates:
             raise InterfaceError(
-                f"there are no records under {wanted!r}",
+                f"the file has no records under the JSON key {wanted!r}",
                 advice=f"The keys that hold records are: {', '.join(candidates) or 'none'}.",
             )
         candidates = {wanted: candidates[wanted]}
@@ -220,14 +220,16 @@ def _path_to_records(value: Any, columns: set[str], listener: Listener, wanted: 
         candidates = {name: path for name, path in candidates.items() if reduce(getitem, path, value)}
     if len(candidates) > 1:
         raise InterfaceError(
-            f"there are records under {' and under '.join(map(repr, candidates))}",
-            advice=f"Choose one, for example:\n  {shell_command('--sheet', next(iter(candidates)))}",
+            f"the file has records under several JSON keys: {', '.join(map(repr, candidates))}",
+            advice=f"Choose one key with --sheet, for example:\n  {shell_command('--sheet', next(iter(candidates)))}",
         )
     for name, path in candidates.items():
-        listener.caveat(f"the records under {name!r} are imported")
+        listener.caveat(f"the records under the JSON key {name!r} are imported")
         return path
     if not columns and any(isinstance(item, (dict, list)) for item in value.values()):
-        listener.notice("the file is a single record, whose lists and objects are stored as JSON")
+        listener.notice(
+            "the whole file is imported as a single record. The lists and objects in it are stored as JSON text"
+        )
     return ()
 
 

@@ -127,12 +127,14 @@ class DotImport:
         elif JSON_RECORDS.match(head) and (head.startswith(b"[") or not wants_lines):
             problem = "is JSON, but its lines are stored as plain text"
         elif columns is None and is_unsplit and ending_of(self._path) in ("csv", "tsv"):
-            problem = f"becomes a single column, because the separator is {c_literal(separator.encode())}"
+            problem = f"is imported into a single column, because the separator is {c_literal(separator.encode())}"
         else:
             return
         self._tell(f"{self._file} {problem}, as in sqlite3")
         undo = "drop the new table" if columns is None else "delete the imported rows"
-        self._console.tell("hint", f"To have the format detected, {undo}, and use `.import -H`.", shown=True)
+        self._console.tell(
+            "hint", f"First {undo}. Then import again with `.import -H`, which detects the format.", shown=True
+        )
 
     def _create(self, fields: list[Field] | None) -> list[str]:
         """Create the table with the columns that the first record names, and return their names."""

@@ -68,10 +68,15 @@ class ImportPlan:
         if not table:
             raise InterfaceError("the table has no name")
         if header and columns:
-            raise InterfaceError("the header and --columns both name the columns", advice="Use one of the two.")
+            raise InterfaceError(
+                "the header (-H) and --columns both name the columns", advice="Use either -H or --columns."
+            )
         if null is not None and self.form.is_json:
-            raise InterfaceError("--null is for csv and tsv, because JSON has null")
+            raise InterfaceError("--null is for csv and tsv only, because JSON has its own null value")
         if reject and stops:
-            raise InterfaceError("--reject saves skipped records, but with `--on-error stop` none is skipped")
+            raise InterfaceError(
+                "--reject saves skipped records, but `--on-error stop` skips no records. Leave out one of the two "
+                "options"
+            )
         if os.path.exists(reject) and os.path.exists(file) and os.path.samefile(reject, file):
             raise InterfaceError("--reject would overwrite the imported file", advice="Give --reject another file.")

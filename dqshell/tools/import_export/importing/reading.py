@@ -95,7 +95,7 @@ def open_records(
         if delimiter or not is_like_csv(text.head, form):
             return _open_tsv(text, form, names_columns, delimiter or "\t", listener)
         listener.caveat(
-            "the file is read as from a spreadsheet: quotes around fields are removed, and backslashes are data"
+            "the file looks like a spreadsheet's export, so quotes around fields are removed, and backslashes are kept"
         )
         delimiter = "\t"
     form.format = "csv"
@@ -153,7 +153,8 @@ def _open_tsv(text: DecodedText, form: FileForm, names_columns: bool, column: st
     empty_field = rb"(?m)\t\t|^\t|\t\r?$"
     if form.has_nulls and rb"\N" not in text.head and re.search(empty_field, text.head):
         listener.notice(
-            "empty fields are NULL in numeric columns, and empty texts in others; for NULL in all, use `--null ''`"
+            "an empty field becomes NULL in a numeric column, but an empty text in other columns. For NULL in all "
+            "columns, use `--null ''`"
         )
     if re.search(rb'(?m)(?:^|\t)"[^"\t\n]*"(?:\t|\r?$)', text.head):
         listener.notice("quotes around fields are imported as part of the text; to remove them, use `--quote '\"'`")

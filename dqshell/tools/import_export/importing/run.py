@@ -246,23 +246,25 @@ class Import:
         if blobs:
             warning = (
                 rf"fields that look like blobs (\x and hex digits) were stored as texts in the {named_columns(blobs)}"
-                f"{self._unless_rejected}. If all such texts there are blobs, run this SQL, which needs SQLite 3.41 on "
-                "the server:"
+                f"{self._unless_rejected}. If all of these texts should be blobs, convert them with this SQL, which "
+                "needs SQLite 3.41 on the server:"
             )
             repairs = [_turning_into_blobs(table, identifier(name)) for name in sorted(blobs)]
             self._console.warning("\n  ".join([warning, *repairs]))
         if numbers:
             notice = (
                 f"numbers were stored as texts in the untyped {named_columns(numbers)}, where other rows have numbers"
-                f"{self._unless_rejected}. There, the text '9' is greater than 10. The following SQL converts such "
-                "texts, also in older rows. It skips codes such as 007, very long numbers, and numbers with a comma:"
+                f"{self._unless_rejected}. Comparisons can go wrong, because the text '9' counts as greater than the "
+                "number 10. The following SQL converts such texts, also in older rows. It skips codes such as 007, "
+                "very long numbers, and numbers with a comma:"
             )
             repairs = [_turning_into_numbers(table, identifier(name)) for name in sorted(numbers)]
             self._console.caveat("\n  ".join([notice, *repairs]))
         if self._conflicts and self._conflicts.has_added_keyless_rows:
             self._console.caveat(
-                f"records with NULL in the key ({named_columns(self._conflicts.key_columns)}) find no row, and were "
-                f"added as new rows. The table {table} already had rows with an empty key, so check it for duplicates"
+                f"records with NULL in the key ({named_columns(self._conflicts.key_columns)}) cannot match an "
+                f"existing row, so they were added as new rows. The table {table} already had rows with an empty key, "
+                "so check the table for duplicates"
             )
 
     def _report_oddities(self, rows: RowMaker, bulk: Bulk) -> None:
@@ -272,11 +274,15 @@ class Import:
         for line in self._loader.stray_records.suspicious_lines(rows.records):
             if line not in self._rejected_lines:
                 looks = "looks" if has_ignored else "was imported, but looks"
-                caveat(f"line {line} {looks} different from the other lines. Check that it is not a total or a note")
+                caveat(
+                    f"line {line} {looks} different from the other lines. Check that the line is real data, and not a "
+                    "total or a comment"
+                )
         is_all_imported = not (self._rejected or has_ignored)
         if rows.non_numbers:
             texts = counted(rows.non_numbers, "text")
-            fate = "Such a value is stored as text" + ("" if is_all_imported else " only if its record was imported")
+            exception = "" if is_all_imported else ", except in the records that it has left out"
+            fate = f"The import has stored such values as text{exception}"
             caveat(
                 f"the file has {texts} where a numeric column expects a number. The first is {rows.first_non_number}. "
                 f"{fate}"
@@ -285,14 +291,16 @@ class Import:
             integers = f"{counted(rows.rounded, 'integer')} of more than 64 bits"
             rounded = f"the import has rounded {integers}"
             if not is_all_imported:
-                rounded = f"the file has {integers}. Such a value was rounded if its record was imported"
+                rounded = (
+                    f"the file has {integers}. In the records that were imported, integers of that size were rounded"
+                )
             caveat(f"{rounded}. To keep all digits, use a TEXT column")
         if self._conflicts:
             rows.emptied &= self._conflicts.stored_instead_of(EMPTY)  # only where a NULL was really stored
         if rows.emptied:
             emptied = f"empty fields became NULL in the numeric {named_columns(rows.emptied)}{self._unless_rejected}"
             if self._choice.has_created_table and self._plan.types == DETECTED:
-                caveat(f"{emptied}; if they are texts, drop the table and import again with `--types text`")
+                caveat(f"{emptied}. To keep them as empty texts, drop the table and import again with `--types text`")
             elif self._plan.form.format == "tsv":  # tsv has its own notation for NULL, so this may be unexpected
                 caveat(emptied)
 

@@ -202,7 +202,9 @@ def _chosen_sheet(sheets: Sequence[Any], name: str, listener: Listener) -> Any:
     visible = [sheet for sheet in sheets if sheet.sheet_state == "visible"]
     chosen = next(filter(_has_values, visible), (visible or sheets)[0])
     if len(sheets) > 1:
-        listener.caveat(f"the sheet {chosen.title!r} is imported, one of {len(sheets)}; --sheet chooses another")
+        listener.caveat(
+            f"the file has {len(sheets)} sheets, and only {chosen.title!r} is imported. To choose another, use --sheet"
+        )
     return chosen
 
 
@@ -280,7 +282,8 @@ def _check_formulas(part: IO[bytes]) -> None:
         if match := _NO_RESULT.search(text):
             raise InterfaceError(
                 f"the formula in cell {match[1].decode()} has no result",
-                advice="Open the file in a spreadsheet program, which calculates it, and save it there.",
+                advice="Open the file in a spreadsheet program, so that the formula is calculated. Then save the "
+                "file, and import it again.",
             )
 
 

@@ -196,7 +196,7 @@ class _Converted:
                     byte = f" (byte 0x{error.object[error.start]:02x})"
                 raise InterfaceError(
                     f"line {line} is not in the encoding {self._encoding}{byte}",
-                    advice="Name its encoding with --encoding.",
+                    advice="Name the file's encoding with --encoding.",
                 ) from None
             self._line += text.count("\n")
             if text or not data:  # data without text is only a part of a character, so read on
@@ -221,7 +221,7 @@ def _detect_encoding(head: bytes, name: str, listener: Listener) -> str:
     shown = re.split(rb"[\r\n]", head[begin : offset + 15])[0].decode("cp1252", "replace")
     raise InterfaceError(
         f"{name} is not UTF-8 (line {line}, byte 0x{head[offset]:02x}), and several encodings are possible",
-        advice=f"Name the encoding with --encoding. With cp1252, that place reads {shown!r}.",
+        advice=f"Name the encoding with --encoding. With cp1252, the text around that byte would read {shown!r}.",
     )
 
 
