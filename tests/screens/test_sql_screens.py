@@ -19,7 +19,7 @@ SHOP = """dqshell shop "
 # Releases differ in the entries that they write by themselves.
 ENTRIES = [
     (r"(?m)^\d+  ~[\d: -]{8,19}  ", "12  ~02:10:00  "),
-    (r"(entry|from|to|--undo)(\s+)\d\d?\b", r"\1\g<2>12"),
+    (r"([Ee]ntry|from|to|--undo)(\s+)\d\d?\b", r"\1\g<2>12"),
     (r"\d+(\s+)seconds?", r"5\1seconds"),
 ]
 

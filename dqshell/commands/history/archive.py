@@ -124,7 +124,8 @@ def archive(
         asks_to_copy = len(words) != 1 or every or keep or with_keys
         if asks_to_copy or len(given) > 1 or (verify and form == "prometheus"):
             raise InterfaceError(
-                f"{given[0]} takes one folder, the archive, and no options for copying or for another task"
+                f"{given[0]} takes only one folder, which is the archive. Leave out the options for copying, and "
+                "those for other tasks"
             )
         _require_archive(to)
         if verify:
@@ -286,7 +287,12 @@ def _accept_gaps(console: Console, to: str) -> None:
 def _advise_on_gaps(console: Console, to: str, overview: ArchiveSummary) -> None:
     if len(overview.accepted) < len(overview.gaps):
         command = shell_command("dqshell", "archive", "--accept-gaps", "--", to)
-        console.tell("hint", f"If no other node has these entries, accept the gap with:\n  {command}", shown=True)
+        console.tell(
+            "hint",
+            "To fill a gap, archive another node that still has the missing entries. If no node has them, accept the "
+            f"gap with:\n  {command}",
+            shown=True,
+        )
 
 
 def _describe(console: Console, to: str, form: str | None, copied: ArchiveRun | None) -> ExitCode:
@@ -438,7 +444,8 @@ def _verify_member(call: Call, path: str, problems: ArchiveProblems) -> Row | No
     if lacks:
         call.console.reminder(
             f"{application.title} cannot be brought back from {path} alone: {why}",
-            "Archive a current member with -C and --with-keys, or save that member's files elsewhere.",
+            "Archive a current member, using --with-keys and naming the application with -C. Or back up the member's "
+            "certificates and settings separately.",
         )
     elif not problems.texts:
         member = f"the member {address}" if address else "its server"
@@ -446,8 +453,9 @@ def _verify_member(call: Call, path: str, problems: ArchiveProblems) -> Row | No
             call.tell(f"{path}: {application.title} can be brought back, with the files of {member}", wraps=True)
         else:
             call.tell(
-                f"{path}: the archive has the files of {member}. The authors of dqshell have never tested whether "
-                f"{application.title} can be brought back from such files",
+                f"{path}: the archive has the files of {member}, such as its certificates and settings. The authors "
+                "of dqshell have never tested whether these files and the databases are enough to bring "
+                f"{application.title} back",
                 wraps=True,
             )
         call.tell(
@@ -466,7 +474,7 @@ def _verify_contents(console: Console, saved: SavedMember, problems: ArchiveProb
     for name, flaw in saved.flaws().items():
         problem = f"the saved {name} {flaw.text}"
         if not saved.is_vital(name):
-            console.reminder(f"{problem}. That matters only if the member uses this file")
+            console.reminder(f"{problem}. You can ignore this warning if the member does not use {name}")
         elif flaw.grade < Grade.UNKNOWN:
             problems.texts.append(problem)
         else:

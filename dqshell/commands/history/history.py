@@ -213,7 +213,7 @@ def _tell_left_out(console: Console, hidden: HiddenEntries) -> None:
     """Say which entries the list does not show, although they may matter."""
     if hidden.noise:
         entries = _name_entries(hidden.noise)
-        console.notice(f"{hidden.application}'s heartbeat updates in {entries} are hidden; --heartbeats shows them")
+        console.notice(f"{hidden.application}'s heartbeat updates are hidden (in {entries}); --heartbeats shows them")
     if hidden.unknown:
         entries = _name_entries(hidden.unknown)
         console.notice(
@@ -223,8 +223,8 @@ def _tell_left_out(console: Console, hidden: HiddenEntries) -> None:
     if near := hidden.near:
         options = f"--since {near[0]} --until {near[-1]}"
         console.notice(
-            f"times are estimates, so {_name_entries(near)} may be in this period, too. To see those changes, use "
-            f"`{options}`"
+            f"times are estimates, so {_name_entries(near)} may also belong to the period that you chose. To see "
+            f"those changes, use `{options}`"
         )
 
 
@@ -306,8 +306,8 @@ class _Caveats:
             console.notice("secrets are masked; --show-secrets shows them")
         if self._first_unconfirmed:
             console.notice(
-                f"the files do not show whether the entries from {self._first_unconfirmed} on are committed, which is "
-                "normal for the newest ones"
+                f"the files do not show whether the entries from {self._first_unconfirmed} on are committed. That is "
+                "normal for the newest entries of a log"
             )
 
         lost = []

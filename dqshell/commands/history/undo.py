@@ -56,7 +56,10 @@ def print_undo(
         application = application_of(undone.tables) if hides_secrets else None
         # The script cannot be masked like a list, because the masks would get into the data.
         if application and any(masked(change, application) is not change for change in changes):
-            raise Refused("the SQL contains secrets", advice="Send it to a pipe or a file, or use --show-secrets.")
+            raise Refused(
+                "the SQL contains secrets, so dqshell does not print it on a terminal",
+                advice="Send the output to a pipe or a file, or use --show-secrets.",
+            )
         if partial:
             lines = undo(log, undone, partial=True)
         else:
@@ -64,17 +67,17 @@ def print_undo(
         has_gap = isinstance(log.files, PackedFolder) and log.files.runs()[-1][0].first > log.last
         if log.loss or has_gap:
             console.warning(
-                "later entries of the log are damaged or missing. The SQL still checks the current values of the "
-                "rows, but cannot notice a row that was replaced by another with the same values. If you can, "
-                "generate the SQL from the directory of another node"
+                "later entries of the log are damaged or missing, so this undo may change the wrong row. If a row "
+                "was deleted later, and a new row got the same key and values, the SQL mistakes the new row for the "
+                "old one. If you can, generate the SQL from the directory of another node"
             )
     console.progress("")
     script = "".join(f"{line}\n" for line in lines) if call.has_format else ""  # it can be large
     call.show(CommandResult([{"database": undone.database, "sql": script}], [], lines))
     if undone.left_out:
         console.notice(
-            f"the SQL skips {undone.left_out} of these entries. The skipped entries have only heartbeat updates, by "
-            "which the application's members record that they are alive, and need no undo"
+            f"the SQL skips {undone.left_out} of these entries. The skipped entries need no undo, because they have "
+            "only heartbeat updates, which record that a member is alive"
         )
     _warn_of_restart(console, undone, directory)
 

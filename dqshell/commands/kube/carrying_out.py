@@ -182,7 +182,7 @@ def _advice_after(error: Error, kine: Kine, volumes: list[RetainedVolume]) -> li
         with suppress(Cancelled, Error):
             return policy_advice(kine, volumes)
     named = named_volumes([volume.key.name for volume in volumes])
-    return [f"To protect the data, dqshell has set the reclaim policy of {named} to Retain, and has left it so."]
+    return [f"To protect the data, dqshell has set the reclaim policy of {named} to Retain. The policy stays Retain."]
 
 
 def _done_so_far(written: WriteResult) -> str:
@@ -234,9 +234,9 @@ def _set_owners(console: Console, kine: Kine, written: WriteResult) -> None:
 
 def _warn_of_missing_owners(console: Console, steps: Iterable[WriteStep]) -> None:
     console.warning(
-        f"dqshell brought back {_keys(steps)}, but the last step, which restores the ownerReferences, may not have "
-        "been done. Check with kubectl whether they are missing. If so, Kubernetes will not delete the object together "
-        "with its owner"
+        f"dqshell brought back {_keys(steps)}, but may not have restored the ownerReferences. Check them with "
+        "kubectl. If an object lacks its ownerReferences, Kubernetes will not delete the object together with its "
+        "owner"
     )
 
 
@@ -264,7 +264,7 @@ def _check_complete(written: WriteResult, undone: Sequence[str]) -> None:
         )
     if written.held_back:
         problems.append(
-            "dqshell did not write these objects, because they depend on an object that has changed: "
+            "these objects were not written, because they depend on an object that has changed: "
             f"{_keys(written.held_back.values())}"
         )
     if undone:

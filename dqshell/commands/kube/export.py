@@ -159,8 +159,8 @@ def _tell_about_the_rest(console: Console, part: NamespaceExport, exported: mani
         console.notice(f"the export also includes these {resource}, because the namespace needs them: {names}")
     if any(key.path == DEFINITIONS.path for key in included):
         console.notice(
-            "the export has custom resources, but includes their operators only if these run in the namespace. "
-            "Install any other operators in the new cluster yourself"
+            "the export has custom resources. Operators that run outside this namespace are not exported, so install "
+            "them in the new cluster yourself"
         )
     for stored in part.referring():
         if not manifests.why_left_out(stored.key, stored.object, set()):

@@ -79,7 +79,7 @@ def history(
     begin = None if since is None else moment(since)
     with options.chosen_source(call, HistoryLimits(since=begin)) as source:
         if not source.has_revisions:
-            advice = f"This lists its objects:\n  {shell_command('dqshell', 'kube', 'get')}"
+            advice = f"To list the objects in the backup, run:\n  {shell_command('dqshell', 'kube', 'get')}"
             raise InterfaceError("a backup of `microk8s dbctl` has no history", advice=advice)
         resources, names = options.resources_and_names(ObjectCatalog(source.kine), words)
         namespace = options.chosen_namespace(call, resources)

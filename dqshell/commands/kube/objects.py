@@ -111,7 +111,7 @@ def _objects_named(
             missing = split(key)
             if missing and catalog.kine.latest(key) is not None:  # its newest row records a deletion
                 undelete = shell_command("dqshell", "kube", "undelete", *missing.words)
-                advice = f"It was deleted. To bring it back:\n  {undelete}"
+                advice = f"The object was deleted. To bring it back:\n  {undelete}"
             raise Error(f"{missing} not found", advice=advice)
         objects.append(stored)
     return objects
@@ -185,7 +185,8 @@ class _ObjectDisplay:
         """
         obj, key = stored.object, stored.key
         if isinstance(stored.problem, Encrypted):
-            self._warnings[f"{key.resource.name}: only the name is shown, because {stored.problem}"] += 1
+            encrypted = f"{key.resource.name} that are encrypted ({stored.problem.provider})"
+            self._warnings[f"dqshell shows only the names of the {encrypted}"] += 1
             resource = self._catalog.at(key.path)
             metadata = {"name": key.name, "resourceVersion": str(stored.head.id)}
             if key.namespace:

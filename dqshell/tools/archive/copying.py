@@ -482,6 +482,6 @@ def _other_cluster(shown: str, store: ArchiveStore) -> Error:
     return Error(
         f"cannot continue the archive {store.path}, because {shown} lacks entries that the archive has. The cluster "
         "was restored or recovered, or this node belongs to another cluster",
-        advice="Keep this archive, and start a new archive in another folder. But if another node still has the "
-        "missing entries, continue this archive from that node's directory.",
+        advice="If another node still has the missing entries, continue this archive from that node's directory. "
+        "Otherwise keep this archive, and start a new archive in another folder.",
     )

@@ -191,7 +191,8 @@ class LiveMember:
             (notes.warnings if with_keys else notes.reminders).append(f"{problem}. Check the member's files")
         if others := {name: flaw for name, flaw in new.flaws().items() if name not in unusable}:
             notes.reminders.append(
-                f"in {self._root}, {_in_words(others)}. That matters only if the member uses such a file"
+                f"in {self._root}, {_in_words(others)}. You can ignore this warning if the member uses none of the "
+                "files named here"
             )
         if new.withheld and with_keys:
             notes.reminders.extend(self._why_left_out(new.withheld))
@@ -202,8 +203,8 @@ class LiveMember:
             )
         if not with_keys and _was_given_keys(new):
             notes.reminders.append(
-                "the archive still has secrets from an earlier run with --with-keys. To take them out, "
-                f"move {path} to a safe place"
+                "the archive still has secrets from an earlier run with --with-keys. To take the secrets out of the "
+                f"archive, move {path} to a safe place"
             )
         return notes
 
@@ -328,7 +329,7 @@ def _loss(old: SavedMember, new: SavedMember) -> str:
 
 def _would_lack(loss: str, path: str) -> Error:
     return Error(
-        f"they would replace the files that an earlier run saved, and the archive would then lack {loss}",
+        f"saving them would overwrite the files from an earlier run, and the archive would lose {loss}",
         advice=f"To save this member's files anyway, move {path} out of the archive, and run this command again.",
     )
 

@@ -45,7 +45,7 @@ def why_too_seldom(node: Folder, every: int | None, last: int, before: int | Non
     if before is not None and 2 * (last - before) > count:
         return (
             f"archive more often, or the archive may get gaps. {last - before} entries were new in this run, and the "
-            f"node keeps only about {count}"
+            f"node keeps only about {count} entries"
         )
     return ""
 
@@ -64,13 +64,13 @@ def remove_old(store: ArchiveStore, oldest: float, keep: float) -> list[str]:
     since = parts[0].since
     gone = entries(min(before.base or before.first, first - 1), first - 1)
     removed = (
-        f"removed the history that is older than {duration(keep)} from the archive ({gone}, which began at "
-        f"{shown_time(before.since)})"
+        f"removed the history that is older than {duration(keep)} from the archive ({gone}). The removed history "
+        f"began at {shown_time(before.since)}"
     )
     if first == 1:
         removed = f"removed snapshots that are older than {duration(keep)} from the archive, but no entries"
     return [
         removed,
-        f"the archive has kept {entries(first, parts[-1].last)}, which were written from {shown_time(since)} on, "
-        f"within {duration(parts[-1].until - since)}",
+        f"the archive has kept {entries(first, parts[-1].last)}. The kept history begins at {shown_time(since)}, and "
+        f"covers {duration(parts[-1].until - since)}",
     ]

@@ -41,8 +41,8 @@ _TERM = RaftMetadata(1, 0, 0)  # the archive's only metadata file, in which only
 _KEEP_MERGED_SECONDS = 3600.0  # seconds until a merged segment is removed, because somebody may be reading it
 
 MOVE_IT = (
-    "Move the damaged file out of the archive, and archive the node again. That replaces the file if the node still "
-    "has its entries."
+    "Move the damaged file out of the archive, and archive the node again. If the node still has the entries of that "
+    "file, dqshell copies them again."
 )
 
 
@@ -76,7 +76,7 @@ class ArchiveStore:
         try:
             lock(self._lock)
         except BlockingIOError:
-            raise Error(f"{self.path} is in use: another dqshell writes to it") from None
+            raise Error(f"{self.path} is in use: another dqshell process is writing to this archive") from None
         except OSError:
             pass  # a network share without locks
         names = set(os.listdir(self.path))

@@ -234,11 +234,12 @@ class Log:
                 if segment and segment.last > self.last and not is_read_by_nodes(name):
                     inspect = shell_command("dqshell", "inspect", self.place.shown)
                     reasons[name] = (
-                        "dqlite ignores a segment with such a name, although this file seems to have newer entries "
-                        f"than the log. To examine the file, run `{inspect}`"
+                        "dqlite ignores this file because of its name. But the file seems to have newer entries than "
+                        f"the log. To examine the file, run `{inspect}`"
                     )
         reasons |= dict.fromkeys(
-            self.rivals, f"its log may have diverged from the log in {self.place.shown} at a recovery"
+            self.rivals,
+            f"dqshell reads only {self.place.shown}, because the two logs may have diverged at a recovery",
         )
         notices = [f"{name} is left out: {why}" for name, why in reasons.items()]
         return notices + caveats_if_left_behind(self.place, self.last_members)
@@ -275,7 +276,8 @@ class Log:
                         "Move the damaged file out of the archive, and try again. dqshell then uses an older "
                         "snapshot, if there is one."
                     )
-                raise InterfaceError(f"{context}: {finding.file} is damaged: {finding.what}", advice=advice)
+                what = finding.what.removeprefix("it is damaged: ")
+                raise InterfaceError(f"{context}, because {finding.file} is damaged: {what}", advice=advice)
 
     def segment_of(self, index: int) -> int:
         """Return the position in `segments`, `ends` and `times` of the segment with this entry."""

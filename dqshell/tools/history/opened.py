@@ -274,7 +274,7 @@ class FileNode:
             yield messages.encode(_failure(error, self.name))
         except (UnicodeError, sqlite3.Warning):  # the latter is what Python 3.10 raises for such SQL
             reason = (
-                "the statement failed on text that is not UTF-8. Unless you gave such text in the SQL, the "
+                "the statement failed on text that is not UTF-8. Check your SQL for such text. If there is none, the "
                 f"name of a table or column in {self.name} is damaged, and you need another copy of the database"
             )
             yield messages.encode(messages.Failure(_SQLITE_ERROR, reason))

@@ -31,7 +31,7 @@ class LogReach:
 
     def __str__(self) -> str:
         span = f"~{shown_time(self.since)}, {duration(self.until - self.since)} before the last entry"
-        return f"the history is complete from entry {self.certain} on ({span})"
+        return f"the history is complete from entry {self.certain} on. Entry {self.certain} was written at {span}"
 
 
 def reach_of(files: Folder) -> LogReach | None:

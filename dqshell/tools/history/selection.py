@@ -453,8 +453,8 @@ def warning_if_later(log: Log, database: str, index: int, time: float, certain: 
     elif certain < max(log.first, log.certain_from - 1) or (log.first == 1 and certain < writes[0]):
         # Either not all pages are known at that entry, or the database did not exist yet.
         advice = (
-            f"The log has no state of the database {database!r} that is certainly from before that time (entry "
-            f"{certain} or earlier)."
+            f"Only the entries up to {certain} are certainly from before that time, and the log cannot show the "
+            f"database {database!r} at those entries."
         )
     else:
         advice = f"For the last entry that is certainly from before that time, use `--at {certain}`"

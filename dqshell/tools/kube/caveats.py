@@ -29,19 +29,17 @@ _DELETE = '{"spec":{"persistentVolumeReclaimPolicy":"Delete"}}'
 
 # Each is followed by the objects that it concerns.
 _KEPT_ADDRESS = (
-    "some Services keep their addresses, so the new cluster needs the same Service CIDR. It must not already have "
-    "Services of the same names with other addresses. The Services are"
+    "the new cluster needs the same Service CIDR, because some Services keep their addresses. If the new cluster "
+    "already has a Service of the same name, its address must be the same. These Services keep their addresses"
 )
 _NEW_ADDRESS = "these Services get new cluster addresses"
 _BALANCED = "the addresses that a load balancer gave to these Services are not kept"
-_HAS_OLD_ADDRESS = "these objects contain the old address of a Service that gets a new one"
+_HAS_OLD_ADDRESS = "some Services get new addresses, so update these objects, which still contain an old address"
 _VOLUMES = (
     "the export does not copy the data in volumes, so the nodes of the new cluster must be able to reach the same "
     "storage. This concerns these volumes"
 )
-_RETAINED = (
-    "so that the new cluster never erases their data, the export sets the reclaim policy Retain on these volumes"
-)
+_RETAINED = "to keep the new cluster from erasing data, the export sets the reclaim policy Retain on these volumes"
 _NO_VOLUME = "the volumes of these claims are not exported, so the claims will stay Pending"
 _UNFINISHED = "these objects had not finished, and will run again from the beginning"
 _FINISHED = "these objects had finished, but their status is not exported, so their operators may run them again"
@@ -135,5 +133,5 @@ class Caveats:
             message = f"{caveat}: {listed(names, MAX_NAMED_OBJECTS)}"
             if caveat == _RETAINED:
                 command = kubectl("patch", "pv", "NAME", "-p", _DELETE)
-                message += f". To have a volume deleted with its claim again:\n  {command}"
+                message += f". If you want Kubernetes to erase a volume when its claim is deleted, run:\n  {command}"
             yield caveat in _WARNINGS, message

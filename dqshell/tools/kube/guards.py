@@ -67,7 +67,8 @@ UNDOES = Danger(
 )
 LOCKS = Danger(
     "this is Kubernetes' database. While a write transaction is open, Kubernetes' writes fail after 0.6 s",
-    "{}, {} and {} hold the lock only for a moment.",
+    "Keep the transaction short. To change objects, prefer these commands, which hold the write lock only for a "
+    "moment: {}, {} and {}.",
     _WRITERS,
 )
 

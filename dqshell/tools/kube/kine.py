@@ -103,10 +103,10 @@ class Kine:
         if has_kine(session):
             return
         if shown:
-            raise ProgrammingError(f"{shown} has no table kine of Kubernetes")
+            raise ProgrammingError(f"{shown} has no table kine, in which Kubernetes stores its objects")
         others = which_databases(session.known_databases, session.database)
         raise ProgrammingError(
-            f"the database {session.database!r} has no table kine of Kubernetes",
+            f"the database {session.database!r} has no table kine, in which Kubernetes stores its objects",
             advice=f"If Kubernetes uses another database, name it with --database. {others}",
         )
 

@@ -142,7 +142,7 @@ def _from_log(stack: ExitStack, path: str, database: str, at: str | None, limits
     if log.loss and at is None:
         source.is_damaged = True
         source.notices.append(
-            "the log is damaged, so the data that dqshell has read lack this part of it: "
+            "the data may be out of date, because the log is damaged. dqshell could not read "
             f"{log.loss.described(database)}"
         )
     if limits:

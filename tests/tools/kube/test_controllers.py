@@ -201,7 +201,7 @@ def test_the_deletion_of_a_claim_is_cancelled(live, file, after_the_plan, comman
     words = ["pvc", "data-db-0"] if command == "undelete" else [file.path]
     done = live.kube(command, *words, "-n", "shop")
     assert "set 1 volume to Retain, cancelled the deletion of 1 object" in done.stdout
-    assert "To set Delete again later" in done.stdout
+    assert "To change the policy back to Delete later" in done.stdout
     assert (live.current()[key_of(claim())], policy(live, volume(claim()))) == (encode(claim()), "Retain")
 
 
@@ -494,7 +494,11 @@ def test_only_what_still_stands_is_called_done(live, file, while_it_waits):
     done = live.kube("restore", file.path, "-y", code=1)
     assert done.stdout.endswith("\ncreated 2 objects\n")
     said = " ".join(done.stderr.split())
-    for words in ("shop/removed is deleted", "shop/fought is changed back", "shop/edited was written, but another"):
+    for words in (
+        "shop/removed has been deleted",
+        "shop/fought has been changed back",
+        "shop/edited was written, but another",
+    ):
         assert words in said
     assert "shop/kept" not in said
 

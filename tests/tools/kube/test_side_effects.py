@@ -29,7 +29,10 @@ def owned_by_all(*owners):
 
 @pytest.mark.parametrize(
     ("data", "warnings", "advice"),
-    [(DATA, [], "To set Delete"), (terminating(DATA), [Facts("This plan protects", KEEP_CLAIM)], "Undelete the claim")],
+    [
+        (DATA, [], "To change the policy"),
+        (terminating(DATA), [Facts("This plan protects", KEEP_CLAIM)], "Undelete the claim"),
+    ],
 )
 def test_in_a_namespace_that_is_kept_only_a_claims_own_deletion_goes_on(data, warnings, advice):
     table = table_with(terminating(SHOP), data, DISK)

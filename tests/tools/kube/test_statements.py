@@ -455,7 +455,7 @@ def test_a_field_that_is_left_to_a_controller_changes_no_verdict(ours, end):
         ([A], "delete", A, made_again(A), "created again"),
         ([A], "change", EDITED, THEIRS, "has changed it since"),
         ([A], "change", EDITED, A, "changed back"),
-        ([], "create", A, None, "is deleted"),
+        ([], "create", A, None, "has been deleted"),
         ([], "create", A, terminating(A), "being deleted"),
         ([], "create", A, made_again(A), "replaced"),
     ],

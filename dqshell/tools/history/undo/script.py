@@ -84,14 +84,14 @@ class UndoScript:
             subject = f"{len(entries)} entries from {entries[0]} to {entries[-1]}"
         extent = "skipping rows that cannot be undone" if self._partial else "all or nothing"
         yield f"-- This undoes {subject} of {sanitize(plan.undone.database)}, {extent}."
-        yield f"-- The log ends with entry {plan.log_end}. Later changes are noticed only by comparing current values."
+        yield f"-- The log ends with entry {plan.log_end}. Only the current values can reveal later changes."
         yield "BEGIN IMMEDIATE;"
         # While the rows come back one by one, a child may be there before its parent.
         yield "PRAGMA defer_foreign_keys=ON;"
         yield "CREATE TEMP TABLE undo_stays(what PRIMARY KEY, why);"
         yield "CREATE TEMP TABLE undo_differs(what PRIMARY KEY, why);"
         yield "-- 1. Check that no later transaction has changed the rows or their tables."
-        yield "-- A check reports its message only if its condition is true when this SQL runs."
+        yield "-- A check reports its message only if its condition (column1) is true when this SQL runs."
         yield "-- Each report is an obstacle to the undo. The table undo_stays collects them, and step 4 lists them."
         yield from self._check_schema()
         yield from self._sign()

@@ -20,7 +20,9 @@ _WRITER = slice(92, 100)  # version fields in the header; SQLite sets them whene
 
 
 def signature(application_id: int) -> str:
-    return f"PRAGMA application_id={application_id}; -- no change; it lets a later undo recognize this one in the log"
+    return (
+        f"PRAGMA application_id={application_id}; -- keeps the value, but marks this transaction as an undo in the log"
+    )
 
 
 class Signatures:

@@ -26,13 +26,13 @@ def deletion(kine: Kine, name: str) -> Draft:
     key, obj = present.key, present.object
     if encryption(present.value):
         draft.advise_restart(
-            f"{key} is encrypted, which matters only if kubectl has been failing to read it. In that case, the API "
-            "servers may miss the deletion. To make them notice it afterwards"
+            f"{key} is encrypted. If the API servers cannot decrypt this object, they may miss its deletion. So if "
+            "kubectl has been failing to read the object, then after the deletion"
         )
     if finalizers := [*dig(obj, "metadata", "finalizers", of=list), *dig(obj, "spec", "finalizers", of=list)]:
         draft.warnings.append(f"these finalizers will not run: {', '.join(map(str, finalizers))}")
     if key.path == VOLUMES.path:
-        draft.warnings.append("the data of the volume stay on the storage, where nothing will remove them")
+        draft.warnings.append("the data of the volume stay on the storage until you remove them yourself")
     # A new tombstone deletes only this key. Normally, finalizers would delete the contents first.
     left = 0
     if key.path == NAMESPACES.path:

@@ -141,8 +141,8 @@ class Draft:
         try:
             decode(state.value)
         except Encrypted as error:
-            what = f"values are encrypted ({error.provider}), and are written as they are"
-            self.warnings.append(f"{what}: the API server needs that key")
+            what = f"some objects are encrypted ({error.provider}), and dqshell writes them unchanged"
+            self.warnings.append(f"{what}. The API server needs that encryption key to read them")
         except Undecodable as error:
             self.leave_out(f"{state.key} is left out, because its value cannot be decoded: {error}")
             return False

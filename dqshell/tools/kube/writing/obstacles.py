@@ -140,7 +140,7 @@ def _of_services(draft: Draft, services: list[ObjectState]) -> Iterator[str]:
     for service in services:
         for address in _addresses(service.object):
             if address in taken:
-                yield f"{service.key} has {address}, which {taken[address]} now uses"
+                yield f"{service.key} has {address}, which {taken[address]} now uses, so the two Services conflict"
         ports += [str(port) for port in _node_ports(service.object) if port not in reserved]
     if ports:
         yield (

@@ -67,7 +67,7 @@ def policy_advice(kine: Kine, volumes: Iterable[RetainedVolume]) -> list[str]:
 def _advice(names: list[str], policy: str, use: _Use) -> list[str]:
     retained = f"The reclaim policy of {named_volumes(names)} is now Retain."
     if use is _Use.BOUND:
-        return [f"{retained} To set {policy} again later, run:", _command(names, policy, "Bound")]
+        return [f"{retained} To change the policy back to {policy} later, run:", _command(names, policy, "Bound")]
     if use is _Use.ENDING:
         return [
             f"{retained} Do not change the policy back to {policy} yet. The PersistentVolumeClaim that used the data "
@@ -75,8 +75,8 @@ def _advice(names: list[str], policy: str, use: _Use) -> list[str]:
         ]
     if use is _Use.MOUNTED:
         return [
-            f"{retained} Do not change the policy back to {policy} while pods may still be using the data. "
-            f"Kubernetes would erase the data, because {policy} erases a volume that has lost its claim."
+            f"{retained} The plan leaves the data without a claim, but existing pods may still be using the data. Do "
+            f"not change the policy back to {policy} while those pods run, because Kubernetes would erase the data."
         ]
     what = f"The data stay in {named_volumes(names)}, without a claim. If you want to erase them, run:"
     return [what, _command(names, policy, "Released")]

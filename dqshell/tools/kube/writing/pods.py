@@ -76,4 +76,4 @@ def _deleting(draft: Draft, pods: list[ObjectState]) -> str:
             f"Delete the {plural(len(names), 'pod')} {listed(names)} only after the data of the "
             f"{plural(len(held), 'claim')} {listed(held)} are safe. A deletion now would erase the data"
         )
-    return f"Afterwards, run:\n  {kubectl('delete', 'pod', *names, '-n', pods[0].key.namespace)}"
+    return f"After this command has finished, run:\n  {kubectl('delete', 'pod', *names, '-n', pods[0].key.namespace)}"

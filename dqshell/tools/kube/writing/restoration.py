@@ -99,8 +99,8 @@ class _Restoration:
             draft.warnings.append(f"the restore does not change {listed(names, _MAX_NAMED_OBJECTS)}, because {reason}")
         if self._kept_volumes:
             draft.warnings.append(
-                f"the backup does not have {named_volumes(self._kept_volumes)}, but the restore keeps the record of "
-                "every volume that may hold data"
+                f"the backup does not have {named_volumes(self._kept_volumes)}. The restore does not delete such a "
+                "PersistentVolume object, because the volume may hold data"
             )
         return draft
 

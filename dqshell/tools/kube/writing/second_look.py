@@ -68,15 +68,15 @@ def _reversal(done: WrittenStep, present: ObjectState | None) -> str:
     if step.action is WriteAction.DELETE:
         return ""
     if present is None:
-        return "is deleted"
+        return "has been deleted"
     if step.action is WriteAction.RETAIN:
         return "" if policy_of(present) == RETAIN else f"has the policy {policy_of(present)} again"
     if present.is_terminating:
         return "is being deleted"
     if present.uid != step.references.uid:
-        return "is replaced by another object"
+        return "has been replaced by another object"
     if step.action is WriteAction.CHANGE and present.fingerprint(step.ignored) == step.seen:  # as before our step
-        return "is changed back"
+        return "has been changed back"
     return ""
 
 

@@ -121,7 +121,7 @@ def _check_present(key: ObjectKey, present: ObjectState | None) -> None:
         delete = shell_command("dqshell", "kube", "delete", *key.words)
         raise Refused(
             f"{key} is still being deleted, and the deletion of a pod cannot be cancelled",
-            advice=f"Run this again when it is gone. If it is stuck:\n  {delete}",
+            advice=f"Run this command again when the pod is gone. If the pod is stuck, delete it first:\n  {delete}",
         )
     # A namespace or a definition may have been created again. Then what was in the earlier one is still wanted.
     if not present.is_terminating and key.path not in CONTAINERS:
@@ -129,7 +129,7 @@ def _check_present(key: ObjectKey, present: ObjectState | None) -> None:
         restore = shell_command("dqshell", "kube", "restore", "FILE", *words, "--dry-run")
         raise Refused(
             f"{key} exists, so there is nothing to undelete",
-            advice=f"To get an earlier state of it from a backup:\n  {restore}",
+            advice=f"To see what a restore from a backup would change, run:\n  {restore}",
         )
 
 
@@ -358,7 +358,7 @@ def _cancel(draft: Draft, present: ObjectState, former: ObjectState) -> None:
     if finalizers and draft.action(present.name) is WriteAction.CANCEL:
         draft.warnings.append(
             f"these finalizers of {present.key} may already have begun their clean-up: {', '.join(finalizers)}. "
-            "dqshell cannot undo that, so check the resources that they manage"
+            "dqshell cannot undo a clean-up, so check the resources that these finalizers manage"
         )
 
 

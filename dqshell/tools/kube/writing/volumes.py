@@ -210,8 +210,9 @@ def _refuse_encrypted(draft: Draft, present: dict[str, ObjectState], written: di
         raise Refused(
             f"dqshell cannot keep Kubernetes from erasing the data of {names}, because it can neither read nor set "
             "the reclaim policy of an encrypted volume",
-            advice="Check the policy with kubectl. --erase-volumes goes on without dqshell's protection. Use it "
-            "only if the policy is already Retain, which keeps the data, or if you do not need the data.",
+            advice="Check the policy with kubectl. If the policy is already Retain, or if you do not need the data, "
+            "run the command again with --erase-volumes. That option turns off dqshell's protection, but Retain "
+            "still keeps the data.",
         )
 
 
