@@ -61,7 +61,7 @@ class Reporter:
 
             self._switched_on.enter_context(tracing(path, self._with_values, bool(option), self._warn))
         elif self._with_values:
-            raise ConfigurationError("--trace-values needs a trace", advice="Add `--trace FILE`.")
+            raise ConfigurationError("--trace-values works only together with --trace", advice="Add `--trace FILE`.")
 
     @cached_property
     def _bugs(self) -> BugReports:

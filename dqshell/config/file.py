@@ -63,7 +63,8 @@ class ConfigFile:
             return
         check = shell_command("dqshell", "config", "check")
         raise ConfigurationError(
-            self.messages()[0], advice=f"An empty DQSHELL_CONFIG ignores the file; `{check}` shows all mistakes."
+            self.messages()[0],
+            advice=f"`{check}` shows all mistakes. To run without the file, set DQSHELL_CONFIG to an empty value.",
         )
 
     def messages(self) -> list[str]:

@@ -63,8 +63,8 @@ class Configuration:
         if not _read_only(machine, cluster) or _read_only(own, cluster) is not None:
             return ""
         return (
-            f"{cluster} is not read-only, although {machine.path} says so, because {own.path} replaces those settings. "
-            f"Set read_only to true or false in [clusters.{cluster}] of your file."
+            f"{cluster} is not read-only. {machine.path} sets read_only, but your own file {own.path} replaces those "
+            f"settings. Set read_only to true or false in [clusters.{cluster}] of your file."
         )
 
 

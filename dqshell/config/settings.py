@@ -349,11 +349,11 @@ def _of_profile(profile: Profile, variables: Mapping[str, str], has_servers: boo
 def _no_such_cluster(name: str, known: Sequence[str], variables: Mapping[str, str]) -> ConfigurationError:
     if path := _file_before_sudo(name, variables):
         return ConfigurationError(
-            f"there is no cluster {name!r} under sudo: it is only in {path}",
+            f"there is no cluster {name!r} under sudo, because only your own file {path} defines it",
             advice=f"Move its section to {SYSTEM_FILE}, which applies to all users and to services. "
             f"Or begin the command with:\n  {exact_command('sudo', 'env', f'{CONFIG}={path}', 'dqshell')}",
         )
-    advice = did_you_mean(similar(name, known)) or f"There are: {', '.join(known)}."
+    advice = did_you_mean(similar(name, known)) or f"You can use these names: {', '.join(known)}."
     if "INVOCATION_ID" in variables and CONFIG not in variables:  # systemd sets it
         advice += f" For a service, describe the cluster in {SYSTEM_FILE}."
     return ConfigurationError(f"there is no cluster {name!r}", advice=advice)

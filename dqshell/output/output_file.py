@@ -73,7 +73,8 @@ class OutputFile:
             file: IO[bytes] = BufferedWriter(self._writer, _BUFFER_BYTES)
         elif kind_of(path)[1] == "xlsx" and settings is None:
             raise InterfaceError(
-                f"this would write text to {path}, not a spreadsheet", advice=f".excel {path} writes one."
+                f"this would write text to {path}, not a spreadsheet",
+                advice=f"To write a spreadsheet, use `.excel {path}`.",
             )
         else:
             try:

@@ -46,9 +46,8 @@ class Tabulated(Renderer):
             self._rows.clear()
             raise InterfaceError(
                 f"mode {self._settings.mode} is for results of at most {MAX_RESULT_ROWS:,} rows or "
-                f"{MAX_RESULT_CHARACTERS:,} characters, since it holds them in memory; "
-                "this one has more, and is not shown",
-                advice="Choose a mode that streams, like box, table or markdown, or fewer rows (LIMIT).",
+                f"{MAX_RESULT_CHARACTERS:,} characters. This result is larger, and is not shown",
+                advice="Choose a mode for large results, like box, table or markdown. Or select fewer rows with LIMIT.",
             )
 
     def finish(self) -> None:

@@ -102,7 +102,7 @@ class PlainEditor:
         if is_private:
             return ""
         history = open_history(self._console.notice, lambda: self._console.preferences.flag("history"))
-        return f"You find the skipped input at the end of {history.path}" if history.store(text) else ""
+        return f"The skipped input is saved at the end of {history.path}" if history.store(text) else ""
 
 
 class Editor:

@@ -85,7 +85,7 @@ class InputHistory(History):
         try:
             small_files.append(self.path, text.encode("utf-8", "replace"))
         except OSError as error:
-            self._notice(f"no history is kept: {self.path}: {reason_of(error)}")
+            self._notice(f"no history is kept, because dqshell cannot write {self.path}: {reason_of(error)}")
             if advice := directories.how_to_mend(error):
                 self._notice(advice)
             self.path = ""

@@ -154,7 +154,7 @@ def how_to_leave_statement(line: str) -> str:
     """How to leave the statement, for somebody who probably wanted to by typing this line; "" otherwise."""
     is_command = is_quit(line) or asks_for_help(line) or re.fullmatch(r"\s*[.\\][a-z]+\s*", line)
     if is_command:
-        return f"{line.strip()} is now part of the statement. Ctrl-C discards the statement."
+        return f"{line.strip()} is now part of the unfinished statement. Ctrl-C discards the statement."
     return ""
 
 

@@ -196,8 +196,8 @@ def _order_advice(statement: Statement, session: Session) -> str:
     if not any(fold(str(child)) == fold(table) for (child,) in ask_aside(session, _CHILDREN, [table])):
         return ""
     return (
-        f"{table} refers to itself, so the parent may come later. To load an export without that check, put this line "
-        "at its top:\n  PRAGMA foreign_keys=OFF;"
+        f"The table {table!r} refers to itself, so the parent row may come later in the script. To load the script "
+        "without checking foreign keys, put this line at its top:\n  PRAGMA foreign_keys=OFF;"
     )
 
 

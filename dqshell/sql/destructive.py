@@ -3,7 +3,7 @@
 A forgotten WHERE is easy to type. So the executor calls `ask_about` before a write that is not part of a script, and
 before any deletion of the database. For `DELETE FROM person`, the question may be:
 
-    This empties 'person', 12 rows. Through foreign keys, it also deletes rows of 'item'. Go on? [y/N]
+    This empties 'person', which has 12 rows. Through foreign keys, it also deletes rows of 'item'. Go on? [y/N]
 
 sqltext/extent.py decides from the text which statements are destructive. Nothing is asked about an empty table.
 """
@@ -48,7 +48,7 @@ def ask_about(statement: Statement, session: Session, console: Console) -> None:
         rows = _rows_in_words(session, target)
         if not rows:
             return  # there is nothing to lose, or the statement will fail
-        question += f", {rows}"
+        question += f", which has {rows}"
         if statement.verb in ("DROP", "DELETE"):
             reached, sentence = _cascade(session, target)
             question += sentence

@@ -242,7 +242,7 @@ class Failures:
             place, how_to_go_on = self._resume_advice(error, place, is_done=False)
         if done := self._done_before():
             error = error.amended(
-                partial=done, advice="The output may also lack results of the statements that were done."
+                partial=done, advice="Even for the statements that were done, results may be missing from the output."
             )
         if how_to_go_on:
             error = error.amended(advice=f"{error.advice} {how_to_go_on}".lstrip())

@@ -40,7 +40,7 @@ _INSTEAD_OF_COMMAND = _by_word(
         "Each generated statement must end with a semicolon.",
         "gset": 'To keep a value for later statements, type `.parameter set :NAME "(SELECT ...)"`.',
         "gdesc": r"To see the columns of a query, run `CREATE TEMP VIEW NAME AS SELECT ...;` and then `\d NAME`.",
-        "crosstabview": "Use GROUP BY, and write each column as `sum(VALUE) FILTER (WHERE CONDITION)`.",
+        "crosstabview": "To pivot, use GROUP BY, and write each column as `sum(VALUE) FILTER (WHERE CONDITION)`.",
         "g": "End the statement with a semicolon. To send its result to a file, type `.once FILE` before it.",
         "gx G": r"Type `\x on` before the statement, and end it with a semicolon.",
         "watch": _WATCH,
@@ -157,7 +157,10 @@ def instead_of_function(reason: str, database: str) -> str:
         return f"A node cannot read your files. To store one, type this in a shell:\n  {echo} | {command}"
     if reason == "no such function: writefile":
         command = shell_command("dqshell", "-f", "list", "--", database, "SELECT hex(COLUMN) FROM TABLE WHERE ...")
-        return f"A node cannot write your files. Type this in a shell:\n  {command} | basenc --base16 -d > FILE"
+        return (
+            "A node cannot write your files. To save a value in a file, type this in a shell:\n"
+            f"  {command} | basenc --base16 -d > FILE"
+        )
     if re.fullmatch(_OF_SQLITE3, reason):
         return (
             "Only sqlite3's shell has this extension. Copy the database with `.backup FILE`, and open that file in "

@@ -46,4 +46,6 @@ def _question(work: Estimate) -> str:
     if work.joined:
         tables = listed([f"{name!r} ({counted(rows, 'row')})" for name, rows in work.joined], most=8)
         what = f"combinations of rows from {tables}. Is a join condition or an index missing?"
-    return f"this may examine {millions(work.rows)} {what}\ndqlite cannot cancel it, and it may block the leader"
+    return (
+        f"this may examine {millions(work.rows)} {what}\ndqlite cannot cancel the statement, which may block the leader"
+    )

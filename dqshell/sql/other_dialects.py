@@ -141,7 +141,10 @@ def _foreign_script_error(dialect: str, line: int, is_first: bool) -> Unreadable
 def _how_to_import(dialect: str) -> str:
     export, arguments = _ADVICE[dialect]
     command = shell_command("dqshell", "import", *arguments.split())
-    return f"Create the tables manually, export their rows (`{export}`), and run:\n  {command}"
+    return (
+        f"Create the tables manually in dqlite. Export their rows from {dialect} (`{export}`). Then run this for each "
+        f"table:\n  {command}"
+    )
 
 
 def _dialect_of(signs: dict[str, str], text: str) -> str:

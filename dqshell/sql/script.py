@@ -132,7 +132,7 @@ class Script:
             command = text[place:end]
             # A command that fills a whole piece was cut off. The cut may be up to 4 bytes early, before a character.
             if end == len(text) and len(command.encode()) > script_file.PIECE_BYTES - 4:
-                raise UnreadableScript(f"a dot-command of more than {script_file.PIECE_BYTES >> 20} MiB", line)
+                raise UnreadableScript(f"the dot-command is longer than {script_file.PIECE_BYTES >> 20} MiB", line)
             command = command.strip()
             if command.split()[:1] == ["\\if"]:  # a script that goes on after errors would run all branches
                 raise _conditional_error(line)

@@ -29,8 +29,8 @@ def warn_of_copies(statement: Statement, session: Session, console: Console) -> 
             effect = "turns auto_vacuum off, and adds" if shape.auto_vacuum else "adds"
             message = (
                 f"a node may now crash if another program dumps {session.database!r}; dqshell's backup is safe. "
-                f"To end the danger, run this shell command once. It {effect} 4.2 MB of free pages. A node is safe as "
-                "soon as it has received that change:\n"
+                f"The command below {effect} 4.2 MB of free pages, which ends the danger for each node that has "
+                "received the change. Run it once in a shell:\n"
                 f"  {shape.curing_command(session.database)}"
             )
             console.tell("warning", message, shown=True)

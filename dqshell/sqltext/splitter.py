@@ -71,7 +71,7 @@ _INSIDE = {
     "string": "a string",
     "identifier": "a quoted name",
     "comment": "a comment",
-    "trigger": "the body of a trigger, which ends with END;",
+    "trigger": "the body of a trigger, before its closing `END;`",
 }
 
 

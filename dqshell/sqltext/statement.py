@@ -187,7 +187,9 @@ def _only_statement(sql: str) -> str:
         return sql
     end = begin + len(completed[0].text)
     if next(tokens(sql, end), ""):
-        raise ProgrammingError("more than one statement where one was expected; nothing was run", statement=sql)
+        raise ProgrammingError(
+            "the SQL has more than one statement, but only one is allowed here, so nothing was run", statement=sql
+        )
     return sql[:end]
 
 

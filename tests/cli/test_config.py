@@ -53,7 +53,7 @@ def test_every_setting_is_shown_with_its_origin(path: Path) -> None:
     assert found["shell.keys"] == ("vi", f"{path}, line 5")
     assert found["shell.confirm"] == (True, "default")
     assert found["queries.all"] == ("SELECT 1", f"{path}, line 7")
-    assert done.stderr == f"notice: configuration file: {path}, with the clusters prod\n"
+    assert done.stderr == f"notice: configuration file: {path}, which defines these clusters: prod\n"
 
 
 def test_without_a_cluster_there_is_still_something_to_show() -> None:

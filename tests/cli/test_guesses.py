@@ -206,7 +206,7 @@ def test_a_refusal_of_the_server_is_not_taken_for_a_missing_privilege(run):
 
 
 def test_a_command_of_the_command_line_is_known_at_the_prompt(run):
-    assert "`dqshell export` is one" in run("DB .export").stderr
+    assert "`dqshell export` is a command for your system's shell" in run("DB .export").stderr
 
 
 def test_a_script_that_fails_in_a_transaction_has_one_error(run):

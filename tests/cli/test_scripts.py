@@ -128,7 +128,7 @@ def test_a_script_that_leaves_with_an_exit_code_of_its_own_applies_nothing_of_it
 def test_what_is_for_a_script_is_refused_at_a_prompt(option: list[str], servers: str, table: str) -> None:
     environment = Environment(Answers(b""), StringIO(), StringIO(), {})
     assert run(["-s", servers, *option, table], environment) == 2
-    assert said(environment.stderr) == f"error: {option[0]} is only for scripts\n"
+    assert said(environment.stderr) == f"error: {option[0]} is only for scripts, not for the prompt\n"
 
 
 def test_a_version_in_the_file_is_part_of_the_one_transaction(servers: str, table: str) -> None:
@@ -288,7 +288,7 @@ def test_errors_are_objects_for_a_program(servers: str, table: str, tmp_path: Pa
     first, second, notice = map(json.loads, done.stderr.splitlines())
     assert (first["line"], first["statement"], first["outcome"], first["code"]) == (2, 2, "not applied", 2067)
     assert (second["message"], second["sql"]) == ('near "SELEC": syntax error', "SELEC")
-    assert notice == {"level": "notice", "message": Facts("2 of 3 failed")}
+    assert notice == {"level": "notice", "message": Facts("2 of 3 statements failed")}
     for arguments in (["-s", NOBODY, "db", "SELECT 1"], ["db"], ["-s", "nonsense:", "nodes"]):
         done = within("--errors", "json", *arguments, XDG_STATE_HOME=str(tmp_path))  # where no cluster is remembered
         assert json.loads(done.stderr)["exit_code"] == done.code
@@ -362,7 +362,7 @@ def test_the_editor_gets_every_character_whatever_the_locale(cluster: Sandbox, d
 
 def test_keep_going_counts_what_failed(servers: str, table: str) -> None:
     done = within("-s", servers, "--keep-going", table, stdin=b"SELEC;\nSELECT 1;\nSELEC;\n")
-    assert done.stderr.splitlines()[-1] == Facts("notice: 2 of 3 failed")
+    assert done.stderr.splitlines()[-1] == Facts("notice: 2 of 3 statements failed")
 
 
 def test_progress_is_shown_on_a_terminal_and_gone_at_the_end(servers: str, table: str, tmp_path: Path) -> None:

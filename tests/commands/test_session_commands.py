@@ -162,7 +162,7 @@ def test_settings_are_shown_and_changed(shell: Shell) -> None:
     assert "expected true or false" in shell.errors
     assert shell.run(".set exactly_once off\n.set exactly_once\n") == "exactly_once: off\n"
     shell.run(".set nonsense 1\n")
-    assert "no setting 'nonsense'; there are: confirm, exactly_once, " in shell.errors
+    assert "no setting 'nonsense'. The settings are: confirm, exactly_once, " in shell.errors
     shell.run(".set '' 1\n")
     assert "no setting ''" in shell.errors
     shell.run(".set keys nano\n")

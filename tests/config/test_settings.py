@@ -169,9 +169,9 @@ def test_a_dsn_that_is_wrong_is_refused_in_one_line(dsn: str, problem: str | Non
 
 def test_a_cluster_that_nobody_knows_is_refused_with_the_nearest_name() -> None:
     for name, advice in (
-        ("", "There are: other, prod, "),
+        ("", "You can use these names: other, prod, "),
         ("prd", "Did you mean prod?"),
-        ("zzz", "There are: other, prod, "),
+        ("zzz", "You can use these names: other, prod, "),
     ):
         with pytest.raises(ConfigurationError, match=f"there is no cluster '{name}'") as caught:
             cluster({"cluster": name})

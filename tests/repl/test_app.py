@@ -226,7 +226,7 @@ def test_an_error_ends_its_line_and_no_more(shell: Interpreter) -> None:
 def test_without_a_place_for_the_history_there_is_still_a_prompt(shell: Interpreter, state: Path) -> None:
     (state / "dqshell").write_text("a file where the directory should be")
     assert type_keys(shell, "SELECT 1;\r") == "1\n"
-    assert said(shell.console.environment.stderr).startswith("notice: no history is kept: ")
+    assert said(shell.console.environment.stderr).startswith("notice: no history is kept, because ")
 
 
 def test_the_prompt_shows_the_database_the_leader_and_the_transaction(shell: Interpreter, cluster: Sandbox) -> None:

@@ -117,4 +117,5 @@ def test_another_thing_in_its_place_holds_nobody_up(target: str, file: Path) -> 
         file.symlink_to(target)
     said: list[str] = []
     open_history(said.append, lambda: True).append_string("SELECT 1;")
-    assert [message.startswith(f"no history is kept: {file}: ") for message in said] == [True]
+    beginning = f"no history is kept, because dqshell cannot write {file}: "
+    assert [message.startswith(beginning) for message in said] == [True]

@@ -76,5 +76,5 @@ def test_a_history_that_cannot_be_written_any_more_is_said_above_the_line(
         history.unlink()
         history.mkdir()
         assert "2" in terminal.run("SELECT 2;")
-        terminal.expect("notice: no history is kept: ")
+        terminal.expect("notice: no history is kept, because ")
         assert terminal.run("SELECT 3;") == ["3"], "which is said once"

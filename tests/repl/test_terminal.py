@@ -394,7 +394,7 @@ def test_the_nodes_fit_a_terminal_of_eighty_columns(fresh_cluster: ClusterFactor
 def test_what_empties_a_table_is_asked_about_until_one_says_not_to(terminal: Terminal) -> None:
     terminal.run("CREATE TABLE users (a); INSERT INTO users VALUES (1), (2);")
     terminal.type(f"DELETE FROM users;{ENTER}")
-    terminal.expect("This empties 'users', 2 rows. Go on? [y/N]")
+    terminal.expect("This empties 'users', which has 2 rows. Go on? [y/N]")
     terminal.type(CTRL_C)
     terminal.expect("Go on? [y/N] ^C\nerror: interrupted")
     terminal.prompt()

@@ -105,14 +105,14 @@ def question(sql: str, session: Session, confirm: str = "on") -> str:
 
 
 def test_the_question_says_how_many_rows(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
-    assert question("DELETE FROM users", session) == "This empties 'users', 3 rows"
+    assert question("DELETE FROM users", session) == "This empties 'users', which has 3 rows"
     assert question("UPDATE users SET a = 1", session) == Facts("changes every row", "'users'", "3 rows")
-    assert question("DROP TABLE users", session) == "This drops the table 'users', 3 rows"
+    assert question("DROP TABLE users", session) == "This drops the table 'users', which has 3 rows"
     assert question('ALTER TABLE users DROP "a"', session) == Facts("drops the column 'a'", "'users'", "3 rows")
     assert question("REPLACE INTO users SELECT * FROM empty", session) == Facts("may overwrite", "'users'", "3 rows")
     assert question("DROP INDEX i", session) == "This drops the index 'i'"
     monkeypatch.setattr(destructive, "_MAX_COUNTED_ROWS", 2)
-    assert question("DELETE FROM users", session) == "This empties 'users', more than 2 rows"
+    assert question("DELETE FROM users", session) == "This empties 'users', which has more than 2 rows"
 
 
 def test_nothing_is_asked_where_nothing_can_be_lost(session: Session) -> None:
@@ -169,7 +169,7 @@ def test_the_question_names_the_tables_that_foreign_keys_change(session: Session
     assert "'late fees'" in question("DELETE FROM books", session)
     assert "loans" not in question("UPDATE books SET sequel = NULL", session)
     session.run("CREATE TEMP TABLE books AS SELECT 1")
-    assert question("DELETE FROM books", session) == "This empties 'books', 1 row"
+    assert question("DELETE FROM books", session) == "This empties 'books', which has 1 row"
 
 
 @pytest.mark.parametrize("confirm", ["on", "off"])

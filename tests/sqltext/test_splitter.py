@@ -223,7 +223,7 @@ def test_a_last_statement_may_lack_its_semicolon() -> None:
         ("\nSELECT\n'a\nb", 2, "a string, which begins in line 3"),
         ('SELECT "a', 1, "a quoted name, which begins in line 1"),
         ("SELECT 1;\n\n/* and so on", 3, "a comment, which begins in line 3"),
-        ("CREATE TRIGGER t AFTER INSERT ON a BEGIN\nSELECT (1;\n", 1, "ends with END;"),
+        ("CREATE TRIGGER t AFTER INSERT ON a BEGIN\nSELECT (1;\n", 1, "before its closing `END;`"),
     ],
 )
 def test_an_unfinished_end_is_refused_with_its_line(text: str, line: int, says: str) -> None:

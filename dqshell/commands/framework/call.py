@@ -105,7 +105,7 @@ class Call:
             origin = chosen.origin("read_only")
             raise Refused(
                 f"{self.changes} refused: this session is read-only ({origin})",
-                advice=None if origin == "--readonly" else "--no-readonly allows it for one command.",
+                advice=None if origin == "--readonly" else "To allow this one command, add --no-readonly.",
             )
 
     @property
@@ -212,7 +212,7 @@ class Call:
         if len(known) > 1 or not self.environment.interactive:
             options = " or ".join(f"`{shell_command('-C', name)}`" for name in known)
             raise ConfigurationError(
-                f"no servers given; there is {' and '.join(known.values())}",
+                f"no servers given; dqshell has found {' and '.join(known.values())}",
                 advice=f"Use {options}, or `-s host:port`.",
             )
         [(name, what)] = known.items()

@@ -219,7 +219,7 @@ def no_standard_input(command: str) -> InterfaceError:
     """The error for `-` as a file to read."""
     return InterfaceError(
         f"{command} does not read standard input, because the commands themselves may come from there",
-        advice="Name a file. If you give the command with -e, that can be /dev/stdin.",
+        advice="Name a file. If you give the command with -e, you can name /dev/stdin as the file.",
     )
 
 
@@ -263,8 +263,8 @@ def named(commands: Mapping[str, DotCommandSpec], name: str) -> DotCommandSpec:
         return commands[meant[0]]
     if not found and name in PROGRAM_COMMANDS:
         command, help = shell_command("dqshell", name), shell_command("dqshell", name, "--help")
-        advice = f"Type it in a shell; `{help}` explains it.{_ALTERNATIVE_HINTS.get(name, '')}"
-        raise InterfaceError(f".{name} is not a command of the prompt, but `{command}` is one", advice=advice)
+        advice = f"`{command}` is a command for your system's shell. See `{help}`.{_ALTERNATIVE_HINTS.get(name, '')}"
+        raise InterfaceError(f".{name} is not a dot-command", advice=advice)
     if not found and name.upper() in VERBS:
         advice = f"{name.upper()} is SQL. Type it without the dot, and end it with a semicolon."
         raise InterfaceError(f".{name} is not a command", advice=advice)
@@ -291,7 +291,8 @@ _ADVICE_FOR_MISSING_COMMANDS = {
     **dict.fromkeys(("demote", "promote"), "To change the role of a node, type:\n  .assign NODE voter|standby|spare"),
     "open": "The databases belong to the cluster: .use switches to another one.",
     "status": ".show shows the connection, and .nodes the cluster.",
-    "undo": "Use ROLLBACK before a commit. Afterwards, the subcommand `history` writes the SQL that undoes a change.",
+    "undo": "ROLLBACK undoes an open transaction. For a committed change, the subcommand `history` writes the SQL "
+    "that undoes it.",
     "views": r".tables lists the views with the tables, and \dv lists only them.",
     # Those of Juju's shell.
     "switch": "To switch to another database or model, type:\n  .use NAME",

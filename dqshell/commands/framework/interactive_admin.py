@@ -64,7 +64,7 @@ if TYPE_CHECKING:
 
 CHECK_SUCCEEDS = "the quorum check succeeds"
 _NOT_CHECKED = "dqshell skips its test write, because"
-_GOES_AHEAD = "So the other voters' ability to commit is not checked. The command goes on anyway"
+_GOES_AHEAD = "The command goes on, although dqshell has not checked that the other voters can commit"
 
 no_proof_option = click.option(
     "--no-proof", is_flag=True, help="skip the quorum check, which moves the leadership through the other voters"
@@ -461,9 +461,9 @@ class InteractiveAdmin(ClusterAdmin):
         application = self._guarded_application
         if application is None:
             return
-        why = f"chooses the voters itself, and may change {node.address} back"
+        why = f"chooses the voters itself, and may change the role of {node.address} back"
         if application.manages:
-            why = f"chooses the voters itself, and would change {node.address} back within seconds"
+            why = f"chooses the voters itself, and would change the role of {node.address} back within seconds"
             advice = application.about_roles()
         elif role == VOTER:
             advice = f"To add a member, {application.how_to_add()}"

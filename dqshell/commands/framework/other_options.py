@@ -34,7 +34,10 @@ def _first(command: str, x: str = "") -> str:
     return f"{hint} Replace X with {x}." if x else hint
 
 
-ECHO_OF_PSQL = f"Unlike in psql, -e runs SQL, and does not echo it. {_first('.echo on')}"
+ECHO_OF_PSQL = (
+    "In dqshell, -e takes SQL to run. To echo statements as psql's -e does, make `.echo on` the first line of the "
+    "input, or use `-e '.echo on' -e SQL`."
+)
 _NO_USE = "Leave it out, because dqshell has no such setting."
 
 # An option of sqlite3 stands here with one dash, although it may have two.
@@ -123,11 +126,11 @@ def variable_error(assignment: str) -> InterfaceError:
     """The error for psql's `-v NAME=VALUE`."""
     name = assignment.partition("=")[0]
     if name == "ON_ERROR_STOP":
-        advice = "Leave both out. A script stops at its first error, unless you give `--keep-going`."
+        advice = "Leave out -v and the variable. A script stops at its first error, unless you give `--keep-going`."
     elif name == "AUTOCOMMIT":
-        advice = "Leave both out. To run all statements in one transaction, give `--transaction`."
+        advice = "Leave out -v and the variable. To run all statements in one transaction, give `--transaction`."
     elif name in _SETTINGS_OF_PSQL:
-        advice = "Leave both out, because dqshell has no such variable."
+        advice = "Leave out -v and the variable, because dqshell has no such variable."
     else:
         advice = f"To give a value to a parameter in the SQL, use `{shell_command('--param', assignment)}`."
     return InterfaceError(f"-v means --verbose here, so it does not set psql's variable {assignment}", advice=advice)

@@ -162,9 +162,11 @@ class Command(click.Command):
         if self.takes_a_node:  # `--server X` may mean only the node X; with --servers, a restart would hit all nodes
             near = [name for name in near if not name.startswith("--server")]
         if flag in ("-s", "--servers") and "--cluster" in known:
-            advice = f"This command reads a node's files, not a server. `{command} --help` explains it."
+            advice = f"This command reads a node's files, and connects to no server. See `{command} --help`."
         elif flag in ("-o", "--output") and "--execute" in known:
-            advice = f"Redirect the output with >, or type:\n  {shell_command('dqshell', 'export', '--help')}"
+            advice = (
+                f"To write to a file, use > FILE. To export, see:\n  {shell_command('dqshell', 'export', '--help')}"
+            )
         elif near:
             advice = did_you_mean(near)
         elif command.startswith("."):

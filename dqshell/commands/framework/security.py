@@ -18,7 +18,7 @@ def warnings(tls: Tls, chosen: ChosenSettings) -> list[str]:
     """Notices about the certificates and keys."""
     notices = []
     if tls.key and certificate.is_text(tls.key) and chosen.origin("key").startswith("--"):
-        notices.append("other users can read the private key on the command line: use DQSHELL_KEY")
+        notices.append("other users can read the private key on the command line. Put the key into DQSHELL_KEY instead")
     if tls.pin and os.path.exists(tls.pin):  # otherwise it is a fingerprint, or the certificate as text
         pinned = certificate.read(tls.pin)[0]
         if not pinned.is_current:

@@ -123,7 +123,7 @@ def mistaken_database(word: str, known: Sequence[str] = ()) -> ConfigurationErro
             advice = f"Did you mean {verb}?"
             return ConfigurationError(f"{shown} is not a database, and does not begin like SQL", advice=advice)
         return ConfigurationError(
-            f"{shown} is not a database, but stands where the name of a database belongs",
+            f"{shown} is not a database, but dqshell expects the name of a database first",
             advice="To run it as a statement or a command, put the database's name before it.",
         )
     if word == "completion":

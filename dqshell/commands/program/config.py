@@ -49,7 +49,7 @@ def config(call: Call) -> CommandResult:
     if configuration is None or configuration.own is None:
         console.notice(f"configuration file: {settings.locate(variables) or 'none'} (not there)")
     for file in files:
-        clusters = f", with the clusters {', '.join(sorted(file.clusters))}" if file.clusters else ""
+        clusters = f", which defines these clusters: {', '.join(sorted(file.clusters))}" if file.clusters else ""
         console.notice(f"configuration file: {file.path}{clusters}")
     if configuration is not None and configuration.unreadable is not None and not chosen.notices:
         console.notice(configuration.unreadable.message)  # otherwise, `chosen.notices` says that below

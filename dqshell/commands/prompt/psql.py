@@ -33,7 +33,9 @@ from .watching import watch
 _FORMATS = {"aligned": "table", "unaligned": "list", "wrapped": "auto", "latex-longtable": "latex_longtable"}
 
 # In psql, a + or an S after these commands shows more. Here, the command gets a notice on how to see that instead.
-_SIZES = "the + adds no sizes here. `.size` shows the rows and the size of each table and index of the open database"
+_SIZES = (
+    "dqshell ignores the suffix +. `.size` shows the rows and the size of each table and index of the open database"
+)
 _OWN_TABLES = "dqshell ignores the suffix S. To see SQLite's own tables, too, run `SELECT name FROM sqlite_schema;`"
 _LEFT_OUT = {
     "d": {"+": _SIZES, "S": _OWN_TABLES},
@@ -125,7 +127,9 @@ def _help(shell: Shell, *words: str) -> None:
 @_command("c connect", "[DATABASE]")
 def _connect(shell: Shell, database: str = "-") -> None:
     if "=" in database or "://" in database:
-        raise InterfaceError(r"\c takes no connection string, only a database", advice=".connect takes an address.")
+        raise InterfaceError(
+            r"\c takes no connection string, only a database", advice="To connect to an address, use .connect."
+        )
     _dot("use", shell, shell.session.database if database == "-" else plain(database))
 
 
@@ -257,7 +261,7 @@ def _echo_with_results(shell: Shell, line: str = "") -> None:
     try:
         words = psql_words(line)
     except InterfaceError as error:  # a text is not worth stopping a script for
-        shell.console.warning(f"{error.message}; the text is printed as it is")
+        shell.console.warning(f"{error.message}. Everything after the first command is printed as text, and is not run")
         words = line.split()
     if line.split()[:1] == ["-n"]:
         shell.console.line(" ".join(words[1:]), end="")

@@ -61,7 +61,7 @@ def run_copy(shell: Shell, arguments: str) -> None:
         raise InterfaceError(
             r"usage: \copy TABLE from|to FILE [csv [delimiter 'CHAR']] [header]",
             advice=f"psql's other options are not supported. `{shell_command('dqshell', 'import')}` and "
-            f"`{shell_command('dqshell', 'export')}` have more.",
+            f"`{shell_command('dqshell', 'export')}` have more options.",
         )
     settings = Settings("csv" if copy["csv"] else "tsv")
     settings.separator = (copy["delimiter"] or ",").replace("\\t", "\t")
@@ -132,7 +132,7 @@ def _copy_from(shell: Shell, target: str, path: str) -> None:
     session, console = shell.session, shell.console
     if console.settings.mode != "csv":
         command = shell_command("dqshell", "import", "--table", target, "--", session.database, path)
-        raise InterfaceError("only csv can be copied from here", advice=f"For other formats, run:\n  {command}")
+        raise InterfaceError(r"dqshell's \copy can load only CSV files", advice=f"For other formats, run:\n  {command}")
     if session.readonly:
         raise Refused(r"\copy refused: this session is read-only")
     schema, name = schema_and_name(target)
@@ -150,7 +150,9 @@ def _copy_from(shell: Shell, target: str, path: str) -> None:
         # A large transaction would block all other writers, and endangers a node if the leader changes.
         is_atomic = is_in_transaction or (os.path.isfile(path) and source.total <= MAX_BATCH_BYTES)
         if not is_atomic:
-            console.notice("unlike psql, dqshell commits a large file or a pipe in batches")
+            console.notice(
+                "unlike psql, dqshell commits the rows of a large file or a pipe in batches, not all at once"
+            )
         with session.atomic(write=True) if is_atomic else nullcontext():
             try:
                 _load(loading, table, source, console)

@@ -182,7 +182,7 @@ def _set(shell: Shell, name: str | None = None, value: str | None = None) -> Non
     if name in ONLY_IN_FILE:
         raise InterfaceError(f"{name} can only be set in the configuration file", advice="See `.help settings`.")
     if name is not None and name not in settings:
-        raise InterfaceError(f"there is no setting {name!r}; there are: {', '.join(sorted(settings))}")
+        raise InterfaceError(f"there is no setting {name!r}. The settings are: {', '.join(sorted(settings))}")
     if name is None or value is None:
         for known in dict.fromkeys([*_FIRST_SETTINGS, *settings]):
             if name in (None, known):

@@ -338,8 +338,8 @@ class Interpreter:
         if may_be_cut_off:
             advice = (
                 "Ctrl-C may also have stopped the program that pipes the script in, so the script may be incomplete. "
-                "If you want Ctrl-C to end only a .watch, and the transaction to commit, put .quit on the line after "
-                ".watch, and send both lines in one write, such as one printf."
+                "To let the transaction commit after you end a .watch with Ctrl-C, put .quit on the line after .watch. "
+                "Pipe in the .watch line and the .quit line together, for example with one printf."
             )
             return self._report_failure(error.amended(advice=advice), None)
         self._held_interrupt = self._held_interrupt or (error, None)
@@ -647,7 +647,8 @@ class Interpreter:
             self.failures.report(Error("the input ended inside a transaction, which is rolled back: not applied"))
         if self._in_script and self.options.keeps_going and self.failures.count > 1:
             self.console.notice(
-                f"{self.failures.count} of {self.position.number} failed; the exit code is that of the first failure"
+                f"{self.failures.count} of {self.position.number} statements failed; the exit code is that of the "
+                "first failure"
             )
         if self.position.number < self.position.first - 1 and self.failures.exit_code is ExitCode.OK:
             self.console.caveat(f"no statement was run: the input ends before statement {self.position.first}")

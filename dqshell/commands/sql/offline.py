@@ -90,7 +90,7 @@ def open_offline(console: Console, path: str, database: str, at: str | None) -> 
         with open_file(path, "file") as node:
             _report_flaws(console, node)
             yield OfflineDatabase(
-                node, database, log=None, readonly=f"{path} is an SQLite file: use sqlite3 for changes"
+                node, database, log=None, readonly=f"{path} is an SQLite file. Use sqlite3 to change it"
             )
         return
     with ExitStack() as stack:
@@ -131,7 +131,7 @@ def _report_gaps(console: Console, log: Log, database: str) -> None:
         console.caveat(notice)
     if log.loss:
         console.caveat(
-            f"results may lack changes, because a part of the node's log is lost through damage: "
+            f"the results may lack changes, because damage has destroyed this part of the node's log: "
             f"{log.loss.described(database)}. The data directory of another node may be complete"
         )
 
@@ -146,7 +146,7 @@ def _report_flaws(console: Console, node: FileNode) -> None:
 def _report_moment(console: Console, log: Log, database: str, index: int) -> None:
     """Tell the user which entry of the log the database is shown after."""
     when = strftime("%Y-%m-%d %H:%M:%S", localtime(log.bounds(index)[1]))
-    console.notice(f"{database} as it was after entry {index}, written by {when}")
+    console.notice(f"showing {database} as it was after entry {index}, which was written no later than {when}")
 
 
 def _why_unchangeable(log: Log, node: FileNode) -> str:
@@ -157,7 +157,7 @@ def _why_unchangeable(log: Log, node: FileNode) -> str:
     """
     if isinstance(log.files, PackedFolder):
         recover = shell_command("dqshell", "recover", "COPY")
-        return f"{log.place.shown} is an archive; `{recover}` turns a copy of it into a node's data directory"
+        return f"{log.place.shown} is an archive. To get a node's data directory, copy the archive and run `{recover}`"
     if not log.place.path:
         return f"{log.place.shown} is in an archive"
     if reason := why_running(log.place.path, addresses=()):  # `OfflineTransaction.write` also checks the addresses
@@ -198,12 +198,15 @@ class OfflineDatabase:
         if transaction.shrinks and not unsafe:
             raise Refused(f"not done: {_SHRUNK}", advice="If no node is that old, use --unsafe.")
         inspect = shell_command("dqshell", "inspect", "DIR...")
-        console.caveat(f"changes that only other nodes have will be lost; `{inspect}` finds the newest data")
+        console.caveat(
+            f"if other nodes have newer changes than this directory, those changes will be lost. `{inspect}` shows "
+            "which node's directory has the newest data"
+        )
         console.confirm(f"This will write your changes to the log in {directory}")
         backup, voters = transaction.write(log.place, partial(_ask_the_others, console, cluster, unsafe))
         for line in step_lines(f"written: {directory}", _restart_steps(directory, voters), console):
             console.line(line)
-        console.notice(f"the directory as it was before is kept in {backup}")
+        console.notice(f"the previous contents of the directory are kept in {backup}")
 
 
 def _ask_the_others(console: Console, cluster: str | None, unsafe: bool, home: NodeDirectory) -> None:

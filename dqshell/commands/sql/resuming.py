@@ -169,8 +169,8 @@ class ResumeTracker:
         self._identity = sorted(session.addresses), session.database, name and os.path.abspath(name), item.text
         if self._first > 1 and (reason := self._record().reason(self._first)):
             advice = (
-                f"{BY_HAND}\nThe last run has saved the reason for this refusal in {self._record().path}. Only if that "
-                "reason is no longer true, rename that file and try again."
+                f"{BY_HAND}\nThe last run found this problem, and dqshell has not checked again. If you are sure "
+                f"that the problem is gone, rename dqshell's note of it, {self._record().path}, and try again."
             )
             return self._refuse(reason, advice)
         return True

@@ -186,7 +186,7 @@ def _check_behind_server(words: Sequence[str]) -> None:
     """Raise ConfigurationError if a command, rather than a database, follows the servers at the beginning."""
     if words[1:] and words[1] in COMMANDS:
         raise ConfigurationError(
-            f"a command begins with its name, not with {words[0]!r}",
+            f"before a command, the address {words[0]!r} needs -s",
             advice=f"Type:\n  {shell_command('dqshell', '-s', *words)}",
         )
 
@@ -288,7 +288,7 @@ def _run_offline(call: Call, words: Sequence[str]) -> int:
         if code == ExitCode.OK:
             data.write_changes(output, values["cluster"], unsafe=values["unsafe"])
         elif code == ExitCode.REFUSED and data.readonly:
-            output.notice(f"nothing can be changed in these files, because {data.readonly}")
+            output.notice(f"dqshell cannot change this database, because {data.readonly}")
         elif data.node.has_changed():
             output.caveat(f"nothing was written to {path}")
     return code
@@ -300,7 +300,9 @@ def _interpreter(
     """The interpreter for the options of `call`. Raises ConfigurationError."""
     values = call.values
     if values["transaction"] and values["keep_going"]:
-        raise ConfigurationError("--transaction and --keep-going exclude each other: all is applied, or nothing")
+        raise ConfigurationError(
+            "--transaction and --keep-going exclude each other, because --transaction applies all statements or none"
+        )
     return Interpreter(
         session,
         call.console,
@@ -396,9 +398,9 @@ def feed(interpreter: Interpreter, call: Call, statements: Sequence[str]) -> int
             check_script(name)
     if _is_prompt(call, statements):
         if values["transaction"]:
-            raise ConfigurationError("--transaction is only for scripts")
+            raise ConfigurationError("--transaction is only for scripts, not for the prompt")
         if values["resume_from"] != 1:
-            raise ConfigurationError("--resume-from is only for scripts")
+            raise ConfigurationError("--resume-from is only for scripts, not for the prompt")
         interpreter.session.keeper.idle.is_attended = True
         try:
             call.prompt.run(interpreter)

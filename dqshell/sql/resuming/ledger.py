@@ -306,7 +306,7 @@ class Ledger:
         for counter in counters_called(expression):
             uses_state |= self.needs.use((_COUNTER, counter), self.number)
         state = ProcessState(
-            self.number, f"the value that {name} got at {self.where()}, and that value may be different now"
+            self.number, f"the value that {name} got at {self.where()}. That value may be different now"
         )
         if self.computed.set(name, expression, state, is_constant, uses_state):
             self.repeat(set_again)
