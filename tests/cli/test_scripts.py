@@ -398,7 +398,7 @@ def test_very_many_statements_on_one_line_need_no_memory(servers: str, database:
 def test_a_dot_command_that_does_not_end_is_refused(servers: str, database: str) -> None:
     done = within("-s", servers, database, stdin=b"SELECT 1;\n.print " + b"x" * (2 << 20) + b"\nSELECT 2;\n")
     assert (done.code, done.stdout) == (1, "1\n")
-    assert done.first == Facts("error: line 2", "dot-command", "more than 1 MiB")
+    assert done.first == Facts("error: line 2", "dot-command", "longer than 1 MiB")
 
 
 def test_bad_text_in_a_very_long_line_is_found(servers: str, database: str) -> None:
