@@ -203,7 +203,7 @@ def test_without_a_cluster_those_that_may_not_be_looked_at_are_named() -> None:
         lxd(root)
         database = root / "var/lib/lxd/database"
         # All modules are loaded by this: perhaps they are not for others to read either.
-        assert "there is LXD on this machine" in within("leader", DQSHELL_ROOT=str(root)).stderr
+        assert "has found LXD on this machine" in within("leader", DQSHELL_ROOT=str(root)).stderr
         with closed(database):
             done = within("leader", DQSHELL_ROOT=str(root))
     assert done.code == ExitCode.USAGE
