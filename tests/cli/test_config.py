@@ -53,7 +53,7 @@ def test_every_setting_is_shown_with_its_origin(path: Path) -> None:
     assert found["shell.keys"] == ("vi", f"{path}, line 5")
     assert found["shell.confirm"] == (True, "default")
     assert found["queries.all"] == ("SELECT 1", f"{path}, line 7")
-    assert done.stderr == f"notice: configuration file: {path}, with the clusters prod\n"
+    assert done.stderr == f"notice: configuration file: {path}, which defines these clusters: prod\n"
 
 
 def test_without_a_cluster_there_is_still_something_to_show() -> None:
@@ -203,7 +203,7 @@ def test_without_a_cluster_those_that_may_not_be_looked_at_are_named() -> None:
         lxd(root)
         database = root / "var/lib/lxd/database"
         # All modules are loaded by this: perhaps they are not for others to read either.
-        assert "there is LXD on this machine" in within("leader", DQSHELL_ROOT=str(root)).stderr
+        assert "has found LXD on this machine" in within("leader", DQSHELL_ROOT=str(root)).stderr
         with closed(database):
             done = within("leader", DQSHELL_ROOT=str(root))
     assert done.code == ExitCode.USAGE
