@@ -171,7 +171,7 @@ class Microcluster(Application):
         if not self.name:
             return "Name the application: -C microcloud, k8sd, microovn or microceph."
         return (
-            f"{self.title} has no recovery command of its own, so add --force, which recovers only the list of "
+            f"{self.title} has no recovery command for this data, so add --force, which recovers only the list of "
             f"members. You must then repair the services that {self.title} manages yourself."
         )
 

@@ -92,7 +92,7 @@ def test_health_loads_its_optional_tests_only_if_they_are_requested(cluster: San
     modules = imported("health", "-s", cluster.addresses[0])
     assert "dqshell.monitoring.examination" in modules
     assert not modules & {"dqshell.cluster.leadership", "dqshell.driver.sessions.run", "dqshell.data_directory.log"}
-    assert "hashlib" not in modules
+    assert "dqshell.driver.transport.certificate" not in modules
 
 
 def test_the_first_prompt_waits_for_little(cluster: Sandbox, database: str, tmp_path: Path) -> None:

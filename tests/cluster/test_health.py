@@ -167,7 +167,7 @@ def test_a_slow_voter_is_a_problem_only_where_a_limit_is_given() -> None:
     cluster = voters(3)
     cluster.nodes[1].latency = 120.0
     assert judge(cluster).state == "green"
-    assert judge(cluster, max_latency=50).problems == [Facts("n2.invalid:1 took 120.0 ms", "more than 50")]
+    assert judge(cluster, max_latency=50).problems == [Facts("n2.invalid:1 took 120.0 ms", "limit of 50")]
 
 
 def test_a_stranger_that_does_not_answer_is_not_the_cluster_s_problem() -> None:
