@@ -276,7 +276,7 @@ class Log:
                         "Move the damaged file out of the archive, and try again. dqshell then uses an older "
                         "snapshot, if there is one."
                     )
-                what = finding.what.removeprefix("it is damaged: ")
+                what = finding.what.removeprefix("the file is damaged: ")
                 raise InterfaceError(f"{context}, because {finding.file} is damaged: {what}", advice=advice)
 
     def segment_of(self, index: int) -> int:

@@ -167,7 +167,7 @@ def _decompress_parts(file: BinaryIO) -> Iterator[bytes]:
         if decompressor.needs_input:
             piece = file.read(_PIECE_BYTES)
             if not piece:
-                raise OSError("the file is damaged: the file ends too early")
+                raise OSError("the file is damaged: it ends too early")
         try:
             part += decompressor.decompress(piece, _CHECKSUM_PART_BYTES - len(part))
         except lzma.LZMAError as error:
