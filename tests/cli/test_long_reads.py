@@ -237,9 +237,9 @@ def test_a_small_table_is_exported_beside_a_writer_without_a_copy(node, database
 def test_a_table_that_is_created_meanwhile_is_not_left_out(node, database, monkeypatch) -> None:
     copy = dump._Copy.run
 
-    def late(*arguments):
+    def late(*arguments, **options):
         assert run(node, database, "BEGIN; CREATE TABLE v AS SELECT 5; DELETE FROM t; COMMIT").code == 0
-        return copy(*arguments)
+        return copy(*arguments, **options)
 
     monkeypatch.setattr(dump._Copy, "run", late)
     done = run(node, fill(node, database, "new"), ".dump")
