@@ -20,6 +20,7 @@ import pytest
 
 from dqshell.driver.quirks.refusals import SEVERAL_DATABASES
 from dqshell.driver.quirks.releases import KINDS
+from dqshell.driver.routing.member_releases import USE_ONLY_ONE
 from dqshell.errors import EXIT_CODE_MEANINGS
 from dqshell.render.settings import MODE_NAMES
 from tests.on_path import with_dqshell
@@ -86,7 +87,7 @@ def _matches(expected: str, seen: str) -> bool:
 
 # What is different each time, and how wide it makes a table.
 VARYING = (
-    (re.compile(f"notice: {re.escape(SEVERAL_DATABASES)}\n"), ""),  # on servers that do so
+    (re.compile(f"notice: {re.escape(SEVERAL_DATABASES)}\\. {USE_ONLY_ONE}\n"), ""),  # on servers that do so
     (re.compile("|".join(re.escape(str(kind)) for kind in KINDS)), "RELEASE"),
     (re.compile(r"notice: \S+ was slow to hand over[^$]*?anything\n"), ""),  # on a busy machine
     (re.compile(r"notice: the cluster had no leader for \d+ s\n"), ""),

@@ -16,6 +16,7 @@ from dqshell.driver import Connection, Session
 from dqshell.driver.quirks.refusals import SEVERAL_DATABASES
 from dqshell.driver.quirks.releases import MIXES_DATABASES, identify
 from dqshell.driver.routing.cluster_cache import Databases
+from dqshell.driver.routing.member_releases import USE_ONLY_ONE
 from dqshell.errors import ExitCode, NotApplied, ProgrammingError, TransactionLost
 from tests.cli import program
 from tests.driver.nodes import leader_of, transfer
@@ -53,7 +54,7 @@ def warning(cluster: Sandbox) -> str:
     """What is said before the first notice about a database that is created, if the server is one of some."""
     with Connection.connect(cluster.addresses[0]) as connection:
         warns = identify(connection).may(MIXES_DATABASES)
-    return f"notice: {SEVERAL_DATABASES}\n" if warns else ""
+    return f"notice: {SEVERAL_DATABASES}. {USE_ONLY_ONE}\n" if warns else ""
 
 
 def test_a_script_that_creates_a_database_is_told_so_once(servers: str, new: str, warning: str) -> None:

@@ -28,7 +28,7 @@ from .network import Listener, Network
 
 _log = Logger(__name__)
 
-_ONLY_ONE = "Use only one database, unless you know that no node has such a release"
+USE_ONLY_ONE = "Use only one database, unless you know that no node has such a release"
 _MAX_NAMED_MEMBERS = 3
 WARNING_PROBE_SECONDS = 1.0  # the `seconds` of `_ask`, if a silent member only leads to a warning
 
@@ -87,11 +87,11 @@ def risk_of_another_database(leader: Releases, members: Sequence[ServerInfo], ne
     Merely opening a new name creates a database. `leader` is the kind of the leader.
     """
     if leader.may(MIXES_DATABASES):
-        return f"{SEVERAL_DATABASES}. {_ONLY_ONE}"
+        return f"{SEVERAL_DATABASES}. {USE_ONLY_ONE}"
     if len(members) == 1:
         return ""
     who = members_that_may(MIXES_DATABASES, members, network, WARNING_PROBE_SECONDS)
-    return f"{MIXING}. A member may have such a release: {who}. {_ONLY_ONE}" if who else ""
+    return f"{MIXING}. A member may have such a release: {who}. {USE_ONLY_ONE}" if who else ""
 
 
 def check_members(
