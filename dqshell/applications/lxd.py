@@ -258,14 +258,13 @@ class _Family(Application):
         `cluster remove` does not find such a member, so its state is reset first. Deleting its row in `nodes` instead
         would leave its identity, which is its trusted certificate, and LXD 6 would never let that name join again. But
         `cluster remove` fails for a member without an identity, so the row is deleted in that case. `member.row` is the
-        id of that row.
+        id of that row. dqshell makes both changes, because `lxd sql` fails whenever a heartbeat holds the write lock.
         """
         where = f"WHERE id = {member.row} AND state = {_PENDING_STATE}"
         if not member.certificate:
             return f"run:\n  {self.dqshell(self.database, f'DELETE FROM nodes {where}')}"
-        sql = f"UPDATE nodes SET state = 0 {where}"
-        remove = self.remove_command(member.name, member.address, is_lost=True)
-        return self.how_to_run(f"{tool_command(*self.admin, 'sql', 'global', sql)} && {remove}", "another member")
+        reset = self.dqshell(self.database, f"UPDATE nodes SET state = 0 {where}")
+        return f"run:\n  {reset}\nThen {self.how_to_remove(member.name, member.address, is_lost=True)}"
 
     def cure_for_unlisted(self, address: str, leader: str) -> str:
         # This must run on the leader: unlike our other commands, a member does not forward it, but says "Not leader".

@@ -45,6 +45,17 @@ class Cluster(LxdMembers):
         done = subprocess.run(["sh", "-c", script], env=env, capture_output=True, text=True, timeout=90, check=False)
         assert done.returncode == 0, (command, done.stderr)
 
+    def follow_beside_a_writer(self, message, containing):
+        """Type the command while another client holds the write lock for a moment, as LXD's heartbeats do."""
+        words = [sys.executable, "-m", "dqshell", "-C", "lxd"]
+        env = surroundings(LXD_DIR=str(self.running[1].home), HOME=str(self.home))
+        with subprocess.Popen(words, env=env, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as writer:
+            print("BEGIN IMMEDIATE;\n.print locked\n.shell sleep 2\nROLLBACK;", file=writer.stdin)
+            writer.stdin.close()
+            assert writer.stdout.readline() == "locked\n"
+            self.follow(message, containing)
+        assert writer.returncode == 0
+
     def kill(self, number):
         self.running[number].process.kill()
         self.running[number].process.wait()
@@ -103,7 +114,9 @@ def test_each_problem_is_mended_by_its_command(members, free_port):
     pem = Path(make(members.home, "m9", "DNS:m9").cert).read_text()  # a member is trusted before it is pending
     trusted = {"name": "m9", "type": "server", "certificate": "".join(pem.split("-----")[2].split())}
     lxc(first, "query", "--request", "POST", "--data", json.dumps(trusted), "/1.0/certificates")
-    members.follow(members.problem("m9"))
+    pending = members.problem("m9")
+    members.follow_beside_a_writer(pending, "UPDATE")
+    members.follow(pending, "cluster remove")
     wait_until(members.is_green, "the pending member is still there")
 
     assert members.dqshell("add", ghost, "--id", "99", "--force", "--yes").code == 0
