@@ -177,7 +177,10 @@ def _probe_past_an_election(console: Console, target: Target, wait: float) -> tu
 
 
 def in_words(checked: HealthResult, console: Console, verbose: bool) -> list[str]:
-    """The result as lines. A terminal gets a short form, except with `verbose`. Scripts rely on a line per finding."""
+    """The result as lines. A terminal gets a short form, except with `verbose`. Scripts rely on a line per finding.
+
+    If the findings do not fit on the screen, the verdict is repeated below them.
+    """
     lines = list(_lines(checked, console.on_terminal, in_short=console.on_terminal and not verbose))
     if console.on_terminal:
         width, height = console.environment.size

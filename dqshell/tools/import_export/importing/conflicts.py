@@ -249,6 +249,7 @@ class Conflicts:
 
         That cannot happen if the fields have types, as in JSON, or if the key is the rowid, which is never a text. In a
         column that is NOT NULL (`required`), an empty field is an empty text even if the file `marks_empty_texts`.
+        In JSON, an empty text is a key like any other.
         """
         form = self._plan.form
         if not form.has_only_texts or (self._table.is_keyed_by_rowid and key is self._keys.keys[0]):
