@@ -260,3 +260,21 @@ def test_the_manual_and_the_help_show_what_is_declared() -> None:
             shown |= dict.fromkeys(re.findall("`(.+?)`", names), actions)
     assert shown == FOOTPRINTS, "run ./dev man"
     assert "With --write, it may take the write lock and write." in " ".join(within("health", "-h").stdout.split())
+
+
+def test_the_manual_accounts_for_each_command_that_is_not_in_its_table() -> None:
+    opening = (ROOT / "docs/reference/footprint.md").read_text("utf-8").partition("\n| command |")[0]
+    harmless, *others = [set(re.findall("`(.+?)`", item)) for item in re.findall(r"(?m)^- .*(?:\n  .*)*", opening)]
+    on_files = set().union(*others)
+    named = harmless | on_files
+    assert (named - COMMANDS.keys(), harmless & on_files, named & FOOTPRINTS.keys()) == (set(), set(), set())
+
+    # A name such as `sandbox` stands for its subcommands, too. `kube` does nothing without one.
+    unlisted = COMMANDS.keys() - FOOTPRINTS.keys() - {"kube"}
+    assert {name for name in unlisted if not named & {name, name.split()[0]}} == set()
+    assert {use for use in FOOTPRINTS if use in COMMANDS and use.split()[0] in named} == set()
+
+    # The proxy does not see a change of files. But a command that has a dry run evidently changes something.
+    changing = {name for name in unlisted if any(option.name == "dry_run" for option in COMMANDS[name].load().options)}
+    assert changing <= on_files
+    assert set(re.findall(r"`([\w -]+ --dry-run)`", opening)) == {use for use in FOOTPRINTS if "--dry-run" in use}
