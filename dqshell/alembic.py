@@ -4,6 +4,9 @@ A batch operation copies a table and drops the old one. With foreign keys on, th
 to the old table. So foreign keys are turned off on a connection that migrates. That is impossible once its transaction
 has written, and the driver then refuses the DROP TABLE. Without foreign keys, a DELETE does not cascade, so each commit
 of such a connection looks for rows without a parent.
+
+So a program must commit its earlier writes before it migrates. The connection is discarded afterwards, because the pool
+must not hand it out with its foreign keys off.
 """
 
 from __future__ import annotations

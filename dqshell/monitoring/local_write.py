@@ -10,6 +10,9 @@ A write is committed once a majority has it, so its success says nothing about a
 That write changes nothing, so it looks like those of earlier runs, which a node that lags may still be receiving. So it
 counts only if it is the only new transaction in the log right after the commit. If it is not, a second test write
 decides, which can be recognized because it raises the schema version.
+
+One mistake remains: the write of an earlier run may reach a node that lags in that very instant, and then passes for
+ours. That cannot happen to `undrain`, whose write always has a new schema version.
 """
 
 from __future__ import annotations

@@ -5,6 +5,8 @@ have read all waiting bytes into its own queue. So `Keyboard` holds them, where 
 hands over only the keys up to the next Enter.
 
 Many terminals put escape sequences around pasted text (*bracketed paste*). Such a paste is handed over as a whole.
+
+On other terminals, pasted control characters act as keys, and CR LF becomes two line ends. `.read` avoids that.
 """
 
 from __future__ import annotations

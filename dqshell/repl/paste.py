@@ -6,6 +6,9 @@ keyboard's buffer, so app.py calls `drop_rest`, tells the user how many were dro
     UPDATE acounts SET ...;     fails
     DELETE FROM old_accounts;   is dropped
     .quit                       stays, because a program that feeds the prompt may wait for it to end
+
+A pasted .quit or Ctrl-D therefore takes effect even after a failure. Because statements were dropped, an open
+transaction is then rolled back, and the exit code is 1.
 """
 
 from __future__ import annotations

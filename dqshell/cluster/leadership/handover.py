@@ -10,6 +10,9 @@ the election. Or it may crash without an answer, after the leadership has moved.
        node that was asked for.
 
 transfer.py chooses the next leader, and tries again after a failure.
+
+The time without a leader, which `transfer` reports as `leaderless_ms`, is unknown if the old leader took more than a
+second to answer, and another node led by then.
 """
 
 from __future__ import annotations

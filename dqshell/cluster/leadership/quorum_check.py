@@ -26,6 +26,8 @@ Not every plan needs the check: see `is_needed` and `write_suffices`.
 `findings.heard` has each node that has led, with the voters that named it as their leader. A voter is "better" if it
 suits more as the leader, by the user's preferences and its distance (see `leader_class`). `plan.states[n]` has the
 members as they are before step n.
+
+If the user skips the check with --no-proof, and another voter lags behind, writes stall while the drained node is down.
 """
 
 from __future__ import annotations

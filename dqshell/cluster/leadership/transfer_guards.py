@@ -119,6 +119,9 @@ def between_writes(leader: str, databases: Sequence[str], network: Network) -> I
     Only one database is locked, because its writers would be held up while we waited for the lock of a second one. We
     choose the first database that gets commits, or else the first that is not blocked. Do not use this on dqlite
     1.18.2 (see old_leader.py).
+
+    So a transfer can still cut off writes in a second database. If a database is configured, only its writers are
+    waited for. Clients that use exactly_once can settle the writes that a transfer has interrupted.
     """
     in_use, blocked = _watch_writers(leader, databases, network) if len(databases) > 1 else ([], [])
     unfinished = list(blocked)

@@ -7,6 +7,9 @@ member may be away at a time: with five voters, one that is down is enough to re
 A single check cannot ensure that, because two machines may check at the same moment. So the others are checked again
 once the node has its drain marker, a special weight that all machines can see. Of two machines, the later one then
 finds the other drained or down.
+
+A member of LXD or Incus that is evacuating, restoring, or in an unknown state also counts as away, although its node
+answers. dqshell does not see such states in other applications.
 """
 
 from __future__ import annotations

@@ -6,6 +6,9 @@ request lists the databases of a cluster, and opening a name that does not exist
     an earlier command has found it in this cluster      the names are cached in `policy.databases`
     it is the application's own, such as LXD's           and we are connected through that application
     a node confirms that it exists                       see `has_database`
+
+If no database is configured, and none is getting writes, a transfer locks the application's database, or else the one
+that was last found in this cluster.
 """
 
 from __future__ import annotations

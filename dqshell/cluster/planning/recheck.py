@@ -86,6 +86,9 @@ def noticing_a_rebuild(view: View, network: Network) -> Iterator[None]:
 
     The members do not show every rebuild: a single node always has the same id, and ids that were chosen by hand
     repeat. But a node that has kept our connection open is still the same process.
+
+    With --yes, and between two steps of a plan, there is no question to wrap. A rebuild with the same ids then goes
+    unnoticed.
     """
     with ExitStack() as stack:
         witnesses: list[Connection] = []

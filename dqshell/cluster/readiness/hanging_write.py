@@ -11,6 +11,9 @@ That alone does not stop it, since the usual cause is a long transaction. So the
 
 A note holds only while the same node leads, and the database has not changed: the test write raises the change counter
 in its header. A server without sqlite_dbpage cannot show that counter, so a note also expires.
+
+So a hanging commit is recognized only if it is a test write that this user has made from this machine within a day.
+Beside any other, `remove` goes on.
 """
 
 from __future__ import annotations

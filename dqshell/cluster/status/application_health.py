@@ -12,6 +12,9 @@ that table says, although dqlite is healthy. `judge` gets the table (see applica
 monitoring/examination.py adds these findings to those of `health`. A "cure" is the advice that goes with a finding.
 
 A member `is_pending` if it has not finished joining. A node whose `role` is None is not in dqlite's list.
+
+States and tables that dqshell does not know are reported as "not checked". Only the application's own tools can judge
+them.
 """
 
 from __future__ import annotations

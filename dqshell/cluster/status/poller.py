@@ -9,6 +9,9 @@ A probe asks all nodes who leads and who the members are, and returns their answ
 
 A frozen node must not delay each turn of such a loop. So the probes have short timeouts, and a node that has been
 silent once is not waited for again until it answers (see `Silence` in probe.py).
+
+Once a majority has confirmed the leader, the other voters get at most _VOTER_GRACE_SECONDS. So a change gives up on a
+slow node that it does not need, however long --timeout is.
 """
 
 from __future__ import annotations

@@ -4,6 +4,10 @@
 statement was not applied because the leader changed, the error is shown, and the next round follows. Any other error
 ends the watch, also an unknown outcome. A statement that has crashed or hung one node could do the same to each new
 leader, so the driver's `Attempts` decides before each round whether the statement may be sent again.
+
+In a script, only .quit should follow a .watch. After Ctrl-C, any other item makes the script exit with 130, and it
+cannot be resumed. Whether a transaction around the .watch commits can depend on the timing of the Ctrl-C (see
+`_stop_behind` in commands/sql/interpreter.py).
 """
 
 from __future__ import annotations

@@ -19,6 +19,12 @@ In the code, a "home" is a `NodeDirectory`. Its name in messages is `shown`. Of 
     objection      the reason against it that follows from the answers of the members, if there is one
     obstacles      the reasons why the node may fail to start even afterwards
     is_written     an earlier run has already made the target what this plan would make it
+
+Beside a working cluster, a dry run usually only warns that a real run would be refused. It exits with 7 only if a
+member listens on this machine, or if the directory is that of this machine's node, and the members can be asked.
+
+The members and databases that dqshell remembers are reset only for this user on this machine. Other clients keep their
+old lists, even after --move.
 """
 
 from __future__ import annotations

@@ -11,6 +11,8 @@ waits for its answer, either of these clauses catches it:
 SystemExit and the like only get the attributes of the verdict, so `except Error` does not catch them. Code that runs
 several statements for one call must therefore catch BaseException, and ask `verdict_of`. Otherwise the program would
 take the outcome of one statement for that of its call.
+
+An exception that arrives just before or after a statement has no `outcome`.
 """
 
 from __future__ import annotations

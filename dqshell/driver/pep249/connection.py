@@ -193,7 +193,10 @@ class Connection:
             raise Closed("the connection is closed")
 
     def _notice_fork(self) -> None:
-        """In a child process after a fork, replace the lock, and let the session give up the parent's connection."""
+        """In a child process after a fork, replace the lock, and let the session give up the parent's connection.
+
+        A child that was forked inside a transaction gets TransactionLost until it rolls back.
+        """
         if self._process != getpid():
             # Another thread of the parent may have held the lock during the fork.
             self._process, self._lock = getpid(), RLock()

@@ -37,6 +37,9 @@ class Unfetched:
         """Give the rows up. If an open query endangers this node, they are read to their end now.
 
         `in_finalizer`: the garbage collector calls this, so an interrupt cannot be raised, and is kept for later.
+
+        A signal handler's exception therefore arrives only at the connection's next use, if it was raised while a
+        dropped cursor read its rows. In other finalizers, Python only prints such an exception.
         """
         self.is_wanted = False
         if isinstance(self._pages, Pages):  # the result comes from a node, and may still be arriving

@@ -8,6 +8,9 @@ SQLite ignores that PRAGMA inside a transaction. In sqlite3, a query begins none
 
 The setting only concerns writes, so it can wait for the first one. If another client has written since the query, the
 write gets BusySnapshot, as it would have in the old transaction.
+
+For the same reason, BEGIN and VACUUM succeed in a transaction that has postponed the PRAGMA and written nothing: that
+transaction is ended first.
 """
 
 from __future__ import annotations

@@ -4,6 +4,9 @@ A server sends a result in pages of 4 KB, each of which begins with the names of
 page, it sends no row, and sends the names again forever. The queries of an ORM reach that with about 100 columns. So
 declared_types.py sends such a query with short names (expressions.py), and gives the result the names that are read
 here. As in SQLite, `SELECT t.a, b AS c, count(*) FROM t` has the names "a", "c" and "count(*)".
+
+If the names cannot be read from the text, as with some uses of `*`, the query fails, and the user must list the
+columns. RETURNING is limited to MAX_COLUMNS columns, while the rows of a SELECT can be sent in parts (split_rows.py).
 """
 
 from __future__ import annotations

@@ -18,6 +18,8 @@ danger out in two cases, unless auto_vacuum is on, with which any transaction ca
 
 If the database has _MAX_WAL_PAGES or more, no reader can have held the checkpoint up. With a WAL that long, the leader
 would have crashed instead of answering us (releases.DIES_OF_READERS).
+
+LXD 6 drops and creates its triggers at each start, after which the schema version cannot rule a VACUUM out.
 """
 
 from __future__ import annotations

@@ -165,6 +165,10 @@ class Databases:
     vouched  those of them that may be opened without a check (see databases.look_up)
     doubted  those of them that need a check even if an application uses that name
     empty    those that were opened, and had nothing in them
+
+    A cluster of one node that was rebuilt at the same address cannot be told from the earlier one. So a remembered name
+    is opened there without a check, which leaves an empty database. The name is checked again once the cluster has
+    grown.
     """
 
     def __init__(

@@ -11,6 +11,10 @@ one that the user means. If the known members are A, B and C, and a node lists:
     A, B, D       it is the same cluster, because at least half remain
     B             it is not, but it descends from that cluster, as after a recovery
     A             if A is the first node, nothing tells it from a new cluster at that address
+
+So a rebuilt cluster passes for the old one if the old one had a single node, or if the new one has the same ids at half
+of the old addresses. It can also pass if it has the first node's address, the user has named that address, and the
+other named servers have no quorum.
 """
 
 from __future__ import annotations

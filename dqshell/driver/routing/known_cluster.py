@@ -154,6 +154,9 @@ class Census:
 
         If the cluster.yaml has the address, the node's list must fit that file. Otherwise no named server may list a
         different node at this address.
+
+        A cluster.yaml no longer fits if fewer than half of its members remain, and none of those has a generated id.
+        The user then needs a current file.
         """
         if address not in self._trusted_servers:
             return False

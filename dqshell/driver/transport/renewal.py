@@ -5,6 +5,9 @@ nodes, the next handshake fails. If the files have changed, we then load them, a
 transport with TLS in this way.
 
 New files alone are no reason to load them: nodes go on with the old certificates until they are restarted.
+
+A program must still be restarted if the new key has another passphrase, or if its certificate did not come from a file
+of its own, but as text or from Juju's configuration.
 """
 
 from __future__ import annotations

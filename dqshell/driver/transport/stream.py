@@ -49,7 +49,11 @@ class WaitExpired(TimeoutError):
 
 
 def is_from_network(error: OSError, stream: Stream) -> bool:
-    """Whether the kernel, TLS or one of our waits raised this, and not the program, for example in a signal handler."""
+    """Whether the kernel, TLS or one of our waits raised this, and not the program, for example in a signal handler.
+
+    An OSError with an errno from a program's signal handler or listener may be mistaken for a failed connection, so
+    programs should raise another class there.
+    """
     if isinstance(error, (WaitExpired, Stalled)):
         return True
     # The kernel has not timed out a socket that still has its peer, so such a TimeoutError is the program's.

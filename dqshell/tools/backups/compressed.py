@@ -3,6 +3,9 @@
 The name of a new backup decides whether it is compressed: shop.db.gz is, and shop.db is not. When a file is read, only
 its first bytes decide, because a plain backup may have any name. SQLite cannot open a compressed file, so `unpacked`
 provides a temporary plain one.
+
+Nothing is read from a damaged compressed file. The user can unpack as much as the format's own tool manages, and open
+the result.
 """
 
 from __future__ import annotations

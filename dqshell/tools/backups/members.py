@@ -21,6 +21,10 @@ it would have no settings for the file's storage pools and networks.
 Both lists are `Roster`s. Their `trust` describes the table in which that release keeps the members' certificates, and
 is None if dqshell knows no such table there. A pair is one member as (`old`, `new`): in the file, and in the cluster.
 `known` is the application that the user's settings name, if any. A member `is_pending` if it has not finished joining.
+
+LXD 5.0, LXD 5.21 to 6.7, and LXD 6.8 and later each store the certificates in their own way, so they cannot be carried
+from one of these ranges to another. The members are compared only in the application's own database, and not in a
+sandbox. If no certificates are found, the restore only warns.
 """
 
 from __future__ import annotations

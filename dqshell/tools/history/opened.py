@@ -234,6 +234,9 @@ class FileNode:
         """A caveat if the database is damaged, unless it is so large that the check would delay a command.
 
         A query notices only some damage. For example, it takes a zeroed sector in a page for rows of NULLs.
+
+        A changed value goes unnoticed, because SQLite's pages have no checksums, and neither have the uncompressed
+        snapshots of cowsql.
         """
         if os.fstat(self.file.fileno()).st_size <= _MAX_CHECKED_BYTES:
             with suppress(MachineError):

@@ -8,6 +8,8 @@ line of this table that fits decides:
     the tables are small                                        read in a transaction, and hold the output until it ends
     the database can be copied, and our SQLite can read it      read the copy (see backups/dump.py)
     otherwise                                                   warn, and read in a transaction
+
+If the leader changes after the output has begun, the command fails. If that node has died, the exit code is 4.
 """
 
 from __future__ import annotations

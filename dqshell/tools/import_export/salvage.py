@@ -9,6 +9,8 @@ the last damaged page in reverse order. If the page with the rows 300 to 399 of 
 A zeroed sector inside a page causes no error. SQLite reads each row that began there as an empty one, with the rowid 0.
 Of a row that began just before the sector, only a part of the rowid may be left. So a damaged table's empty rows are
 left out.
+
+The rows between two damaged pages of a table are not found. The command `.recover` of sqlite3 may find them.
 """
 
 from __future__ import annotations

@@ -12,6 +12,9 @@ a refused connection suggests that a node is stopped. A node that answers, but c
     a program that is no node, such as a web server       never
 
 Everything else is reported as not checked.
+
+An application that answers with the status 503, or with an unknown certificate, counts as running even if its node does
+not work. The user must then stop it, or give --force.
 """
 
 from __future__ import annotations

@@ -11,6 +11,8 @@ These logs have "parted" at entry 201. They must be told from the logs of one cl
 entries that were never committed. If the entry of the recovery is gone, only signs remain, such as terms that are a
 million apart, and the result is not certain. `inspect`, `recover`, `compare` and `history` use this, so as not to take
 one side for an outdated copy of the other.
+
+Entries that are only in a snapshot cannot be compared. `inspect` then says only that the logs "may have diverged".
 """
 
 from __future__ import annotations

@@ -8,6 +8,9 @@ which process listens at the member's address, and which directory that process 
 
 That process may be hidden: in another container, behind NAT, or as another user's. Then a directory counts if its files
 name the member, and a node runs on it.
+
+Before dqlite 1.16.5, a node has no file open until its first write after a start, so its directory may not be found.
+`undrain` then asks the node for a copy, and `health --write` finds the directory in its next run.
 """
 
 from __future__ import annotations

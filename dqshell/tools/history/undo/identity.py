@@ -19,6 +19,10 @@ row 7. So for a row that others refer to, an update is an uncertain break, too, 
     a row of an unchanged table refers to it         that foreign key would not have allowed the deletion
 
 checks.py and parents.py turn the breaks into checks of the undo script.
+
+These four conditions only suggest an update, so a replacement that meets one of them goes unnoticed. The last one does
+not count if the entry is recognized as an undo. A row that is itself being undone also counts as the same if it has all
+the values that the undo expects, and the same parents.
 """
 
 from __future__ import annotations

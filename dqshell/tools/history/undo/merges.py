@@ -15,6 +15,9 @@ also have given its id to another row within one transaction, or after the log's
 
 A value that another row has or had, such as a status, does not count as a natural key. Nor does a row with a greater id
 prove anything: many programs save a list by deleting and inserting all its rows, which then get each other's ids.
+
+A replacement still goes unnoticed if the new row has the values that the undone update set, and the old row's natural
+key.
 """
 
 from __future__ import annotations

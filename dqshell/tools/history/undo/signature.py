@@ -8,6 +8,10 @@ So the script runs `PRAGMA application_id=N` with the value that the database al
 puts the unchanged first page into the entry, which a change of rows alone does not do.
 
 If the undo allocates or frees pages, the first page changes anyway, and the entry counts as unsigned.
+
+An undo is not recognized either if it ran on stopped nodes or with auto_vacuum, if it reversed another undo, or if it
+changed the schema. Conversely, a new row with the key and all values of a deleted one is mistaken for the old row if a
+trigger has added it during an undo, or if its own transaction has set application_id to the present value.
 """
 
 from __future__ import annotations
