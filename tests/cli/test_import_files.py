@@ -364,6 +364,20 @@ def test_backslashes_mean_what_the_program_meant_that_wrote_the_file(name: str, 
 
 
 @pytest.mark.parametrize(
+    ("field", "value"),
+    [
+        (r'"C:\temp\New\N"', r"'C:\temp\New\N'"),
+        (r'"a\\b\,c\'d"', r"'a\b,c''d'"),
+        (r"\N", "NULL"),
+    ],
+)
+def test_far_into_a_file_with_escaped_quotes_only_escapes_are_replaced(field: str, value: str, into: Into) -> None:
+    filler = f'2,"{"x" * 1000}"\n' * 1100
+    assert into.run(f'id,p\n1,"say \\"hi\\" now"\n{filler}3,{field}\n', "-H").code == 0
+    assert into.sql("SELECT p FROM t WHERE id <> 2") == f"'say \"hi\" now'\n{value}\n"
+
+
+@pytest.mark.parametrize(
     ("name", "data", "options"),
     [
         ("a.tsv", "id\tp\n1\tC:\\temp\n2\t\n", [("--quote", '"')]),

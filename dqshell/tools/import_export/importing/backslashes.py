@@ -36,6 +36,9 @@ _PATH = rb'<"?[A-Za-z]:\\[^\\]'
 _ESCAPES = rb'\\[\\0\r\n,;|~]|<\\(?:"|\xef\xbb\xbf|[N.]>)'
 _ESCAPES_IN_QUOTES = rb'\\[\\0\r\n,;|~"]|<\\N>'
 _LETTER = rb"\\[bfnrtv]"  # escapes that may also be data, as in C:\temp
+# What is replaced in a file with escaped quotes. It is read in pieces, which may begin or end in the middle of a line.
+_REPLACED = rb"""\\[\\0\r\n,;|~"']"""
+_REPLACED_NULL = rb"(?<![^\r\n~])\\N(?![^\r\n~])"
 
 
 def is_like_csv(head: bytes, form: FileForm) -> bool:
@@ -127,9 +130,9 @@ class _Signs:
         """The escapes that must be replaced before such a file is read as csv."""
         if not self._are_escapes:  # the other backslashes are data, and stay
             return rb'\\"'
-        if has_nulls:  # \N becomes an empty field, which is NULL
-            return rb"\\."
-        return rb"\\[^N]"  # \N stays, because --null decides which text is NULL
+        # \N becomes an empty field, which is NULL. It stays if --null decides which text is NULL.
+        pattern = _REPLACED + b"|" + _REPLACED_NULL if has_nulls else _REPLACED
+        return pattern.replace(b"~", re.escape(self._column))
 
 
 def _uncertain() -> InterfaceError:
@@ -168,17 +171,16 @@ def _are_escapes(head: bytes, column: bytes, is_quoted: bool) -> bool | None:
 class _Requoted:
     r"""A csv file whose escapes are replaced, so that it has only doubled quotes.
 
-    The `head` alone has decided what counts as an `escape`. If every backslash does, then a C:\temp further on in the
-    file loses its backslash, too.
+    The `head` alone has decided what counts as an `escape`. Any other backslash is data, as in a C:\temp further on.
     """
 
     def __init__(self, file: Readable, escape: bytes) -> None:
         self._file = file
-        self._replace = re.compile(escape, re.DOTALL).sub
+        self._replace = re.compile(escape).sub
 
     def read(self, size: int) -> bytes:
         data = self._file.read(size)
-        while data.endswith(b"\\") and (more := self._file.read(1)):  # do not split an escape
+        while data.endswith((b"\\", b"\\N")) and (more := self._file.read(1)):  # do not split an escape
             data += more
         return self._replace(lambda match: _PLAIN.get(match[0], match[0][1:]), data)
 
