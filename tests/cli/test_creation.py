@@ -115,6 +115,12 @@ def test_looking_into_a_database_that_does_not_exist_is_an_error_and_creates_not
     assert not is_there(cluster, new)
 
 
+def test_a_read_only_script_creates_no_database_for_a_later_create(cluster: Sandbox, servers: str, new: str) -> None:
+    done = within("-s", servers, "--readonly", new, stdin="SELECT 1;\nCREATE TABLE t (a);\n")
+    assert not is_there(cluster, new)
+    assert (done.code, done.stderr) == (ExitCode.FAILED, Facts("there is no database", new))
+
+
 @pytest.mark.parametrize(
     "words", [["import", "NEW", "FILE", "--table", "t"], ["--transaction", "NEW", ".import FILE t"]]
 )

@@ -485,7 +485,8 @@ class Interpreter:
         it says about that query, so that the user does not take it for the fate of the statement.
         """
         session = self.session
-        session.creation.behind = behind  # they help to decide whether a missing database is created
+        # They help to decide whether a missing database is created. A read-only session would refuse their CREATE.
+        session.creation.behind = () if session.readonly else behind
         before = self.recent.latest
         try:
             if session.retry_rule.suspect and self.reads_script and self.options.keeps_going:
