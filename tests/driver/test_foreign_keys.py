@@ -165,6 +165,19 @@ def test_the_pragma_after_a_query_holds_for_the_next_write(program, between):
     assert program.execute("SELECT id FROM users").fetchall() == [(1,)]
 
 
+@pytest.mark.parametrize("returned", ["*", "id, ?"])
+def test_a_delete_with_returning_is_stopped_after_an_ignored_pragma(program, returned):
+    program.executescript(SCHEMA.format("CASCADE"))
+    program.execute("INSERT INTO users VALUES (2, 'b')")
+    with pytest.warns(RuntimeWarning, match="no effect"):
+        program.execute("PRAGMA foreign_keys=OFF")
+    delete, more = f"DELETE FROM users WHERE id = ? RETURNING {returned}", ["b"] * returned.count("?")
+    assert program.execute(delete, [2, *more]).fetchall() == [(2, "b")]
+    with pytest.raises(Refused, match="orders"):
+        program.execute(delete, [1, *more])
+    assert program.execute("SELECT * FROM orders").fetchall() == [(1,)]
+
+
 def test_a_table_is_rebuilt_between_the_two_pragmas(program):
     program.executescript(SCHEMA.format("CASCADE"))
     for sql in f"PRAGMA foreign_keys=OFF; {REBUILD}".split(";"):

@@ -220,6 +220,8 @@ NEW = "CREATE TABLE NAME(id INTEGER PRIMARY KEY)"
     [
         (["PRAGMA foreign_keys = OFF", "DELETE FROM parent WHERE id IS NOT VALUE"], 2),
         (["PRAGMA foreign_keys = OFF", "DELETE FROM parent WHERE id = VALUE"], None),
+        (["PRAGMA foreign_keys = OFF", "DELETE FROM parent WHERE id IS NOT VALUE RETURNING id"], 2),
+        (["PRAGMA foreign_keys = OFF", "DELETE FROM parent WHERE id = VALUE RETURNING id"], None),
         (["PRAGMA foreign_keys = OFF", "DROP TABLE IF EXISTS main.parent"], 2),
         ([NEW, "INSERT INTO NAME SELECT id FROM parent", "DROP TABLE parent"], 3),
         ([NEW, "INSERT INTO NAME SELECT id FROM plain WHERE parent = VALUE", "DROP TABLE parent"], None),

@@ -11,6 +11,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from ...errors import ProgrammingError
+from ...sqltext.parameters import parameter_names
 from ...sqltext.quoting import fold, quoted
 from ...sqltext.schema import MAIN_AND_TEMP, ForeignKey, SchemaReader
 from ...sqltext.statement import Statement
@@ -37,9 +38,19 @@ class Cascades:
         return self._tables_reached(table, f"main.{quoted(table)}")
 
     def of_delete(self, delete: Statement, params: Params) -> list[str]:
-        """The other tables in which something happens if this DELETE, which has no RETURNING, is run."""
+        """The other tables in which something happens if this DELETE is run.
+
+        The text after FROM becomes a query, without RETURNING. If a LIMIT follows that, no table is reported.
+        """
         assert delete.target is not None
         words = read_tokens(delete.sql)
+        if delete.returning:
+            outer = [word.upper() if word.depth == 0 else "" for word in words]
+            if "LIMIT" in outer:
+                return []
+            words = words[: outer.index("RETURNING")]
+            if isinstance(params, Sequence):
+                params = params[: len(parameter_names(delete.sql[: words[-1].end]))]
         verb = next(word for word in words if word.upper() == "DELETE")
         with_clause = delete.sql[words[0].begin : verb.begin]
         rows = delete.sql[delete.target.begin : words[-1].end]  # a final comment would swallow what we add

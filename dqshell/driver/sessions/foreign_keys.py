@@ -241,11 +241,8 @@ class ForeignKeys:
             self._dropped[table] = losing
 
     def _check_delete(self, connection: Connection, statement: Statement, params: Params) -> None:
-        """Refuse a DELETE that costs rows of other tables, of which the session has made no copy.
-
-        One with RETURNING is not checked: `of_delete` turns the text after FROM into a query, which cannot have that.
-        """
-        if not _table_in_main(statement.target) or statement.returning:
+        """Refuse a DELETE that costs rows of other tables, of which the session has made no copy."""
+        if not _table_in_main(statement.target):
             return
         cascades = self._cascades(connection)
         if losing := self._without_copy(cascades, cascades.of_delete(statement, params)):
