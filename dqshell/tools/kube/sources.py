@@ -139,7 +139,8 @@ def _from_log(stack: ExitStack, path: str, database: str, at: str | None, limits
     node = stack.enter_context(open_moment(log, database, index, "file"))
     caveats = log.left_out() + node.damage_caveats()
     source = KineSource(_table(stack, node, database, path), node, notices=notices, caveats=caveats, warning=warning)
-    if log.loss and at is None:
+    # A time that comes out as the last readable entry may mean one of the lost entries after it.
+    if log.loss and (at is None or (index == log.last and not at.isdecimal())):
         source.is_damaged = True
         source.notices.append(
             "the data may be out of date, because the log is damaged. dqshell could not read "

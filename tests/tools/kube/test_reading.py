@@ -18,9 +18,11 @@ from dqshell.tools.kube.protobuf import encode_field
 from tests.cli.program import Running as Program
 from tests.cli.program import command, surroundings, within
 from tests.conftest import STEADY_LATENCY_MS, ClusterFactory
+from tests.data_directory.build import flip
+from tests.facts import Facts
 from tests.screen import Screen
 from tests.tools.kube.conftest import File, Running
-from tests.tools.kube.table import BEGUN, ENCRYPTED, encode, lease, managed, owned_by, terminating, thing
+from tests.tools.kube.table import BEGUN, ENCRYPTED, OLD_PAIR, encode, lease, managed, owned_by, terminating, thing
 
 APPLIED = {"annotations": {"kubectl.kubernetes.io/last-applied-configuration": '{"stringData":{"p":"hunter2"}}'}}
 SECRET = thing("Secret", "shop/db", APPLIED, data={"p": "aHVudGVyMg=="})
@@ -228,3 +230,20 @@ def test_the_screen_shows_the_writers_and_outlives_the_cluster(fresh_cluster: Cl
             expect("no leader")
             node.start(1)
             expect("revision 3;")
+
+
+def test_a_time_after_the_damaged_end_of_a_log_gets_a_warning(fresh_cluster: ClusterFactory) -> None:
+    node, begun = fresh_cluster(1, STEADY_LATENCY_MS), int(time.time()) - 30
+    with Session(node.addresses, "k8s", create=True) as session:
+        live = Running(session, OLD_PAIR)
+        live.put(lease(begun), _map("shop/a", v="early"), lease(begun + 5))
+        live.put(_map("shop/a", v="overwritten"))
+        live.put(lease(begun + 10), _map("shop/a", v="late"), lease(begun + 20))
+    node.stop(1)
+    [segment] = [one for one in Path(node.directory).rglob("0*-0*") if b"overwritten" in one.read_bytes()]
+    flip(segment, segment.read_bytes().index(b"overwritten"))
+    words = "kube", "get", "cm", "a", "-n", "shop", "-o", "json", "--directory", node.directory, "--at"
+    before, after = within(*words, f"@{begun + 4}"), within(*words, f"@{begun + 20}")
+    assert (before.code, "damaged" in before.stderr) == (0, False)
+    assert (after.code, after.stderr) == (1, Facts("may be out of date", "the log is damaged"))
+    assert json.loads(after.stdout)["data"] == {"v": "early"}
