@@ -128,6 +128,7 @@ class _Copier:
         self.chain = chain(files, covered)
         self.mark = store.last  # the end of the archive before this run
         self.is_checked = False
+        self.has_noted_clock = False
         self.sum = self.term = 0
         self.damage: list[FileFinding] = []
         self.waiting: list[Entry] = []  # new entries of the segment that is being read
@@ -206,10 +207,11 @@ class _Copier:
         time = self.files.modified(name)
         self.write_entries(name, self.waiting, time)
         has_run_backwards = self.mark and time < self.mark.time - SLACK_SECONDS
-        if time > now() + SLACK_SECONDS or has_run_backwards:
-            self.copied.notes[:] = [
+        if (time > now() + SLACK_SECONDS or has_run_backwards) and not self.has_noted_clock:
+            self.has_noted_clock = True
+            self.copied.notes.append(
                 f"the archive's times around entry {first} are only estimates, because a clock is or was wrong"
-            ]
+            )
         self.copied.new += len(self.waiting)
         self.waiting = []
 

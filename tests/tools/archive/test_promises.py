@@ -109,6 +109,21 @@ def test_one_wrong_clock_spoils_no_other_time(node: RecordedNode, to: Path, wron
     assert rows_at(to, 5) == node.states[5]
 
 
+def test_a_wrong_clock_does_not_hide_that_entries_were_removed(node: RecordedNode, to: Path) -> None:
+    node.fill(20)
+    node.write_unconfirmed()
+    node.save()
+    assert copy(node, to).code == 0
+    node.take_back()
+    node.fill(25)
+    node.save()
+    for path in node.path.iterdir():
+        os.utime(path, (time() + DAY, time() + DAY))
+    done = copy(node, to)
+    assert (done.code, done.stderr) == (0, Facts("removed entry 23", "clock"))
+    assert done.stderr.count("clock") == 1
+
+
 def test_times_that_are_in_order_stay_as_they_are() -> None:
     times = [time() - ago for ago in (900, 900, 500, 3)]
     assert plausible(times) == times
