@@ -62,6 +62,7 @@ class Effect(Enum):
     APPLIED = "the statement was applied before the error"
     IN_OPEN_TRANSACTION = "the statement is part of the open transaction"
     INCOMPLETE_RESULT = "the result is incomplete"
+    UNFINISHED_EXPORT = "the export did not finish"
     UNCONFIRMED_RESULTS = (
         "earlier results may be out of date, because dqshell could not confirm that they came from the leader"
     )
@@ -114,6 +115,8 @@ def describe(
     unsaid = {Effect.APPLIED}
     if Effect.TRANSACTION_LOST in effects:  # which says the same
         unsaid.add(Effect.TRANSACTION_ROLLED_BACK)
+    if Effect.UNFINISHED_EXPORT in effects:  # the transaction was dqshell's own, and has only read
+        unsaid |= {Effect.TRANSACTION_LOST, Effect.INCOMPLETE_RESULT}
     clauses += [effect.value for effect in effects if effect not in unsaid]
     if len(clauses) > _MAX_CHAINED_CLAUSES:
         clauses = [clauses[0] + "".join(map(_as_next_sentence, clauses[1:]))]

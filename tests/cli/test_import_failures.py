@@ -132,4 +132,7 @@ def test_a_user_without_a_transaction_is_not_told_to_roll_back(on_sim, sim, monk
     Path("t.csv").write_text("a\n1\n")
     monkeypatch.setattr(sim, "fault_for", fault_for)
     said = on_sim(*words.split()).stderr
-    assert (said, said.partition("hint:")[2].rstrip()) == (Facts("the transaction is lost"), hint)
+    is_import = words.startswith("import")
+    outcome = Facts("the transaction is lost" if is_import else "export did not finish")
+    assert (said, said.partition("hint:")[2].rstrip()) == (outcome, hint)
+    assert is_import or "applied" not in said

@@ -23,7 +23,7 @@ from ...driver import Result, Session
 from ...driver.node.crashes import died_in_routine, may_ask_another
 from ...driver.quirks.releases import DIES_OF_READERS
 from ...driver.sessions.retry_rule import Attempts
-from ...errors import Error, Interrupted, NodeUnreachable, NotApplied, ReadCutOff, TimedOut, TransactionLost
+from ...errors import Effect, Error, Interrupted, NodeUnreachable, NotApplied, ReadCutOff, TimedOut, TransactionLost
 from ...output.console import Console
 from ...render.renderer import Write
 from ...sqltext.chains import joined
@@ -66,7 +66,7 @@ def read_consistently(
     except Error as error:
         if error.asks_for_rollback and not user_has_transaction:  # the user has nothing to roll back
             advice = "" if isinstance(error, Interrupted) else "Run the command again when the cluster answers."
-            raise error.amended(advice=advice) from None
+            raise error.amended(Effect.UNFINISHED_EXPORT, Effect.INCOMPLETE_RESULT, advice=advice) from None
         raise
 
 
