@@ -18,6 +18,9 @@ Asking for them would cost a round trip each time. So a "first check" is sent wi
 numbers that we know are out of date, and its error then quotes the present ones. It may share a request with BEGIN only
 if that takes the write lock, because any second statement of a request waits for another writer, without a limit.
 
+The commits of other clients can make a transaction look large. That happens only if they come after a plain BEGIN, and
+before the transaction has read anything or has got the write lock.
+
 A reader on a second connection would prevent the flaw. But it also prevents the checkpoint, and the readers of several
 clients together make the node crash (DIES_OF_READERS).
 """
