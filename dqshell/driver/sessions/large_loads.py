@@ -5,7 +5,8 @@ reads overlap without a gap. No client sees those readers. They follow the leade
 after the crash would bring down one voter after another.
 
 So a load of more than 16 MiB gets a warning. If its leader then fails, the load waits until the cluster can tolerate
-another failure, and stops with LoadStopped if that takes too long.
+another failure, and stops with LoadStopped if that takes too long. The size of a load is what we send, plus an import's
+estimate for indexes. It does not include what triggers write, or the rows and values that the server computes.
 
 A load is work that goes on with the next leader by itself: an import, a restore, a script, `executemany`, and
 `run_transaction`. Only a load that has got the warning is held back, and never a single statement.

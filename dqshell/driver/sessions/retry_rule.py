@@ -14,6 +14,11 @@ Otherwise it is retried only if an upper bound of its work is small (see bound/)
 found counts as long. Whether a statement has crashed its node is judged by node/crashes.py. But if the guards against
 crashes were off (`unsafe`), any statement during which the node went away is a suspect, and is not retried.
 
+"The batch before it" is weak evidence, because a trigger may treat one row differently. The queries of a script that
+were sent along with the statement must pass the same checks. Work that is meant to outlast a crash (`.watch`, imports,
+exactly_once and `run_transaction`) gets one more try without a bound if its node has ended within a second of the
+request, because so short a statement has not hung the node.
+
 A large load can end a node although each of its statements is harmless. That is not the fault of the load alone, so it
 is only held back until the cluster can afford another failure (see large_loads.py).
 """
