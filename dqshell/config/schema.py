@@ -199,43 +199,78 @@ CLUSTER = _table(
     SettingKey(
         "servers",
         SERVERS,
-        "host:port,..., the path of a cluster.yaml, or dqlite://host:port,.../database?cert=...",
+        "connect to these nodes, given as host:port,host:port or as the path of a cluster.yaml. You can also "
+        "give a URL that includes the database and settings, such as dqlite://host:port/database?cert=FILE",
         variable="DQSHELL_SERVERS",
     ),
-    SettingKey("database", TEXT, "the default database", variable="DQSHELL_DATABASE"),
-    SettingKey("via", ROUTES, "the address to dial for each member that is only reachable through a tunnel or a NAT"),
+    SettingKey("database", TEXT, "use this database if a command names none", variable="DQSHELL_DATABASE"),
+    SettingKey(
+        "via",
+        ROUTES,
+        "connect to a member at another address than its own. Use this for members that you can reach only "
+        "through a tunnel or NAT",
+    ),
     SettingKey(
         "transport",
         choice(*TRANSPORTS),
-        "how nodes are reached: tcp, tls, or through the HTTPS server of lxd, incus or microcluster (tls if a "
-        "certificate is given, else tcp)",
+        "choose how to connect to the nodes. Give tcp or tls for a direct connection, and lxd, incus or "
+        "microcluster to connect through the HTTPS server of that application. The default is tls if you give a "
+        "certificate, and otherwise tcp",
     ),
-    SettingKey("cert", PATH, "TLS: the client's certificate, PEM", variable="DQSHELL_CERT"),
-    SettingKey("key", PATH, "TLS: its private key, PEM", variable="DQSHELL_KEY"),
+    SettingKey("cert", PATH, "with TLS, present this client certificate, in PEM format", variable="DQSHELL_CERT"),
     SettingKey(
-        "ca", PATH, "TLS: trust this certificate or authority (PEM). The default is the client's own certificate"
+        "key", PATH, "with TLS, use this private key for the client certificate, in PEM format", variable="DQSHELL_KEY"
     ),
-    SettingKey("pin", PIN, "TLS: accept only this certificate, regardless of names and dates: PEM, or its SHA-256"),
-    SettingKey("server_name", TEXT, "TLS: the name in the nodes' certificates, if it is not that of their host"),
-    SettingKey("insecure", FLAG, "TLS: trust any server", False),
     SettingKey(
-        "http_host", TEXT, "the Host header, if nodes are reached through HTTPS by another address than their own"
+        "ca",
+        PATH,
+        "with TLS, trust this certificate or certificate authority, in PEM format. By default, dqshell trusts "
+        "the client certificate, because the nodes of a cluster usually share one certificate",
     ),
-    SettingKey("timeout", SECONDS, "seconds to wait for one node at each step, before the others are asked", 5.0),
     SettingKey(
-        "wait", SECONDS, "seconds to wait for a leader while any node answers, and for a change to take effect", 15.0
+        "pin",
+        PIN,
+        "with TLS, accept only this certificate from the nodes, regardless of its names and dates. Give a PEM "
+        "file, or the SHA-256 fingerprint of the certificate",
+    ),
+    SettingKey(
+        "server_name",
+        TEXT,
+        "with TLS, expect this name in the certificates of the nodes. Give it if the name differs from the host",
+    ),
+    SettingKey("insecure", FLAG, "with TLS, accept any certificate from the nodes, without checking it", False),
+    SettingKey(
+        "http_host",
+        TEXT,
+        "send this Host header to the HTTPS server of an application such as LXD. Set it if you reach the nodes "
+        "at another address than their own",
+    ),
+    SettingKey(
+        "timeout",
+        SECONDS,
+        "wait this long for one node at each step, such as connecting, before asking the other nodes",
+        5.0,
+    ),
+    SettingKey(
+        "wait",
+        SECONDS,
+        "wait this long for a leader, and for a change to take effect. dqshell waits for a leader only if at "
+        "least one node answers",
+        15.0,
     ),
     SettingKey(
         "busy_timeout",
         SECONDS,
-        "seconds to retry while another writer holds the database. dqshell's own writes, such as a test write or a "
-        "restore, wait at least 5 s, unless that command is given the option",
+        "retry a statement for this long while another client holds the write lock. dqshell's own writes, such "
+        "as a test write or a restore, wait at least 5 seconds. To shorten their wait, give --busy-timeout to "
+        "the command itself",
         5.0,
     ),
     SettingKey(
         "create",
         FLAG,
-        "whether to create missing databases; by default, ask on a terminal, and otherwise report it",
+        "choose whether dqshell creates a database that does not exist. By default, dqshell asks you on a "
+        "terminal. Without a terminal, it creates the database and reports that",
         variable="DQSHELL_CREATE",
         off="no_create",
     ),
@@ -249,63 +284,80 @@ CLUSTER = _table(
         off="no_readonly",
     ),
     SettingKey(
-        "fresh", FLAG, "detect stale reads: exit with 4 unless a majority confirms the results within --wait", False
+        "fresh",
+        FLAG,
+        "exit with 4 if a result may be out of date. A result counts as current when a majority of the voters "
+        "has confirmed the leader, for which dqshell waits up to --wait seconds",
+        False,
     ),
     SettingKey(
         "exactly_once",
         FLAG,
-        "if a commit gets no answer, find out whether it was applied; this keeps a table in the database",
+        "if a commit gets no answer, find out whether it was applied; this adds a table to the database",
         False,
     ),
     SettingKey(
         "begin",
         choice("deferred", "immediate", "sqlite3"),
-        "how transactions of Python programs begin: deferred, with any statement; immediate, which also waits for "
-        "other writers; or sqlite3, only with a change of rows",
+        "choose when a transaction begins in Python programs that use dqshell's driver. With `deferred`, any "
+        "statement begins a transaction. With `immediate`, any statement begins one, and waits for other "
+        "writers. With `sqlite3`, only INSERT, REPLACE, UPDATE and DELETE begin one",
         "deferred",
     ),
     SettingKey(
         "prompt_color",
         choice("none", "red", "green", "yellow", "blue", "magenta", "cyan"),
-        "the background colour of the prompt, such as red for production; with NO_COLOR, it is in reverse video",
+        "give the prompt this background colour, such as red for a production cluster. If NO_COLOR is set, the "
+        "prompt is shown in reverse video instead",
         "none",
     ),
     SettingKey(
         "idle_timeout",
         SECONDS,
-        "roll back a transaction that runs no statement and fetches no rows for this many seconds; 0 for never. By "
-        "default, this happens only on dqlite 1.18.2 and later, to a transaction that has only read: at the prompt "
-        "after 30 s, and in scripts and programs if other clients write a lot. dqshell's own writes ignore a value "
-        "below 30",
+        "roll back a transaction that has neither run a statement nor fetched a row for this many seconds. With "
+        "0, an idle transaction is never rolled back. dqshell's own writes ignore a value below 30. By "
+        "default, dqshell rolls back only idle transactions that have not written, and only on dqlite 1.18.2 "
+        "and later, where they can crash the leader. At the prompt, it does so after 30 seconds. In scripts and "
+        "programs, it does so when other clients have written a lot",
     ),
     SettingKey(
-        "preferred_leaders", NODES, "the nodes that get the leadership when dqshell moves it, the best one first"
+        "preferred_leaders", NODES, "prefer these nodes when dqshell chooses a new leader. List the best node first"
     ),
     SettingKey(
-        "never_lead", NODES, "the nodes that dqshell makes the leader only if the leader must go and no other is left"
+        "never_lead",
+        NODES,
+        "avoid these nodes when dqshell chooses a new leader. dqshell chooses one of them only if the present "
+        "leader must hand over, and no other voter can take over",
     ),
-    SettingKey("startup", COMMANDS, "statements and dot-commands to run when the prompt opens, after those of [shell]"),
+    SettingKey(
+        "startup",
+        COMMANDS,
+        "run these statements and dot-commands when the prompt opens on this cluster. They run after the "
+        "startup commands of the section [shell]",
+    ),
 )
 # These can run programs, so only a configuration file may set them, and no DSN.
 ONLY_IN_FILE = ("startup",)
 
 # [shell]: the prompt, and what people see on a terminal. Nothing here changes the output of scripts.
 SHELL = _table(
-    SettingKey("mode", TEXT, "the format of results on a terminal, as with -f"),
-    SettingKey("confirm", FLAG, "ask before a statement that destroys data, or may run for long", True),
-    SettingKey("pager", TEXT, "the program that shows long results, instead of $PAGER; empty for none"),
-    SettingKey("keys", choice("emacs", "vi"), "the key bindings, like those of emacs or of vi", "emacs"),
-    SettingKey("theme", TEXT, "the colours of the input: the name of a Pygments style", "default"),
-    SettingKey("toolbar", FLAG, "show the nodes below the prompt", True),
-    SettingKey("history", FLAG, "keep the input history in a file", True),
+    SettingKey("mode", TEXT, "show results on a terminal in this format, as with -f"),
+    SettingKey("confirm", FLAG, "ask before a statement that destroys data, or may take long", True),
+    SettingKey("pager", TEXT, "show long results with this program instead of $PAGER. An empty text turns paging off"),
+    SettingKey("keys", choice("emacs", "vi"), "edit the input with the keys of emacs or of vi", "emacs"),
+    SettingKey("theme", TEXT, "colour the input with the Pygments style of this name", "default"),
+    SettingKey("toolbar", FLAG, "show the nodes in a line at the bottom of the screen", True),
+    SettingKey("history", FLAG, "save what you type in a history file", True),
     SettingKey(
         "prompt",
         PROMPT,
-        "your own prompt, in which {cluster}, {database}, {node} and {state} are filled in. {state} is the indicator "
-        "of the transaction, and is added if you leave it out",
+        "use this text as the prompt. dqshell fills in {cluster}, {database}, {node} and {state}. {state} shows "
+        "the state of the transaction, and is added if you leave it out",
     ),
     SettingKey(
-        "startup", COMMANDS, "statements and dot-commands to run once, when the prompt opens (only in the file)"
+        "startup",
+        COMMANDS,
+        "run these statements and dot-commands when the prompt opens. Only the configuration file can set them",
     ),
-    SettingKey("warn_long", FLAG, "ask before a statement that may run for long, unless confirm is off", True),
+    SettingKey("warn_long", FLAG, "ask before a statement that may take long, if confirm is on", True),
 )

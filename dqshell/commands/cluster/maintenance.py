@@ -67,12 +67,16 @@ _OLD_RECORD_SECONDS = 86400.0  # seconds after which a record may belong to an e
 @click.command(cls=Command, changes=True)
 @click.argument("node", type=ValueKind("NODE"))
 @change_options
-@click.option("--strict", is_flag=True, help="exit with 7 unless NODE can go down and all other members are in service")
+@click.option(
+    "--strict",
+    is_flag=True,
+    help="refuse with exit code 7, unless the cluster can commit without NODE and all other members are in service",
+)
 @no_proof_option
 def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> CommandResult:
-    """Prepare NODE for maintenance. The leadership moves to another node, and a stand-by or spare becomes a voter in
-    its place, if there is one. The result says "can go down" only if dqshell has checked that the other voters can
-    commit without NODE.
+    """Prepare NODE for maintenance. If NODE leads, the leadership moves away. A stand-by or spare takes its vote, if
+    there is one. The result says "can go down" only if dqshell has checked that the other voters can commit without
+    NODE.
 
     When NODE is back, run `undrain` on this machine. To restart several nodes, use `rolling-restart`.
 
@@ -81,21 +85,29 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> CommandRe
       dqshell drain --yes 10.0.0.1:9001 && ssh -t 10.0.0.1 sudo reboot
       dqshell drain --strict --yes self && reboot
 
-    In LXD, MicroK8s and similar applications, the roles are left to the application.
+    In LXD, MicroK8s and similar applications, `drain` changes no roles, because these applications manage the roles
+    themselves.
 
-    If NODE stays a voter, a quorum check moves the leadership from one of the other voters to the next, until
-    enough of them have led. If the check fails, the exit code is 7. If another voter may still be catching up after a
-    restart, a --wait such as 300 lets dqshell try again. The check is skipped with --no-proof, in a script without
-    --yes, and if it might harm the leader; the result then says "not proven". With `-f json`, the key "proven" tells
-    whether the node can go down.
+    If NODE stays a voter, dqshell makes a quorum check: it makes the other voters the leader in turn, until enough of
+    them have led. If the check fails, the exit code is 7. A voter may fail the check because it is still catching up
+    after a restart. To let dqshell try such a voter again, give a long wait, such as `--wait 300`.
 
-    If NODE is stopped already, a test write takes the place of that check, and the leadership stays. That needs a
-    database that is known and not locked.
+    If dqshell skips the quorum check, the result says "not proven", which means that the cluster might lose its quorum
+    without NODE. With `-f json`, the key "proven" tells you whether NODE can go down. The check is skipped in three
+    cases:
+    - You have given --no-proof.
+    - The command runs in a script, and you have not given --yes.
+    - Moving the leadership might harm the leader.
 
-    Before an unattended reboot, use --strict. It refuses while any other member is down, drained, offline or
-    evacuated, and if the quorum check is not possible. Of several machines that ask at once, at most one succeeds.
+    If NODE has already stopped, dqshell makes a test write instead of the quorum check, so the leadership does not
+    move. The test write needs a database whose name dqshell knows, and whose write lock is free.
 
-    The changes are recorded on this machine. Other machines see that NODE is drained until it restarts.
+    Before an unattended reboot, use --strict. The drain is then refused if any other member is down, drained, offline
+    or evacuated, or if the quorum check is not possible. If several machines run `drain --strict` at the same time, at
+    most one of them succeeds.
+
+    dqshell records the changes of a drain on the machine where you run it, so run `undrain` on the same machine. On
+    other machines, dqshell shows NODE as drained only until NODE restarts.
     """
     admin = call.admin()
     if strict and admin.force:
@@ -254,23 +266,28 @@ def _verdict(result: draining.DrainResult, condition: str) -> str:
 @click.argument("database", type=ValueKind("DATABASE"), required=False)
 @change_options
 def undrain(call: Call, wanted: str, database: str | None = None) -> CommandResult:
-    """Take NODE back into service after maintenance. Run this command on the machine where you ran `drain`. It waits
-    until the node and its application are back, and restores the roles that `drain` has changed. Where possible, it
-    also checks that the node has caught up.
+    """Put NODE back into service after maintenance. Run this command on the machine where you ran `drain`.
+
+    dqshell waits until the node and its application are back, and restores the roles that `drain` has changed. Where
+    possible, it also checks that the node has caught up, with a test write in DATABASE.
 
     Examples:
       dqshell undrain --yes --wait 600 10.0.0.1:9001
       dqshell undrain --yes 10.0.0.1:9001 library
 
-    If a rolling restart has stopped at NODE, undrain cancels that run, so the next one starts over.
+    Run `undrain` only after NODE has restarted, because the command does not wait for a restart to begin. If NODE has
+    not restarted since it was drained, you get a warning, because its machine may still be shutting down.
 
-    undrain does not wait for a restart. If NODE has not restarted since it was drained, you get a warning, because
-    its machine may still be shutting down.
+    If a rolling restart has stopped at NODE, `undrain` cancels that rolling restart. The next `rolling-restart` then
+    starts from the beginning.
 
-    If NODE stayed a voter, only a test write can show that it has caught up. dqshell raises the schema version of
-    DATABASE (by default the configured one). On NODE's machine, it waits until that write is in NODE's log. Elsewhere,
-    it asks NODE for a copy of the database. If that may crash the node, or if no database is named or configured, the
-    test is skipped, and the command says how to check it.
+    If NODE stayed a voter during the drain, dqshell uses a test write to check that NODE has caught up. The test write
+    raises the schema version of DATABASE, or of the configured database. On NODE's machine, dqshell then waits until
+    the write is in NODE's log. On any other machine, dqshell looks for the write in a copy of the database that it
+    requests from NODE.
+
+    dqshell skips the test write if no database is named or configured, or if the request for a copy might crash NODE.
+    It then tells you another way to check that NODE has caught up.
     """
     if database is None and not call.readonly and call.has_database():  # the database is only for a test write
         database = call.database

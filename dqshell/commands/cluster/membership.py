@@ -64,10 +64,10 @@ def identity(text: str) -> int:
 @change_options
 @no_proof_option
 def assign(call: Call, node: str, role: str, *, no_proof: bool) -> CommandResult:
-    """Make NODE a voter, a standby or a spare. If NODE is the leader and stops being a voter, the leadership moves to
-    another node first.
+    """Make NODE a voter, a stand-by or a spare. If you demote the leader, the leadership moves to another node first.
 
-    Before a voter is demoted, a quorum check may move the leadership, to check that the remaining voters can commit.
+    Before dqshell demotes a voter, it may make a quorum check. That check moves the leadership, to find out whether the
+    remaining voters can commit.
 
     Examples:
       dqshell assign 10.0.0.3:9001 standby
@@ -102,11 +102,17 @@ def _assign(
 
 @click.command(cls=Command, changes=True)
 @click.argument("address", type=ValueKind("ADDRESS"))
-@click.option("--id", type=ValueKind("ID"), help="the id of the new node; go-dqlite keeps it in info.yaml")
-@click.option("--role", type=ValueKind("voter|standby|spare"), help="the role of the new node  [default: spare]")
+@click.option(
+    "--id",
+    type=ValueKind("ID"),
+    help="give the id of the new node. An application made with go-dqlite keeps it in the file info.yaml of its "
+    "data directory",
+)
+@click.option("--role", type=ValueKind("voter|standby|spare"), help="give the new node this role  [default: spare]")
 @change_options
 def add(call: Call, address: str, *, id: str | None, role: str | None) -> CommandResult:
-    """Add the node that runs at ADDRESS to the cluster, as a spare unless `--role` says otherwise.
+    """Add the node that runs at ADDRESS to the cluster. The node becomes a spare, unless you choose another role with
+    --role.
 
     Examples:
       dqshell add 10.0.0.4:9001 --id 4711 --role voter
@@ -243,7 +249,8 @@ def _check_in_no_other_cluster(newcomer: Node, view: View) -> None:
 def remove(call: Call, node: str, *, no_proof: bool) -> CommandResult:
     """Remove NODE from the cluster. If NODE is the leader, the leadership moves to another node first.
 
-    Before a voter is removed, a quorum check may move the leadership, to check that the remaining voters can commit.
+    Before dqshell removes a voter, it may make a quorum check. That check moves the leadership, to find out whether the
+    remaining voters can commit.
 
     Examples:
       dqshell remove 10.0.0.3:9001
@@ -280,8 +287,8 @@ def weight(call: Call, node: str, n: str, *, dry_run: bool) -> CommandResult:
     """Set the weight of NODE to N. When a new voter is needed, nodes with a lower weight are preferred. A node forgets
     its weight when it restarts.
 
-    dqshell also uses the weight to note that a node is drained, or must be restarted. Setting the weight erases that
-    note.
+    dqshell also uses a node's weight to mark the node as drained, or as needing a restart. If you set the weight, you
+    erase such a marker.
 
     Examples:
       dqshell weight 10.0.0.4:9001 10
@@ -311,7 +318,8 @@ def weight(call: Call, node: str, n: str, *, dry_run: bool) -> CommandResult:
 @click.argument("node", type=ValueKind("NODE"))
 @show_options
 def describe(call: Call, node: str) -> None:
-    """Show the failure domain and the weight of NODE. Only the node's own program can set the failure domain.
+    """Show the failure domain and the weight of NODE. dqshell cannot change the failure domain, because only the
+    application that runs the node can set it.
 
     Examples:
       dqshell describe 10.0.0.4:9001
@@ -340,8 +348,8 @@ def _answering(call: Call, wanted: str, lenient: bool = False) -> Node:
 @click.argument("argument", type=ValueKind("ARGUMENT"), nargs=-1)
 @show_options
 def plan(call: Call, *words: str) -> None:
-    """Show the steps that a command would take, and how many failures the cluster tolerates before and after. Nothing
-    is changed. Exits with 7 if the command would be refused.
+    """Show the steps that COMMAND would take, and how many failures the cluster would tolerate before and after them.
+    Nothing is changed. The exit code is 7 if COMMAND would be refused.
 
     Examples:
       dqshell plan drain 10.0.0.1:9001

@@ -27,14 +27,19 @@ _PROMETHEUS = "prometheus"
     type=ValueKind("[SECONDS]", number(0.1, 3600).parse),
     is_flag=False,
     flag_value=1.0,
-    help="show it live, until q or Ctrl-C, updated every SECONDS (default 1)",
+    help="keep the list up to date until you press q or Ctrl-C. SECONDS is the time between updates (default 1)",
 )
-@click.option("--exec", type=ValueKind("COMMAND"), help="with --watch: run this shell command once for each event")
+@click.option(
+    "--exec",
+    type=ValueKind("COMMAND"),
+    help="with --watch, run this shell command for each event, such as a change of the leader",
+)
 @show_options
 def nodes(call: Call, *, watch: float | None, exec: str | None) -> None:
-    """Show each node with its role and its state, including those that are down.
+    """List the nodes with their roles and states, including nodes that are down.
 
-    With --watch, a terminal shows latencies, leaders and events live. In a pipe, each change is a line of JSON.
+    With --watch, a terminal shows latencies, leaders and events as they happen. A pipe gets one line of JSON for each
+    change.
 
     Examples:
       dqshell nodes
@@ -42,16 +47,24 @@ def nodes(call: Call, *, watch: float | None, exec: str | None) -> None:
       dqshell nodes --watch 5 --exec 'echo "$EVENT_TEXT" | mail -s dqlite root'
       dqshell nodes -f json | jq -r '.[]|select(.role and (.online|not)).address'
 
-    On a terminal, a node in service is "leader", "follower", or "online" if it is a spare or there is no leader. A
-    state in capitals needs attention, and the lines below the table say why. They also tell if nodes disagree about the
-    leader or the members. A given server that is no member has no role.
+    On a terminal, the state of a working node is "leader" or "follower". It is "online" if the node is a spare, or if
+    the cluster has no leader. A state in capital letters needs your attention, and the lines below the table explain
+    why.
 
-    It also shows which nodes are drained or must be restarted, and their releases of dqlite. Nodes do not report a
-    version, so a release is a range, such as "1.12.0 to 1.18.1".
+    The lines below the table also tell you if the nodes disagree about who leads, or about who is a member.
 
-    With --exec, a shell command runs for each event; several may run at once. The variable EVENT is node_lost,
-    node_back, node_joined, node_left, role_changed or leader_changed. EVENT_TEXT describes the event in a sentence, and
-    EVENT_NODE, EVENT_BEFORE, EVENT_AFTER and EVENT_TIME have the details.
+    If you name a server that is not a member of the cluster, that server is listed without a role.
+
+    The output also shows which nodes are drained or must be restarted, and which release of dqlite each node runs.
+    Nodes do not report their version, so dqshell can only give a range of releases, such as "1.12.0 to 1.18.1".
+
+    To be alerted when the cluster changes, combine --watch with --exec. dqshell runs your shell command once for each
+    event, and may run it for several events at the same time. The command gets these environment variables:
+    - `EVENT` is node_lost, node_back, node_joined, node_left, role_changed or leader_changed.
+    - `EVENT_TEXT` describes the event in a sentence.
+    - `EVENT_NODE` names the node that the event concerns.
+    - `EVENT_BEFORE` and `EVENT_AFTER` hold the old and the new value of what has changed.
+    - `EVENT_TIME` is the time of the event in UTC.
     """
     if watch is None:
         if exec is not None:
@@ -72,17 +85,24 @@ def nodes(call: Call, *, watch: float | None, exec: str | None) -> None:
 
 
 @click.command(cls=Command)
-@click.option("--id", is_flag=True, help="print its id instead")
+@click.option("--id", is_flag=True, help="print the leader's id instead of its address")
 @click.option(
-    "--is", "expected", type=ValueKind("NODE"), help="print nothing; exit with 0 if NODE leads, and 1 if another does"
+    "--is",
+    "expected",
+    type=ValueKind("NODE"),
+    help="print nothing, but exit with 0 if NODE is the leader, and with 1 if another node is",
 )
-@click.option("--fresh", is_flag=True, help="exit with 3 if no majority of the voters confirms it within --wait")
+@click.option(
+    "--fresh",
+    is_flag=True,
+    help="exit with 3 unless a majority of the voters confirms the leader within --wait seconds",
+)
 @show_options
 def leader(call: Call, *, id: bool, expected: str | None, fresh: bool, wait: float | None) -> CommandResult | ExitCode:
-    """Print only the address of the leader. Exits with 3 if there is none.
+    """Print the address of the leader. The exit code is 3 if the cluster has no leader.
 
-    With `--is self`, the exit code tells whether the node on this machine leads. So a job that starts on every machine
-    can run only on the leader.
+    If a job starts on every machine but should run only on the leader, begin it with `leader --is self`. That succeeds
+    only on the leader's machine.
 
     Examples:
       dqshell leader
@@ -90,11 +110,15 @@ def leader(call: Call, *, id: bool, expected: str | None, fresh: bool, wait: flo
       dqshell leader -f json
       dqshell leader --is self && echo "this machine leads"
 
-    A leader that has just lost its majority still claims to lead for some seconds. In that case, a notice follows the
-    address. With `--wait`, the command also waits for nodes that do not answer yet.
+    A leader that has just lost contact with the majority still claims to lead for some seconds. In that case, dqshell
+    prints its address, followed by a notice. To get the exit code 3 instead, add --fresh. The option --is always
+    includes this check.
 
-    --is implies --fresh, so a leader that is cut off does not count. NODE is a whole address, host, name or id, as
-    `nodes` shows it. If no member has that name, the exit code is 2.
+    To wait for a cluster that is still starting, give --wait. The command then keeps trying for that time, even if no
+    node answers yet.
+
+    The NODE of --is must be `self`, or a complete address, host, name or id, as `dqshell nodes` shows it. If no member
+    matches NODE, the exit code is 2.
     """
     console, target = call.console, call.target
     patient = wait is not None  # with --wait, also wait if no node answers yet
@@ -135,9 +159,11 @@ def _leader_result(address: str, id: int | None, is_confirmed: bool | None, show
 
 @click.command(cls=Command)
 @click.argument("database", type=ValueKind("DATABASE"), required=False)
-@click.option("--until-green", is_flag=True, help="first wait until the cluster is green, for at most --wait seconds")
+@click.option("--until-green", is_flag=True, help="wait until the cluster is green, for at most --wait seconds")
 @click.option(
-    "--write", is_flag=True, help="also make a test write, which changes no data, in DATABASE or the configured one"
+    "--write",
+    is_flag=True,
+    help="also check that the cluster can commit, with a test write in DATABASE or in the configured database",
 )
 @click.option("--prove", is_flag=True, help="also run a quorum check, which makes each voter the leader in turn")
 @yes_option
@@ -147,18 +173,18 @@ def _leader_result(address: str, id: int | None, is_confirmed: bool | None, show
 @click.option(
     "--max-latency",
     type=ValueKind("MS", MILLISECONDS.parse),
-    help="report a voter that takes longer than this to answer",
+    help="report each voter that takes more than MS milliseconds to answer",
 )
 @click.option(
     "--directory",
     type=DIRECTORY,
-    help="the local node's data directory, to check it for faults; -f prometheus also reads the time of the last "
-    "election from it",
+    help="check the data directory DIR of the node on this machine for faults. With -f prometheus, the time of "
+    "the last election is also read from DIR",
 )
 @click.option(
     "--cluster-label",
     type=ValueKind("NAME"),
-    help="with -f prometheus: the label `cluster`  [default: the name after -C]",
+    help="with -f prometheus, set the label `cluster` of the metrics to NAME  [default: the name given with -C]",
 )
 @show_options
 def health(
@@ -177,10 +203,10 @@ def health(
     quiet: bool,
     verbose: int,
 ) -> CommandResult | ExitCode:
-    """Check whether the cluster is green, degraded or without a quorum, and list its problems.
+    """Check whether the cluster is healthy, and list its problems.
 
-    The exit code is 0 if it is green, even with warnings. It is 3 if no leader can be reached, and 6 for any other
-    problem.
+    The exit code is 0 if the cluster is green (healthy), even with warnings. It is 3 if no leader can be reached, and 6
+    for any other problem.
 
     Examples:
       dqshell health
@@ -190,41 +216,52 @@ def health(
       dqshell health -q --require-leader --max-latency 200
       dqshell health -f prometheus
 
-    If no member answers, the state is "unknown": the cluster may work, although this machine does not reach it. If
-    there is no leader, the command waits up to `--wait` seconds for an election. With `--until-green`, it waits for
-    every problem to end, even if no node answers yet. The tests of `--write` and `--prove` are made once, after that.
+    The result begins with a verdict on the whole cluster, such as "green" or "degraded". If no member answers, the
+    verdict is "unknown", because the cluster may be working although this machine cannot reach it.
 
-    On a terminal, nodes with the same problem are named together. `-v` lists each of them, and adds minor findings.
+    If the cluster has no leader, `health` waits up to --wait seconds for an election. With --until-green, it also waits
+    for all other problems to end, even if no node answers yet. The tests of --write and --prove run once, after the
+    waiting has ended.
 
-    For monitoring, `-q` prints a single line, `-f json` an array with one object, and `-f prometheus` metrics for
-    the textfile collector of node_exporter. In JSON, write_succeeded is the result of `--write`.
+    A green verdict does not mean that you may reboot a machine, because a drained node and a mix of dqlite releases are
+    only warnings. Before a reboot, run `drain --strict`.
 
-    The line of `-q` has the first problem. If there is none, it has the first warning that is not minor, and the first
-    check that could not be made.
+    On a terminal, nodes that have the same problem are named together. Add -v to list each node separately, and to see
+    minor findings.
 
-    On a node's machine, `--write` also reads that node's log, and says how soon it has stored the write. If it has not
-    after 2 seconds, or after `--wait` if you give that, you get a warning. In JSON, this is local_write.
+    For a monitoring system, choose one of these outputs:
+    - `-q` prints a single line with the first problem. If there is no problem, the line shows the first important
+      warning, and the first check that could not be made.
+    - `-f json` prints an array that contains one object. Its key write_succeeded has the result of --write.
+    - `-f prometheus` prints metrics for the textfile collector of node_exporter.
 
-    A drained node and a mix of releases are only warnings. So a green cluster does not mean that a machine may reboot:
-    ask `drain --strict` for that.
+    To find out whether one node keeps up with the leader, run `health --write` on that node's machine. dqshell then
+    reads the node's log, and reports how soon the node has stored the test write (in JSON, under the key local_write).
+    You get a warning if the node needs more than 2 seconds. To allow another time, give --wait.
 
-    A voter counts as online if it follows the leader. It may still lag behind, or be unable to connect to the other
-    voters. The quorum check of `--prove` finds that for all voters. The check pauses writes briefly, rolls back open
-    transactions, and may leave another voter as the leader. If it cannot be made safely, a healthy cluster gets the
-    exit code 7. On dqlite 1.18.2, the check needs the write lock of a database, so name one if none is configured.
+    Use --prove to find voters that lag behind, or that cannot connect to the other voters. Without --prove, such a
+    voter counts as online as long as it follows the leader.
 
-    The configured database is read, too, to find an unfinished restore.
+    The quorum check of --prove pauses writes briefly, rolls back open transactions, and may leave another voter as the
+    leader. If dqshell cannot make the check safely, the exit code is 7 although the cluster is healthy. On dqlite
+    1.18.2, the check needs the write lock of a database, so give DATABASE if no database is configured.
 
-    With -C, or with the DATABASE of an application such as LXD, the application's own tables are checked, too: its list
-    of members, members that are offline or evacuated, unfinished upgrades, and certificates. For Kubernetes, it finds a
-    stalled watch and an overdue compaction. If the node on this machine is down, its data directory is read to find the
-    cause.
+    If a database is configured, `health` also reports whether a restore into that database was left unfinished.
 
-    The node on this machine is also checked for a disk that is full or read-only, a join that cannot succeed, and files
-    that were cloned from another machine. For that, dqshell needs the node's data directory. It uses --directory, the
-    application's directory, or the folder of the cluster.yaml that names the servers. If you run it as root, it also
-    finds the directory of a running program made with go-dqlite, on dqlite 1.16.5 or later. The disks of other machines
-    are not checked.
+    To check an application such as LXD as well, select its cluster with -C, or name its DATABASE. dqshell then also
+    reports:
+    - problems with the application's own list of members, and members that are offline or evacuated;
+    - unfinished upgrades, and problems with certificates;
+    - in Kubernetes, a stalled watch and an overdue compaction, which dqshell-kube(1) explains;
+    - why the node on this machine is down, if its data directory shows the cause.
+
+    `health` also checks the data directory of the node on this machine. It reports a disk that is full or read-only, an
+    attempt to join the cluster that cannot succeed, and files that were cloned from another machine. It cannot check
+    the disks of other machines, so run it on each machine.
+
+    You can name the local node's data directory with --directory. Otherwise, dqshell uses the application's directory,
+    or the folder of the cluster.yaml from which it has read the servers. If you run dqshell as root, it also finds the
+    directory of any running go-dqlite program that uses dqlite 1.16.5 or later.
     """
     from ...monitoring import health_check, local_causes
 

@@ -14,24 +14,33 @@ from ..framework.result import CommandResult
 
 
 @click.command(cls=Command)
-@click.option("--directory", type=DIRECTORY, help="a node's data directory, to report damage and the last elections")
-@click.option("--anonymous", is_flag=True, help="replace the addresses of nodes, and paths of directories")
+@click.option(
+    "--directory", type=DIRECTORY, help="read damage and the last elections from this data directory of a node"
+)
+@click.option(
+    "--anonymous", is_flag=True, help="replace the addresses of nodes and the paths of directories with placeholders"
+)
 @show_options
 def report(call: Call, *, directory: str | None, anonymous: bool) -> CommandResult:
-    """Describe the cluster on one page of Markdown, to attach to a ticket: versions, health, nodes and their lists of
-    members, sizes of databases and tables, damage, the last elections, and settings.
-
-    The page contains no private key, and no rows except the application's list of members. It does contain the names of
-    databases and tables, and without --anonymous the addresses and names of the members.
+    """Describe the cluster on one page of Markdown, which you can attach to a ticket. The page covers versions, health,
+    the nodes and their lists of members, the sizes of databases and tables, damaged files, the last elections, and
+    settings.
 
     Examples:
       dqshell report > ticket.md
       sudo dqshell -C lxd report --anonymous
 
-    It also works when nodes are down; a section that is not available gives the reason. With -C, damage and elections
-    are read from the application's data directory on this machine.
+    Before you share the page, note that it contains the names of your databases and tables. It also contains the
+    addresses and names of the members, unless you give --anonymous. It contains no private keys, and no rows other than
+    the application's list of members.
 
-    With `-f json`, each section is an object with its title and its lines of Markdown.
+    You can make a report while nodes are down. If dqshell cannot get the facts for a section, that section gives the
+    reason.
+
+    The sections on damage and elections need a node's data directory. Name one with --directory, or select an
+    application on this machine with -C.
+
+    With `-f json`, each section of the report is an object that holds the section's title and its lines of Markdown.
     """
     try:
         call.target  # noqa: B018  it may ask a question, whose answer is for all parts

@@ -58,30 +58,41 @@ def _command(text: str) -> str:
 
 @click.command(cls=Command, changes=True)
 @click.argument("node", type=ValueKind("NODE"), nargs=-1)
-@click.option("--exec", type=ValueKind("SHELL", _command), help="the shell command that restarts a node or its machine")
 @click.option(
-    "--ready", type=ValueKind("SHELL", _command), help="a shell command that succeeds once the node is ready again"
+    "--exec",
+    type=ValueKind("SHELL", _command),
+    help="run this shell command to restart a node or its machine. The variables $NODE, $NODE_HOST and "
+    "$NODE_NAME name the node",
 )
 @click.option(
-    "--database", type=ValueKind("DATABASE"), help="the application's database, instead of the configured one"
+    "--ready",
+    type=ValueKind("SHELL", _command),
+    help="after each restart, repeat this shell command until it succeeds, before going on",
+)
+@click.option(
+    "--database",
+    type=ValueKind("DATABASE"),
+    help="name the application's database, if it is not the configured database",
 )
 @click.option(
     "--stable",
     type=ValueKind("SECONDS", SECONDS.parse),
-    help=f"how long a node must stay up after its restart  [default: {_DEFAULT_STABLE_SECONDS:g}]",
+    help=f"require each node to stay up this long after its restart  [default: {_DEFAULT_STABLE_SECONDS:g}]",
 )
-@click.option("--start-over", is_flag=True, help="restart all nodes, instead of resuming an interrupted run")
+@click.option("--start-over", is_flag=True, help="start from the first node, instead of resuming an interrupted run")
 @no_proof_option
 @yes_option
-@click.option("--force", is_flag=True, help="skip nodes that are down or drained, as long as the quorum holds")
+@click.option(
+    "--force", is_flag=True, help="skip nodes that are down or drained, provided that the cluster keeps its quorum"
+)
 @dry_run_option
 @format_option
 @connection_options
 def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> CommandResult:
-    """Restart all nodes, or those named, one at a time, with as few elections as possible.
+    """Restart the nodes one at a time, with as few elections as possible. Without NODE, all nodes are restarted.
 
-    Each node is drained, restarted by the command of --exec or else by you, and undrained when it is back. The
-    command finds the node in $NODE, $NODE_HOST and $NODE_NAME. If the run stops, run it again here to continue.
+    dqshell drains each node, runs the command of --exec, and undrains the node when it is back. Without --exec, you
+    restart each node yourself. To resume a run that has stopped, repeat it on this machine.
 
     Examples:
       dqshell rolling-restart --exec 'ssh -t "$NODE_HOST" sudo reboot'
@@ -89,19 +100,28 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> CommandResult:
       dqshell rolling-restart --dry-run
       dqshell rolling-restart 10.0.0.1:9001 10.0.0.2:9001
 
-    A node is undrained once it has restarted, has stayed up for a moment, and its application is back. The command of
-    --ready gets the same variables, and is repeated until it succeeds.
+    The commands of --exec and --ready learn from environment variables which node is meant. $NODE is the node's
+    address, and $NODE_HOST is its host. $NODE_NAME is the application's name for the node, or the host if the node has
+    no name.
 
-    dqshell watches the node itself, and does not rely on the exit code of --exec. If that command fails, you get a
-    warning. Without --yes, you are also asked whether to go on. Each node has 900 seconds to restart, and as many to
-    become ready, and to catch up; a --wait above 0 changes that.
+    dqshell undrains a node when the node has restarted, it has stayed up for --stable seconds, and its application is
+    back. To add a check of your own, give --ready. dqshell repeats that command until it succeeds.
 
-    The run stops at the first problem, and shows the state of each node. Run it again on the same machine to
-    continue from there, also after Ctrl-C or a reboot of this machine, whose node comes last.
+    dqshell finds out from the node itself whether it has restarted, and does not rely on the exit code of the --exec
+    command. If that command fails, dqshell prints a warning. Unless you have given --yes, it also asks whether to
+    continue.
 
-    Under sudo, the commands run as root. If your key is in an ssh agent, let sudo keep SSH_AUTH_SOCK.
+    Each node gets 900 seconds to restart, another 900 seconds to become ready, and 900 more to catch up. To change
+    these three limits, give --wait with a value above 0.
 
-    This logs in as you instead of root:
+    A rolling restart stops at the first problem, and shows the state of each node. To continue from there, run the same
+    command again on the same machine. This also works after Ctrl-C, and after the rolling restart has rebooted the
+    machine on which you run it. The node on that machine normally comes last.
+
+    Under sudo, the commands of --exec and --ready run as root. If they need a key from your ssh agent, use `sudo
+    --preserve-env=SSH_AUTH_SOCK`.
+
+    To log in to each node as yourself instead of as root, use runuser:
       sudo dqshell -C lxd rolling-restart --exec 'runuser -u "$SUDO_USER" -- ssh -t "$NODE_HOST" sudo reboot'
     """
     admin = call.admin()

@@ -34,8 +34,16 @@ _NOTICEABLE_GAP_MS = 1000.0
 
 @click.command(cls=Command, changes=True)
 @click.argument("voter", type=ValueKind("VOTER"), required=False)
-@click.option("--expect-leader", type=ValueKind("NODE"), help="do nothing, and exit with 7, if another node leads now")
-@click.option("--away-from", type=ValueKind("NODE"), help="do nothing if this node does not lead now")
+@click.option(
+    "--expect-leader",
+    type=ValueKind("NODE"),
+    help="move the leadership only if NODE is the leader now; otherwise exit with 7",
+)
+@click.option(
+    "--away-from",
+    type=ValueKind("NODE"),
+    help="move the leadership only if NODE is the leader now; otherwise do nothing, and succeed",
+)
 @yes_option
 @dry_run_option
 @show_options
@@ -43,21 +51,22 @@ def transfer(
     call: Call, voter: str | None = None, *, expect_leader: str | None, away_from: str | None
 ) -> CommandResult | None:
     """Move the leadership to VOTER, which you name by its address, host, name or id, or as `self`. Without VOTER,
-    dqshell chooses one. Open transactions may be rolled back.
+    dqshell chooses the next leader. Open transactions may be rolled back.
 
     Examples:
       dqshell transfer
       dqshell transfer --yes 10.0.0.2:9001
       dqshell transfer --yes --away-from self
 
-    A unique beginning of an address or id is enough. A whole IP address must match exactly: 10.0.0.2 never selects
-    10.0.0.21.
+    You may shorten VOTER to the beginning of an address or id, if only one node matches. A complete IP address is never
+    taken as an abbreviation, so 10.0.0.2 does not select 10.0.0.21.
 
-    When dqshell chooses, it follows the settings preferred_leaders and never_lead, and otherwise prefers a voter that
-    answers quickly and is in another failure domain. If that voter cannot take over, it tries the next one.
+    To influence which voter dqshell chooses, use the settings preferred_leaders and never_lead, which dqshell-config(5)
+    describes. Otherwise, dqshell prefers a voter that answers quickly, and that is in another failure domain than the
+    leader. If the chosen voter cannot take over, dqshell tries the next one.
 
-    The command waits until the new leader and a majority of the voters confirm the transfer, for at most `--wait`
-    seconds.
+    The command waits until the new leader and a majority of the voters have confirmed the transfer, but for at most
+    --wait seconds.
     """
     admin = call.admin()
     console, target = admin.console, admin.target

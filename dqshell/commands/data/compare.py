@@ -71,32 +71,38 @@ class _Compare(Command):
     "--directory",
     type=DIRECTORY,
     multiple=True,
-    help="compare stopped nodes: a data directory, or a directory that contains several; repeatable",
+    help="compare the data directories of stopped nodes. Repeat this option for each node, or name a folder that "
+    "contains their directories",
 )
 @yes_option
 @show_options
 def compare(
     call: Call, database: str | None = None, *, directory: list[str], format: str | None, quiet: bool
 ) -> ExitCode:
-    """Check that all nodes hold the same data, by comparing every page with the leader's.
+    """Check that all nodes hold the same data, by comparing each page of a node's database with the leader's page.
 
-    Without DATABASE, it compares the configured database and all other known ones. The exit code is 6 if a node
-    differs, and 1 if one could not be compared.
+    Without DATABASE, dqshell compares the configured database, and all others whose names it knows. The exit code is 6
+    if a node differs, and 1 if a node could not be compared.
 
     Examples:
       dqshell compare library
       dqshell compare -f json | jq -r '.[] | select(.state == "differs") | .node'
       dqshell compare --directory node1 --directory node2 --directory node3
 
-    Others may write meanwhile. The first rows that differ are listed with both values. A node that lags behind has
-    --wait seconds to catch up. If it does not catch up, or does not answer, it is not compared.
+    If a node differs, dqshell lists the first rows that differ, with the values of both the node and the leader.
 
-    Before it reports a difference, it makes a test write that changes no row and no table, and checks that the node
-    applies it. --readonly forbids the test write, so only the writes of other clients can then show that the node is up
-    to date. Without such writes, dqshell cannot tell whether the node differs or only lags behind, and exits with 1.
+    Other clients may keep writing during the comparison. A node that lags behind gets --wait seconds to catch up. If a
+    node does not catch up in that time, or does not answer, it is not compared.
 
-    Each node copies the whole database in its memory, and serves no other client meanwhile. The nodes are asked one
-    after another. The leader is asked once for each of them, and more often if something seems to differ.
+    A node may seem to differ only because it lags behind. So before dqshell reports a difference, it makes a test
+    write, and checks that the node applies that write.
+
+    With --readonly, dqshell makes no test write. Only the writes of other clients can then show that a node is up to
+    date. If nobody writes, dqshell cannot tell a difference from a lag, and exits with 1.
+
+    Compare a large database at a quiet time, because a node serves no other client while it makes a copy of the
+    database in its memory. dqshell asks the nodes for their copies one after another. It asks the leader once for each
+    other node, and more often if something seems to differ.
     """
     console = call.console
     with _explaining_backups(directory, Error), find_data(directory) as places:  # empty without --directory

@@ -26,12 +26,19 @@ from .fetching import dump_files
 @click.command(cls=Command)
 @click.argument("node", type=ValueKind("NODE"), required=False)
 @click.argument("database", type=DATABASE_OR_NEXT, required=False)
-@click.option("--leader", is_flag=True, help="copy from the current leader")
-@click.option("-o", "--output", type=DIRECTORY, default="", help="the target directory  [default: the current one]")
+@click.option("--leader", is_flag=True, help="copy the files from the leader, instead of from NODE")
+@click.option(
+    "-o",
+    "--output",
+    type=DIRECTORY,
+    default="",
+    help="write the files into this directory  [default: the current directory]",
+)
 @click.option("--unsafe", is_flag=True, help="ask for the files even if that may crash the node")
 @show_options
 def dump(call: Call, *words: str, leader: bool, output: str, unsafe: bool) -> CommandResult:
-    """Copy the main file and the WAL of DATABASE from NODE (an address, an id, or the beginning of one).
+    """Copy the two files of DATABASE from NODE: the main file, and its write-ahead log (WAL). NODE is an address or an
+    id, or the beginning of either. Without DATABASE, the configured database is copied.
 
     For SQL text, use the dot-command .dump instead. For a single file that you can restore, use `dqshell backup`.
 
@@ -40,10 +47,10 @@ def dump(call: Call, *words: str, leader: bool, output: str, unsafe: bool) -> Co
       dqshell dump --leader library
       dqshell library .dump > library.sql
 
-    Without DATABASE, the configured one is copied. The two files belong together: sqlite3 needs the WAL beside the main
-    file.
+    Keep the two files together, because sqlite3 needs the WAL beside the main file to see all data.
 
-    Exits with 7 if the request may crash the node, as it does on dqlite 1.18.3 and later soon after a VACUUM.
+    dqshell refuses with exit code 7 if the request for the files may crash the node. On dqlite 1.18.3 and later, that
+    is the case soon after a VACUUM.
     """
     if leader and len(words) == 2:
         raise InterfaceError("--leader takes only the database", advice="To choose the target directory, use -o DIR.")
@@ -101,20 +108,33 @@ def _kinds_of_copies(call: Call, words: Sequence[str]) -> str:
 @click.command(cls=Command)
 @click.argument("database", type=DATABASE_OR_NEXT, metavar="[DATABASE]")
 @click.argument("file", type=FILE_OR_STREAM, required=False, metavar="FILE")
-@click.option("--node", type=ValueKind("NODE"), help="copy from this node, which may lag behind  [default: the leader]")
-@click.option("--directory", type=DIRECTORY, help="copy from the data directory of a node")
 @click.option(
-    "--at", type=ValueKind("ENTRY|TIME"), help="with --directory: the state after this log entry or at this time"
+    "--node",
+    type=ValueKind("NODE"),
+    help="copy the database from this node, which may lag behind  [default: the leader]",
 )
-@click.option("--verify", is_flag=True, help="check the backup FILE; needs no cluster")
+@click.option(
+    "--directory",
+    type=DIRECTORY,
+    help="copy the database from a node's data directory, instead of from a running cluster",
+)
+@click.option(
+    "--at",
+    type=ValueKind("ENTRY|TIME"),
+    help="with --directory, copy the database as it was after this log entry, or at this time",
+)
+@click.option(
+    "--verify", is_flag=True, help="check the existing backup FILE, instead of making one. No cluster is needed"
+)
 @show_options
 def backup(
     call: Call, *words: str, node: str | None, directory: str | None, at: str | None, verify: bool
 ) -> CommandResult | ExitCode:
-    """Copy DATABASE, or the configured one, to FILE, an SQLite database. Its size and checksum go to FILE.json.
+    """Copy DATABASE to FILE, which becomes an ordinary SQLite database. Without DATABASE, the configured database is
+    copied. The size and checksum of the backup go into its manifest, FILE.json.
 
-    A FILE that ends in .gz, .bz2, .xz or .zip is compressed. If FILE is an existing folder, the backup is made in it,
-    with the time in its name.
+    If FILE ends in .gz, .bz2, .xz or .zip, the backup is compressed. If FILE is an existing folder, the backup is made
+    in that folder.
 
     Examples:
       dqshell backup library library.db.gz
@@ -123,20 +143,24 @@ def backup(
       dqshell backup library before.db --directory /var/lib/app/data --at 02:10
       dqshell backup --verify library.db
 
-    The backup contains everything that was committed when it began. With --node, it may lack the latest changes,
-    because a follower can lag behind. With --verify, an existing backup is checked instead: the exit code is 1 if FILE
-    was changed, is damaged, or has only a part of an unfinished restore. It is also 1 without FILE.json, but the
-    message then says whether FILE itself is sound.
+    A backup from the leader contains everything that was committed when the backup began. A backup made with --node may
+    lack the latest changes, because a follower can lag behind.
 
-    In a folder, the name is like library-20260131T021000Z.db, with the time of the run in UTC. Every command that reads
-    a compressed backup unpacks it in $TMPDIR.
+    To check an existing backup, give --verify. The exit code is 1 if FILE has changed since the backup, if it is
+    damaged, or if it holds the partial data of an unfinished restore. The exit code is also 1 if the manifest is
+    missing, but the message then tells you whether FILE itself is sound.
 
-    If FILE is -, the backup goes to standard output once it is whole and checked. It has no FILE.json then, and needs
-    room in $TMPDIR.
+    If FILE is a folder, the backup is named after the database and the time in UTC, as in library-20260131T021000Z.db.
 
-    With --directory, the backup is made from a node's data directory, so no node needs to run. If the directory is
-    damaged, the readable part is copied, the missing part is reported, and the exit code is 1. Add --at for
-    point-in-time recovery.
+    Every command that reads a compressed backup first unpacks it in $TMPDIR, so that folder needs room for the whole
+    database.
+
+    To send the backup to standard output, give - as FILE. dqshell first makes and checks the whole backup in $TMPDIR,
+    so that folder needs room for it. No manifest is written.
+
+    To make a backup while no node is running, name a node's data directory with --directory. Add --at to get the
+    database as it was at an earlier time. If the directory is damaged, dqshell copies the readable part, reports what
+    is missing, and exits with 1.
     """
     from . import backing_up
 
@@ -170,10 +194,24 @@ def _is_path(word: str) -> bool:
 @click.command(cls=Command, changes=True)
 @click.argument("file", type=FILE_OR_STREAM, metavar="[FILE]")
 @click.argument("database", type=ValueKind("DATABASE"), required=False, metavar="DATABASE")
-@click.option("--table", type=ValueKind("TABLE"), multiple=True, help="restore only this table; can be repeated")
-@click.option("--force", is_flag=True, help="replace everything in the database, or the rows of each --table")
-@click.option("--save-first", is_flag=True, help="save the old content to a file, and drop it before loading")
-@click.option("--clean-up", is_flag=True, help="only drop what an unfinished restore has loaded; takes no FILE")
+@click.option(
+    "--table", type=ValueKind("TABLE"), multiple=True, help="restore only this table. You can repeat this option"
+)
+@click.option(
+    "--force",
+    is_flag=True,
+    help="replace everything in the database. With --table, replace only the rows of those tables",
+)
+@click.option(
+    "--save-first",
+    is_flag=True,
+    help="save the old content of the database to a file, and drop that content before loading FILE",
+)
+@click.option(
+    "--clean-up",
+    is_flag=True,
+    help="drop the tables that an unfinished restore has left behind, and restore nothing. Give no FILE",
+)
 @busy_timeout_option
 @exactly_once_option
 @yes_option
@@ -182,11 +220,11 @@ def _is_path(word: str) -> bool:
 def restore(
     call: Call, *words: str, table: Sequence[str], force: bool, save_first: bool, clean_up: bool, dry_run: bool
 ) -> CommandResult:
-    """Restore the SQLite database in FILE into DATABASE of the running cluster.
+    """Load the SQLite database in FILE into DATABASE of the running cluster. Existing data is replaced only if you give
+    --force.
 
-    FILE may be any SQLite file, also as .gz, .bz2, .xz or .zip, or - for standard input. Only --force replaces existing
-    data. With --table, no other table changes: a missing table comes back with its indexes and triggers, and an
-    existing one keeps its definition and gets the rows of FILE.
+    FILE may be any SQLite file, and may be compressed as .gz, .bz2, .xz or .zip. To read standard input, give - as
+    FILE.
 
     Examples:
       dqshell restore library.db library
@@ -194,19 +232,36 @@ def restore(
       zstdcat library.db.zst | dqshell restore --force --yes - library
       dqshell restore --force library.db library --table books
 
-    DATABASE must be named even if one is configured, because its content is replaced. FILE is checked first.
+    You must name DATABASE even if a database is configured, because a restore replaces its content. dqshell checks FILE
+    before it changes anything.
 
-    A small file is restored in one transaction, and other writers wait for it. A large file is loaded beside the old
-    tables, and takes their place in one transaction. So even if the restore fails, the database has either its old
-    content or the new one. But after a large file, it stays as large as both together.
+    If a restore fails, the database normally has either its old content or the new content, and never a mixture. How
+    dqshell achieves this depends on the size of FILE:
+    - A file of up to 16 MiB is restored in one transaction. Other writers must wait for that transaction.
+    - A larger file is loaded into new tables beside the old ones, and a last transaction swaps the tables. Afterwards,
+      the database stays as large as the old and the new content together.
 
-    With --save-first, the old content is instead saved to a file, and dropped before the new one is loaded. That also
-    happens if each of them is above 16 MiB, and the database would grow beyond 450 MiB or has auto_vacuum=FULL.
+    To keep the database from growing, give --save-first. dqshell then saves the old content to a file, and drops the
+    old tables before it loads a large FILE. Your programs find no tables until that restore has finished.
 
-    --table is refused in those two cases, if the columns differ, or if a foreign key would newly dangle. So are a
-    virtual table, a table that feeds one, Kubernetes' kine, and the tables in which an application lists its members.
-    Nothing cascades, and no trigger fires. Rowids are restored, and no AUTOINCREMENT counter goes down, but a dropped
-    table gets the counter that FILE has.
+    dqshell also saves and drops the old content without --save-first, if swapping the tables is not possible. That is
+    the case if the old and the new content are each larger than 16 MiB, and one of the following is true:
+    - Both together would make the database grow beyond 450 MiB.
+    - The database has auto_vacuum=FULL.
+
+    To restore a single table, give --table. No other table changes. If the table is missing, it comes back with its
+    indexes and triggers. If the table exists, it keeps its definition, and gets the rows from FILE.
+
+    A restore with --table fires no triggers, and no foreign key actions such as ON DELETE CASCADE. The rows get the
+    rowids that they have in FILE. The AUTOINCREMENT counter of an existing table never goes down, while a table that
+    was dropped gets the counter from FILE.
+
+    dqshell refuses --table in these cases:
+    - You also give --save-first, or the old rows would have to be dropped first for the reasons above.
+    - The table has other columns in FILE than in the cluster.
+    - The restore would break a foreign key, so that it refers to a missing row.
+    - The table is a virtual table, or supplies the content of a virtual table such as a full-text index.
+    - The table is kine, in which Kubernetes keeps its objects, or a table in which an application lists its members.
     """
     from . import restoring
 

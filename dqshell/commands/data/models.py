@@ -27,16 +27,17 @@ from ..framework.result import CommandResult
 @click.option("--query", type=ValueKind("SQL"), help="run this query on every model, and show all rows as one result")
 @show_options
 def models(call: Call, *, query: str | None) -> CommandResult | ExitCode:
-    """List the models of a Juju controller, each with its database.
+    """List the models of a Juju controller, each with the name of its database.
 
-    With --query, the first column of each row is its model. A model in which the query fails is named, the others are
-    still asked, and the exit code is 1. The models are read one after another.
-
-    With -C juju, a model's name stands for its database: NAME, OWNER/NAME or model-NAME.
+    With --query, dqshell runs a query on one model after another, and puts the model's name into the first column of
+    each row. If the query fails in a model, dqshell names that model, continues with the others, and exits with 1.
 
     Examples:
       sudo dqshell -C juju models
       sudo dqshell -C juju models --query "SELECT name, life_id FROM unit"
+
+    With `-C juju`, other commands accept the name of a model in place of a database. Write the name as NAME, OWNER/NAME
+    or model-NAME.
     """
     if query is not None and not Statement(query).reads:
         raise Refused(

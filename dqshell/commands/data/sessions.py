@@ -43,15 +43,16 @@ _EXIT_CODES = {Fate.APPLIED: ExitCode.OK, Fate.NOT_APPLIED: ExitCode.NOT_APPLIED
     help="remove sessions that were not used for this many days",
 )
 @click.option(
-    "--remove", type=ValueKind("ID"), help="remove the session with this id, or with this beginning of its id"
+    "--remove", type=ValueKind("ID"), help="remove the session that has this id. The beginning of the id is enough"
 )
 @yes_option
 @show_options
 def sessions(call: Call, named: str | None = None, *, expire: float | None, remove: str | None) -> CommandResult:
-    """Show or remove the sessions that --exactly-once has left behind in DATABASE, or in the configured one.
+    """Show or remove the sessions that --exactly-once has left behind in DATABASE. Without DATABASE, the configured
+    database is used.
 
-    A session that writes with --exactly-once has a row in the table dqshell_sessions. The row stays if the session does
-    not end normally.
+    Each session that writes with --exactly-once has a row in the table dqshell_sessions. The row stays there if the
+    session does not end normally.
 
     Examples:
       dqshell sessions library
@@ -115,18 +116,19 @@ def _local_time(seconds: object) -> str:
 @yes_option
 @show_options
 def settle(call: Call) -> ExitCode:
-    """Find out whether in-doubt transactions were applied.
+    """Find out whether in-doubt transactions were applied. A transaction is in doubt if its outcome is unknown. This
+    command can settle only transactions that ran with --exactly-once, which records them on this machine.
 
-    A transaction is in doubt if its outcome is unknown. --exactly-once records such transactions on this machine.
-
-    Exits with 5 if an outcome is still unknown, with 4 if a transaction was not applied, and with 0 otherwise.
+    The exit code is 5 if an outcome is still unknown, 4 if a transaction was not applied, and 0 otherwise.
 
     Examples:
       dqshell settle
 
-    If you name no cluster, the transactions of all clusters are settled. dqshell connects to each cluster as it
-    did when the transaction ran: by its name, or with the same certificate files. Keys that were not given as
-    files, and --insecure, are not recorded. If they are needed, a message says what to type.
+    If you name no cluster, dqshell settles the recorded transactions of all clusters. It connects to each cluster in
+    the same way as when the transaction ran: by the cluster's name, or with the same certificate files.
+
+    dqshell does not record the option --insecure, nor a private key that you gave as text instead of as a file. If a
+    cluster needs one of these, a message tells you what to type.
     """
     console = call.console
     kept = journal()

@@ -21,21 +21,30 @@ from .measuring import show_size
 
 @click.command(cls=Command)
 @click.argument("database", type=ValueKind("DATABASE"), required=False)
-@click.option("--directory", type=DIRECTORY, help="read a node's data directory, or an SQLite file, instead")
+@click.option(
+    "--directory",
+    type=DIRECTORY,
+    help="measure a node's data directory or an SQLite file, instead of a running cluster",
+)
 @show_options
 def size(call: Call, database: str | None = None, *, directory: str | None) -> None:
-    """Show the rows and pages of each table and index of DATABASE, or of the configured one, the largest first.
+    """Show how many rows and pages each table and index has, the largest first. Without DATABASE, the configured
+    database is measured.
 
-    The last three lines have the free pages, the total, and an estimate of what VACUUM would give back: the free pages,
-    and unused space in the others. The leader reads all pages for this. If its SQLite cannot, the database is copied to
-    this machine, as for a backup.
+    The last three lines show the free pages, the total size, and an estimate of the space that VACUUM would give back.
 
-    DELETE and VACUUM first take more disk space. Below the table of a large database, a notice says when it comes back.
+    If your disk is nearly full, note that DELETE and VACUUM first take more disk space. For a large database, a notice
+    says when that space is freed.
 
     Examples:
       dqshell size library
       dqshell size library --directory /var/lib/app/data
       dqshell size library -f json | jq '.[] | select(.type == "free") | .bytes'
+
+    The estimate for VACUUM consists of the free pages, and of the unused space within the other pages.
+
+    To measure the database, the leader reads all of its pages. If the leader's version of SQLite cannot measure them,
+    dqshell copies the database to this machine, as for a backup, and measures the copy.
     """
     console = call.console
     database = database or None

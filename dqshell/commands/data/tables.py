@@ -80,61 +80,86 @@ _WITH_HEADER = ("csv", "tsv", "tabs", "list", "xlsx")  # the modes that have a h
 @click.option(
     "--table",
     type=ValueKind("TABLE"),
-    help="the target table, created if it is missing  [default: a new one, named after FILE]",
+    help="insert into this table, and create it if it is missing  [default: a new table that is named after FILE]",
 )
 @click.option(
     "-f",
     "--format",
     type=one_of("csv|tsv|jsonl|json|xlsx"),
-    help="the file's format  [default: by its extension, or csv]",
+    help="read FILE in this format  [default: the format that its extension names, or else csv]",
 )
-@click.option("-H", "--headers", is_flag=True, help="the first record names the columns")
 @click.option(
-    "--columns", type=ValueKind("NAME,NAME"), default="", help="the table's columns, in the order of the fields"
+    "-H", "--headers", is_flag=True, help="take the first record as the names of the columns, and not as data"
+)
+@click.option(
+    "--columns",
+    type=ValueKind("NAME,NAME"),
+    default="",
+    help="name the columns that receive the fields of each record, in the order of the fields",
 )
 @click.option("--skip", type=ValueKind("N", number(0, of=int).parse), default=0, help="skip the first N records")
 @click.option(
-    "--skip-lines", type=ValueKind("N", number(0, of=int).parse), default=0, help="skip N lines above the table"
+    "--skip-lines",
+    type=ValueKind("N", number(0, of=int).parse),
+    default=0,
+    help="skip N lines at the top of FILE, such as a title above the column names",
 )
 @click.option(
-    "--delimiter", type=ValueKind("CHAR"), help="the character between fields: ';', '\\t', ...  [default: detected]"
+    "--delimiter",
+    type=ValueKind("CHAR"),
+    help="separate fields at this character, such as ';' or '\\t'  [default: detected from the file]",
 )
-@click.option("--quote", type=ValueKind("CHAR"), help='the quote character; none for no quotes  [default: "]')
+@click.option(
+    "--quote",
+    type=ValueKind("CHAR"),
+    help="take CHAR as the character that encloses quoted fields. If fields are never quoted, give `none`  "
+    "[default: the double quote]",
+)
 @click.option(
     "--encoding",
     type=ValueKind("NAME"),
     default="",
-    help="the file's encoding: utf-8, cp1252, ...  [default: detected]",
+    help="read FILE in this encoding, such as utf-8 or cp1252  [default: detected from the file]",
 )
 @click.option(
     "--sheet",
     type=ValueKind("NAME"),
     default="",
-    help="a sheet's name or number, or the key of JSON records  [default: the first one]",
+    help="in a workbook, read the sheet with this name or number. In a JSON object, read the records under this "
+    "key  [default: the first sheet or key]",
 )
 @click.option(
     "--types",
     type=ValueKind("detected|text|numeric"),
     multiple=True,
-    help="the types of a new table's columns, or of some: price=numeric,zip=text  [default: detected]",
+    help="choose the type of all columns of a new table. For single columns, give a list such as "
+    "price=numeric,zip=text  [default: to detect the types]",
 )
 @click.option("--null", type=ValueKind("TEXT"), help="read a field that equals TEXT as NULL")
 @click.option(
-    "--batch", type=ValueKind("N", number(1, of=int).parse), default=10000, help="the most rows in one transaction"
+    "--batch",
+    type=ValueKind("N", number(1, of=int).parse),
+    default=10000,
+    help="commit at most N rows in each transaction",
 )
 @click.option(
     "--on-conflict",
     type=one_of("update|ignore"),
-    help="if a row with the record's key exists, update it, or skip the record",
+    help="choose what happens if the table already has a row with a record's key: `update` changes the row, and "
+    "`ignore` skips the record",
 )
 @click.option(
-    "--on-error", type=one_of("stop|skip"), help="what to do at a bad record  [default: skip with --reject, else stop]"
+    "--on-error",
+    type=one_of("stop|skip"),
+    help="choose whether a bad record stops the import, or is skipped  [default: skip if you give --reject, and "
+    "otherwise stop]",
 )
 @click.option(
     "--reject",
     type=PathKind("FILE", "rejected records must go to a file, so that a resumed import can append to it"),
     default="",
-    help="write bad records to FILE, with the reasons; with --skip, append them",
+    help="write each bad record to this file, with the reason. If you also give --skip, the records are appended "
+    "to the file",
 )
 @busy_timeout_option
 @yes_option
@@ -159,11 +184,11 @@ def import_(
     on_error: str | None,
     reject: str,
 ) -> ExitCode:
-    """Insert the records of FILE ("-" is standard input) into a table of DATABASE, or of the configured one.
+    """Insert the records of a csv, tsv, JSON or xlsx FILE into a table. Without DATABASE, the configured database is
+    used. If you name no table, a new one is named after FILE. To read standard input, give - as FILE.
 
-    Reads csv, tsv, JSON and spreadsheets. Without --table, a new table is named after the file. The first record names
-    the columns of a new table. Exits with 1 at a bad record; rows before it may stay. To import all or nothing, use
-    --transaction with .import, which has no --on-conflict.
+    A bad record stops the import with exit code 1, and earlier rows may stay. To import all or nothing, use .import
+    with --transaction.
 
     Examples:
       dqshell import library people.csv
@@ -172,25 +197,38 @@ def import_(
       generate | dqshell import library - events -f jsonl --reject bad.jsonl
       dqshell library --transaction ".import -H books.csv books"
 
-    tsv has the escapes of PostgreSQL's COPY and MySQL. JSON has one object on each line, or is an array of objects.
-    Compression, encoding and separators are detected and reported. Rows are added to an existing table only if --table
-    names it.
+    To add rows to an existing table, you must name that table. dqshell never adds rows to a table merely because the
+    table has the same name as FILE.
 
-    If the table does not exist, it is created. The first record names its columns, unless --columns does. Without -H,
-    you get a warning if that record looks like data. A column is numeric if all its values in the file are numbers as
-    SQLite writes them, and TEXT otherwise. If FILE is a pipe, all columns are TEXT.
+    dqshell detects the compression, the encoding and the separators of FILE, and reports what it has found. A tsv file
+    may use the backslash escapes of PostgreSQL's COPY and of MySQL. A JSON file must have one object on each line, or
+    be an array of objects.
 
-    With --on-conflict, the file must have all columns of the primary key, or of a unique index. A record with the same
-    values there as a row is a duplicate; NULL equals nothing. ignore skips duplicates, and no other bad record. update
-    sets the file's columns in that row, and keeps the others, also those that an object of JSON leaves out. A field
-    that is what export writes for the present value leaves that value alone, and a record that changes no value fires
-    no trigger. Nothing is deleted. A record is bad if it matches two rows, or would change a primary key, or a value
-    that a foreign key refers to.
+    If the table does not exist, dqshell creates it, and takes the names of the columns from the first record. To give
+    other names, use --columns. If the first record looks like data instead of names, you get a warning, unless you have
+    given -H.
 
-    Rows are committed in batches. Each batch is applied exactly once, even if the leader changes. For that, the
-    database has a table dqshell_sessions during the import.
+    A column of a new table is numeric if all its values in FILE are numbers, written as SQLite would write them. Any
+    other column has the type TEXT. If FILE is a pipe, all columns are TEXT. To choose the types yourself, give --types.
 
-    If the import ends early, the message gives the --skip that resumes it.
+    Use --on-conflict if some records may already be in the table. FILE must then have all columns of the primary key,
+    or of a unique index. A record is a duplicate if a row has the same values in those columns; a NULL never matches.
+    The dot-command .import does not have this option.
+
+    `--on-conflict ignore` skips each duplicate. It does not skip records that are bad for any other reason.
+
+    `--on-conflict update` writes the values of each duplicate into the existing row, by these rules:
+    - A column keeps its value if FILE lacks that column, or if a JSON object leaves it out.
+    - A column also keeps its value if the field is exactly what `export` would write for that value.
+    - A record that changes no value fires no trigger.
+    - No row is deleted.
+    - A record counts as bad if it matches two rows, or if it would change a primary key or a value that a foreign key
+      refers to.
+
+    dqshell commits the rows in batches. Each batch is applied exactly once, even if the leader changes. To keep track
+    of the batches, dqshell adds the table dqshell_sessions to the database while the import runs.
+
+    If an import ends early, its message tells you the value of --skip with which you can resume it.
     """
     options = typed_options(call, *_OPTIONS_TO_REPEAT)
     if len(words) == 3:
@@ -377,10 +415,10 @@ def settings_for(path: str, mode: str = "") -> Settings:
 @click.argument("database", type=DATABASE_OR_NEXT, required=False)
 @click.argument("table_argument", type=ValueKind("TABLE"), required=False)
 @click.argument("file", type=FILE_OR_STREAM, required=False)
-@click.option("--table", type=ValueKind("TABLE"), help="the table, instead of the argument TABLE")
+@click.option("--table", type=ValueKind("TABLE"), help="name the table to export, as the argument TABLE does")
 @click.option("--query", type=ValueKind("SQL"), help="export the result of this query instead of a table")
-@click.option("-o", "--output", type=FILE_OR_STREAM, help="the target file  [default: -, standard output]")
-@click.option("--private", is_flag=True, help="only the owner may read the file")
+@click.option("-o", "--output", type=FILE_OR_STREAM, help="write to this file  [default: standard output]")
+@click.option("--private", is_flag=True, help="let only the file's owner read it")
 @statement_timeout_option
 @fresh_option
 @show_options
@@ -394,19 +432,23 @@ def export(
     format: str | None,
     headers: bool,
 ) -> None:
-    """Write a table of DATABASE, or the result of a query, in the format given by -f or the file's extension.
+    """Write TABLE, or the result of a query, to FILE. Without DATABASE, the configured database is read.
 
-    Without DATABASE, the configured one is read. The export shows the data at one point in time, even if others write.
-    csv, tsv and xlsx have a header only with -H.
+    The format is chosen by -f, or by the extension of FILE. In csv, tsv and xlsx, the names of the columns are written
+    only if you give -H.
 
     Examples:
       dqshell export library books books.csv -H
       dqshell export library --table books -o books.xlsx -H
       dqshell export library --query "SELECT title FROM books" -f json
 
-    The file is created or replaced only when it is complete, so a failure leaves the old file unchanged. A new file
-    gets the permissions that the umask allows, and a replaced file keeps its own. With --private, only its owner can
-    read it.
+    An export shows the data as it was at one point in time, even if other clients write while it runs.
+
+    dqshell creates or replaces FILE only when the export is complete. If the export fails, an existing file therefore
+    stays unchanged.
+
+    A new file gets the permissions that your umask allows, and a replaced file keeps its permissions. To let only the
+    owner read the file, give --private.
     """
     typed_words = words if output is None else ()
     if output is None and _ends_with_file(call, words, has_source=table is not None or query is not None):

@@ -198,11 +198,17 @@ def _with_home(path: str) -> str:
 DECLARED: dict[str, DotCommandSpec] = {}
 
 
-def dot_command(group: str, usage: str, options: Iterable[str] = (), **more: Any) -> Callable[[Action], Action]:
-    """Declare a function as the command `usage`, under this title in the help; see DotCommandSpec."""
+def dot_command(
+    group: str, usage: str, options: Mapping[str, str] | None = None, **more: Any
+) -> Callable[[Action], Action]:
+    """Declare a function as the command `usage`, under this title in the help; see DotCommandSpec.
+
+    `options` has the help of each option by its usage, such as "--skip N".
+    """
 
     def declare(action: Action) -> Action:
-        command = DotCommandSpec(usage, group, action, options=map(dot_option, options), **more)
+        declared = [dot_option(*option) for option in (options or {}).items()]
+        command = DotCommandSpec(usage, group, action, options=declared, **more)
         DECLARED[command.name] = command
         return action
 

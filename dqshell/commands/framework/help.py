@@ -2,7 +2,7 @@
 
 The texts come from the entries of catalog.py, the options, and the docstring of each command's function. Such a
 docstring has up to three parts: a summary, a block that begins with "Examples:", and details. `dqshell COMMAND --help`
-shows the first two, and only the man page has the details.
+shows the first two, and only the man page has the details. Among the details, lines that begin with "- " are a list.
 """
 
 from __future__ import annotations
@@ -121,14 +121,15 @@ def _write_section(page: _Page, title: str, rows: Iterable[tuple[str, str] | Non
 def _option_row(option: click.Option, ctx: click.Context) -> tuple[str, str] | None:
     """An option and its help; None if it is not shown.
 
-    For the `sql_options`, which many commands share, the help is cut down to its first sentence and the default.
+    For the `sql_options`, which many commands share, the help is cut down to its first sentence, its variable and
+    its default.
     """
     row = option.get_help_record(ctx)
     if row is None or (ctx.command.name == "sql" and option.opts[0] in _SELDOM_USED_OPTIONS):
         return None
     usage, text = row
     if is_among(option, sql_options):
-        text = re.sub(r"(?<!\.)\. .*?(?=  \[default|$)", "", text)
+        text = re.sub(r"(?<!\.)\. .*?(?=  \[default| \(DQSHELL_|$)", "", text)
     return usage, text.removesuffix('  [default: ""]')  # recent releases of click show an empty default
 
 
@@ -169,7 +170,7 @@ def explanation(entry: CommandEntry, width: int) -> str:
     own = [option for option in command.options if not (shared and is_among(option, connection_options))]
     _write_section(page, "Options", [*(_option_row(option, ctx) for option in own), ("-h, --help", "show this help")])
     if entry.name == "sql":
-        title = "For the connection and messages, also of other commands"
+        title = "Connection and message options, which most other commands also accept"
         _write_section(page, title, [_option_row(option, ctx) for option in shared])
         with page.section(f"More options, which `{man_command('dqshell')}` explains"):
             page.write_text(", ".join(_SELDOM_USED_OPTIONS))

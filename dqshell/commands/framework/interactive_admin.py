@@ -67,7 +67,7 @@ _NOT_CHECKED = "dqshell skips its test write, because"
 _GOES_AHEAD = "The command goes on, although dqshell has not checked that the other voters can commit"
 
 no_proof_option = click.option(
-    "--no-proof", is_flag=True, help="skip the quorum check, which moves the leadership through the other voters"
+    "--no-proof", is_flag=True, help="skip the quorum check, which makes the other voters the leader in turn"
 )
 
 

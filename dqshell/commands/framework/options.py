@@ -43,16 +43,16 @@ def one_of(words: str) -> ValueKind:
     return ValueKind(words, setting_types.choice(*words.split("|")).parse)
 
 
-def dot_option(usage: str) -> click.Option:
+def dot_option(usage: str, help: str = "") -> click.Option:
     """An option of a dot-command, as help shows it: "--nosys", "--skip N", "--blobs hex|base64", "--table TABLE..."."""
     flag, _, value = usage.partition(" ")
     if not value:
-        return click.Option([flag], is_flag=True)
+        return click.Option([flag], is_flag=True, help=help)
     if "|" in value:
-        return click.Option([flag], type=one_of(value))
+        return click.Option([flag], type=one_of(value), help=help)
     if value == "N":
-        return click.Option([flag], type=ValueKind(value, _NUMBER.parse))
-    return click.Option([flag], type=ValueKind(value.removesuffix("...")), multiple=value.endswith("..."))
+        return click.Option([flag], type=ValueKind(value, _NUMBER.parse), help=help)
+    return click.Option([flag], type=ValueKind(value.removesuffix("...")), multiple=value.endswith("..."), help=help)
 
 
 def _setting_option(usage: str, read: Callable[[str], object] | None = None) -> Decorator:
@@ -173,30 +173,32 @@ cluster_option = click.option(
     "-C",
     "--cluster",
     type=ValueKind("CLUSTER"),
-    help="a cluster by its name, as `dqshell profiles` shows it (DQSHELL_CLUSTER)",
+    help="select a cluster by its name. The name is that of an application, as `dqshell profiles` lists it, or "
+    "of a cluster in the configuration file (DQSHELL_CLUSTER)",
 )
 format_option = click.option(
     "-f",
     "--format",
     type=ValueKind("MODE", _read_mode),
-    help="table, csv, json, list, line, markdown and others. The formats are those of .mode",
+    help="print results as table, csv, json, list, line, markdown or in another format. The section OUTPUT MODES "
+    "lists all formats",
 )
 directory_option = click.option(
     "--directory",
     type=DIRECTORY,
-    help="use the data directory of a node, or a copy of one, instead of a running cluster",
+    help="read a node's data directory, or a copy of it, instead of a running cluster",
 )
 yes_option = click.option("-y", "--yes", is_flag=True, help="answer all questions with yes")
-dry_run_option = click.option("--dry-run", is_flag=True, help="only show what would be done")
+dry_run_option = click.option("--dry-run", is_flag=True, help="show what would be done, without doing it")
 force_option = click.option(
-    "--force", is_flag=True, help="ignore safety checks; to skip the questions, also give --yes"
+    "--force", is_flag=True, help="go on even if a safety check fails. To skip the confirmation as well, add --yes"
 )
 busy_timeout_option = _setting_option("--busy-timeout SECONDS")
 statement_timeout_option = click.option(
     "--statement-timeout",
     type=ValueKind("SECONDS", SECONDS.parse),
-    help="stop waiting for a statement after this time; the node may keep running it. By default, there is no limit, "
-    "but a script gives up after 600 s without any answer",
+    help="stop waiting for a statement after this time; the node may keep running it. By default, a statement "
+    "may take any time, but a script gives up if the node sends no answer at all for 600 seconds",
 )
 fresh_option = _setting_option("--fresh")
 exactly_once_option = _setting_option("--exactly-once")
@@ -216,13 +218,18 @@ sqlite3_options = together(
 )
 message_options = together(
     sqlite3_options,
-    click.option("--errors", type=one_of("text|json"), help="how errors look on stderr. With json, each is one line"),
+    click.option(
+        "--errors",
+        type=one_of("text|json"),
+        help="print errors as text or as JSON. With json, each error is one line on standard error",
+    ),
     click.option(
         "-q",
         "--quiet",
         is_flag=True,
-        help="hide progress, and routine notices and warnings. Errors, and messages that data may be lost or a node "
-        "may crash, are still shown. So are results, but health and compare leave out what is in order",
+        help="hide progress, and routine notices and warnings. You still see results, errors, and warnings that data "
+        "may be lost or that a node may crash. The commands `health` and `compare` leave the checks that have "
+        "passed out of their results",
     ),
     click.option(
         "-v",
@@ -230,20 +237,23 @@ message_options = together(
         is_flag=True,
         help="print which nodes were asked, and what was retried. With -vv, also print the debug log",
     ),
-    click.option("--log", type=_MESSAGE_FILE, help="append all messages to this file, with the time"),
+    click.option("--log", type=_MESSAGE_FILE, help="append all messages to this file, each with its time"),
     click.option(
         "--trace",
         type=_MESSAGE_FILE,
-        help="append each request and answer to this file, with all values masked (DQSHELL_TRACE)",
+        help="append each request to a node, and its answer, to this file. All values in them are masked "
+        "(DQSHELL_TRACE)",
     ),
-    click.option("--trace-values", is_flag=True, help="do not mask the values in the trace"),
+    click.option(
+        "--trace-values", is_flag=True, help="write the real values into the file of --trace, instead of masking them"
+    ),
 )
 readonly_options = together(
     _setting_option("--readonly"),
     click.option(
         "--no-readonly",
         is_flag=True,
-        help="allow changes, even if the configuration or DQSHELL_READONLY says read-only",
+        help="allow changes, even if the configuration file or DQSHELL_READONLY makes the cluster read-only",
     ),
 )
 connection_options = together(
@@ -258,7 +268,11 @@ connection_options = together(
     _setting_option("--ca FILE"),
     _setting_option("--pin FILE"),
     _setting_option("--server-name NAME"),
-    click.option("--insecure", is_flag=True, help="TLS: trust any server; only on a terminal"),
+    click.option(
+        "--insecure",
+        is_flag=True,
+        help="with TLS, accept any certificate from the nodes. This option is allowed only on a terminal",
+    ),
     _setting_option("--timeout SECONDS"),
     _setting_option("--wait SECONDS"),
     readonly_options,
@@ -271,55 +285,80 @@ sql_options = together(
     connection_options,
     output_options,
     click.option(
-        "-e", "--execute", type=ValueKind("SQL"), multiple=True, help="run this SQL or dot-command and exit; repeatable"
+        "-e",
+        "--execute",
+        type=ValueKind("SQL"),
+        multiple=True,
+        help="run this SQL or dot-command, and exit. You can repeat this option",
     ),
     directory_option,
     click.option(
         "--at",
         type=ValueKind("ENTRY|TIME"),
-        help="with --directory: the databases as they were then, after an entry or at a time",
+        help="with --directory, read the databases as they were after this log entry, or at this time",
     ),
     click.option(
-        "--read", type=FILE_OR_STREAM, multiple=True, help="run this script and exit; repeatable. The file - is stdin"
+        "--read",
+        type=FILE_OR_STREAM,
+        multiple=True,
+        help="run the script in FILE, and exit. You can repeat this option. To read standard input, give - as FILE",
     ),
     click.option(
         "--param",
         type=ValueKind("NAME=VALUE", parameter),
         multiple=True,
-        help="a value for :NAME, @NAME, $NAME or ?N in the SQL. VALUE is taken as text, unless it is a "
-        "plain number (7 or 1.5, but not 007) or an SQL literal ('text' or x'blob'). "
-        "NAME:text=VALUE is always text, and NAME:null is NULL",
+        help="give a value to the parameter :NAME, @NAME, $NAME or ?N in the SQL. VALUE is taken as text, unless it "
+        "is a plain number (7 or 1.5, but not 007) or an SQL literal ('text' or x'blob'). To pass any VALUE as "
+        "text, write NAME:text=VALUE. To pass NULL, write NAME:null",
     ),
-    click.option("--transaction", is_flag=True, help="run all statements in one transaction. All are applied, or none"),
+    click.option(
+        "--transaction",
+        is_flag=True,
+        help="run all statements in one transaction. Either all of them are applied, or none is",
+    ),
     click.option(
         "--resume-from",
         type=ValueKind("N", setting_types.number(1, of=int).parse),
         default=1,
-        help="begin with the Nth statement of the input. This works only if the earlier ones can be skipped exactly",
+        help="begin with the Nth statement of the input. Use this option to continue a script that has failed. "
+        "dqshell refuses if skipping the earlier statements could change what the later ones do",
     ),
-    click.option("--keep-going", is_flag=True, help="go on after an error. The exit code is that of the first one"),
+    click.option(
+        "--keep-going",
+        is_flag=True,
+        help="continue with the next statement after an error. The exit code is that of the first error",
+    ),
     busy_timeout_option,
     _setting_option("--idle-timeout SECONDS"),
     statement_timeout_option,
     click.option("--no-create", is_flag=True, help="fail instead of creating a missing database"),
     fresh_option,
     exactly_once_option,
-    click.option("--unsafe", is_flag=True, help="also send statements that are known to crash servers"),
+    click.option(
+        "--unsafe",
+        is_flag=True,
+        help="send even those statements that are known to crash a node, which dqshell otherwise refuses",
+    ),
     yes_option,
 )
 
 
-# The options of `.mode` and -f.
-OF_MODES = (
-    *("--wrap N", "--wordwrap on|off", "--ww", "--quote", "--noquote"),  # for the cells of tables, as in sqlite3
-    "--exact-widths",  # columns are as wide as all of their cells
-    "--numbers left|right",  # as in sqlite3 3.53
-    "--null TEXT",  # like `.nullvalue`
-    "--big-ints text|number",  # for integers that readers round
-    "--blobs hex|base64|text",
-    "--formulas text|formula",  # keeps spreadsheets from evaluating the texts of csv and tsv
-    "--lf",  # csv with the line ends of Unix
-)
+# The options of `.mode` and -f, with their help.
+OF_MODES = {
+    "--wrap N": "in a table, wrap each value after N characters",
+    "--wordwrap on|off": "in a table, choose whether long values are wrapped between words",
+    "--ww": "in a table, wrap long values between words",
+    "--quote": "in a table, show each value as an SQL literal",
+    "--noquote": "in a table, show values without the quotes of SQL",
+    "--exact-widths": "wait for all rows, and make each column of a table as wide as its values need",
+    "--numbers left|right": "in a table, align numbers to this side",
+    "--null TEXT": "write TEXT for NULL, if the format has no notation of its own for NULL",
+    "--big-ints text|number": "with `text`, write large integers as text in JSON, csv and tsv, so that the program "
+    "that reads them does not round them",
+    "--blobs hex|base64|text": "write all blobs in this encoding",
+    "--formulas text|formula": "with `text`, keep spreadsheets from evaluating the texts in csv and tsv as formulas",
+    "--lf": "end the lines of csv with LF instead of CRLF",
+}
 
 
 def choose(settings: Settings, text: str) -> None:

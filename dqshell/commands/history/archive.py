@@ -69,15 +69,27 @@ _UNITS = (
 @click.command(cls=Command)
 @click.argument("dir", type=DIRECTORY, required=False)
 @click.argument("to", type=PathKind("TO", DIRECTORY.refusal), required=False, metavar="TO")
-@click.option("--directory", type=DIRECTORY, help="the directory to read, instead of the argument DIR")
+@click.option("--directory", type=DIRECTORY, help="name the data directory to read, as the argument DIR does")
 @click.option(
-    "--every", type=ValueKind("SECONDS", number(1, of=int).parse), help="keep running, and copy at this interval"
+    "--every",
+    type=ValueKind("SECONDS", number(1, of=int).parse),
+    help="keep running, and copy the new entries at this interval",
 )
-@click.option("--keep", type=ValueKind("AGE"), help="remove history older than this, such as 12h, 30d, 8w or 6mo")
+@click.option(
+    "--keep",
+    type=ValueKind("AGE"),
+    help="keep only the history of this period, such as 12h, 30d, 8w or 6mo. Older history is removed",
+)
 @click.option("--with-keys", is_flag=True, help="also keep the member's private keys and other secret files")
 @click.option("--verify", is_flag=True, help="check that every point in time in the archive TO can be restored")
-@click.option("--status", is_flag=True, help="only describe the archive TO; exit with 1 if it has a gap")
-@click.option("--accept-gaps", is_flag=True, help="stop treating the current gaps of the archive TO as a failure")
+@click.option(
+    "--status", is_flag=True, help="describe the archive TO without copying anything, and exit with 1 if it has a gap"
+)
+@click.option(
+    "--accept-gaps",
+    is_flag=True,
+    help="accept the gaps that the archive TO has now, so that they no longer cause the exit code 1",
+)
 @click.option("-f", "--format", "form", type=one_of("text|json|prometheus"), help="print the status in this format")
 @yes_option
 @data_options
@@ -93,11 +105,11 @@ def archive(
     accept_gaps: bool,
     form: str | None,
 ) -> CommandResult | ExitCode:
-    """Keep a continuous backup: copy what is new in a node's data directory to the folder TO.
+    """Keep a continuous backup, by copying what is new in the data directory DIR to the folder TO. The node may be
+    running, because only its files are read.
 
-    The node may be running. Only its files are read. Nodes remove old entries from their log, so run this command
-    regularly, or use --every. Each run prints the period that the archive can restore. The exit code is 1 as long as
-    the archive has a gap that you have not accepted, or if the node is a spare and has nothing new.
+    Nodes delete old entries from their log, so run this command regularly, or use --every. Each run prints the period
+    that the archive can restore.
 
     Examples:
       dqshell archive /var/lib/app/data /backup/app --keep 30d
@@ -106,13 +118,22 @@ def archive(
       dqshell archive --status /backup/app -f prometheus
       dqshell archive --accept-gaps /backup/app
 
-    The archive also keeps the files that identify this member to its application, such as certificates. To come back on
-    a new machine, the application needs their private keys, too: use --with-keys, or save them elsewhere. If one of
-    these files is lost or damaged, the archive keeps its earlier copy, and the exit code is 1. -q hides the other
-    warnings about these files, unless --with-keys was given and has failed.
+    To restore a database as it was at a certain time, run `dqshell backup` with `--directory TO` and --at. Other
+    commands can also read TO as if it were a node's data directory.
 
-    TO can be read like a node's data directory. For point-in-time recovery, use `dqshell backup` with --directory TO
-    and --at.
+    If a node deletes entries before they were archived, the archive has a gap, and cannot restore the times within that
+    gap. The exit code is 1 on every run, until you accept the gap with --accept-gaps.
+
+    A spare receives no data, so archive a voter or a stand-by. The exit code is 1 if the node is a spare and has
+    nothing new.
+
+    The archive also keeps the files by which the application identifies this member, such as certificates. To rebuild
+    the member on a new machine, you also need its private keys. Add them to the archive with --with-keys, or save them
+    elsewhere.
+
+    If one of the member's identifying files is lost or damaged, the archive keeps its earlier copy of that file, and
+    the exit code is 1. The option -q hides less serious warnings about these files, but not a warning that --with-keys
+    has failed.
     """
     if form == "json":
         call.values["format"] = form  # the other forms are no formats of results

@@ -51,28 +51,55 @@ _PASS_ON_AFTER_SECONDS = 0.2  # seconds until the first rows that were found are
 
 @click.command(cls=Command)
 @click.argument("database", type=ValueKind("DATABASE"), required=False)
-@click.option("--table", type=ValueKind("TABLE"), help="only this table")
-@click.option("--key", type=ValueKind("KEY"), help="only the row with this primary key (its rowid, if it has none)")
-@click.option("--grep", type=ValueKind("TEXT"), help="only rows with this text in a value, in any letter case")
+@click.option("--table", type=ValueKind("TABLE"), help="list only the changes of this table")
 @click.option(
-    "--only", type=one_of("insert|update|delete|schema"), multiple=True, help="only this kind of change; repeatable"
+    "--key",
+    type=ValueKind("KEY"),
+    help="list only the changes of the row with this primary key. If the table has no primary key, give the rowid",
 )
-@click.option("--without", type=ValueKind("TABLE"), multiple=True, help="leave this table out; repeatable")
-@click.option("--heartbeats", is_flag=True, help="also list an application's periodic heartbeat updates")
 @click.option(
-    "--since", type=ValueKind("ENTRY|TIME"), help="start at this entry or time, such as 02:13 or '2 hours ago'"
+    "--grep", type=ValueKind("TEXT"), help="list only rows in which a value contains TEXT, in upper or lower case"
 )
-@click.option("--until", type=ValueKind("ENTRY|TIME"), help="end at this entry or time")
-@click.option("--last", type=ValueKind("N", number(1, of=int).parse), help="only the last N transactions")
-@click.option("--summary", is_flag=True, help="show which tables and rows are written most")
-@click.option("--show-secrets", is_flag=True, help="do not mask known applications' secrets on a terminal")
+@click.option(
+    "--only",
+    type=one_of("insert|update|delete|schema"),
+    multiple=True,
+    help="list only this kind of change. You can repeat this option",
+)
+@click.option(
+    "--without",
+    type=ValueKind("TABLE"),
+    multiple=True,
+    help="leave out the changes of this table. You can repeat this option",
+)
+@click.option(
+    "--heartbeats",
+    is_flag=True,
+    help="also list the heartbeat updates that an application such as LXD writes regularly",
+)
+@click.option(
+    "--since",
+    type=ValueKind("ENTRY|TIME"),
+    help="start at this entry of the log, or at a time such as 02:13 or '2 hours ago'",
+)
+@click.option("--until", type=ValueKind("ENTRY|TIME"), help="end at this entry of the log, or at this time")
+@click.option("--last", type=ValueKind("N", number(1, of=int).parse), help="list only the last N transactions")
+@click.option("--summary", is_flag=True, help="show which tables and rows are written most, instead of each change")
+@click.option(
+    "--show-secrets",
+    is_flag=True,
+    help="show the passwords and keys of applications, which are otherwise masked on a terminal",
+)
 @click.option(
     "--undo",
     type=ValueKind("ENTRY[..ENTRY]", read_span),
     multiple=True,
-    help="print SQL that undoes these transactions, all or nothing; repeatable",
+    help="print SQL that undoes the transactions in these log entries, either completely or not at all. You can "
+    "repeat this option",
 )
-@click.option("--partial", is_flag=True, help="with --undo: undo the rows and columns that allow it, and list the rest")
+@click.option(
+    "--partial", is_flag=True, help="with --undo, undo the changes that can still be undone, and list the others"
+)
 @directory_option
 @output_options
 @data_options
@@ -96,11 +123,11 @@ def history(
     partial: bool,
     format: str | None,
 ) -> ExitCode:
-    """List the rows that changed in DATABASE, or in all databases, with their old and new values.
+    """List the rows that have changed in DATABASE, with their old and new values. Without DATABASE, all databases are
+    included. The newest change comes last.
 
-    The newest change comes last. The history is read from the log in a node's data directory, and nothing is changed.
-    The node may be running or stopped. Name the directory with --directory, or use -C for an application on this
-    machine, such as LXD or MicroK8s.
+    dqshell reads the changes from the log in a node's data directory, and changes nothing. The node may be running or
+    stopped. Name the directory with --directory, or select an application on this machine with -C.
 
     Examples:
       dqshell history library --directory node1 --table books --key 17
@@ -109,11 +136,13 @@ def history(
       dqshell history library --directory node1 --undo 5120..5123 > undo.sql
       dqshell history library --directory node1 -f json | jq '.[].after'
 
-    Each transaction is one numbered entry of the log. The log records neither who wrote an entry nor when, so times are
-    estimates, marked with "~".
+    Each transaction is one numbered entry of the log. You can give these numbers to --since, --until and --undo.
 
-    On a terminal, the passwords and keys that an application is known to store are masked, and a change of many
-    rows is summed up. Output to a file or a pipe is complete, and never masked.
+    The log does not record who wrote an entry, or when. The times in the output are therefore estimates, and are marked
+    with "~".
+
+    On a terminal, dqshell masks the passwords and keys of applications that it knows, and summarizes a change of many
+    rows. If you send the output to a file or a pipe, it lists every row, and secrets are not masked.
     """
     if directory is None:
         directory = call.data_directories()[0]

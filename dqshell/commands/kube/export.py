@@ -39,10 +39,14 @@ _PEM_FILE = PathKind("FILE", NO_KEY_FROM_STDIN)
 @click.argument("dir", type=DIRECTORY, required=False)
 @options.namespace_option
 @options.all_namespaces_option
-@click.option("--etcd", type=ValueKind("URL"), help="in place of DIR: copy all keys into this empty etcd")
-@click.option("--etcd-ca", type=_PEM_FILE, help="the CA certificate that signed etcd's")
-@click.option("--etcd-cert", type=_PEM_FILE, help="the client certificate for etcd")
-@click.option("--etcd-key", type=_PEM_FILE, help="the key of the client certificate")
+@click.option(
+    "--etcd",
+    type=ValueKind("URL"),
+    help="copy all keys into the empty etcd at this URL, instead of writing manifests into DIR",
+)
+@click.option("--etcd-ca", type=_PEM_FILE, help="trust this CA certificate when connecting to etcd")
+@click.option("--etcd-cert", type=_PEM_FILE, help="present this client certificate to etcd")
+@click.option("--etcd-key", type=_PEM_FILE, help="read the private key for --etcd-cert from this file")
 @options.database_option
 @options.directory_option
 @options.at_option
@@ -57,20 +61,24 @@ def export(
     etcd_cert: str | None,
     etcd_key: str | None,
 ) -> CommandResult:
-    """Write manifests for a new cluster into DIR, or copy all keys into an empty etcd.
+    """Write the objects as manifests into DIR, so that you can apply them to a new cluster. With --etcd, copy all keys
+    into an empty etcd instead.
 
-    Afterwards, it prints the steps that remain for you to do. The manifests include Secrets, so only the files' owner
-    can read them.
-
-    The manifests leave out built-in objects, and those that a controller can create again, such as the pods of a
-    Deployment. With -n, they include the volumes, CustomResourceDefinitions and classes that the namespace needs.
-
-    Exits with 1 if an object cannot be exported completely, for example because it is encrypted.
+    Afterwards, dqshell prints the steps that remain for you to do. The manifests include Secrets, so only their owner
+    can read the files.
 
     Examples:
       sudo dqshell -C microk8s kube export manifests
       dqshell kube export shop -n shop --directory backup.db
       dqshell kube export --etcd http://127.0.0.1:2379 --directory backup.db
+
+    The manifests leave out the built-in objects of Kubernetes. They also leave out objects that a controller can create
+    again, such as the pods of a Deployment.
+
+    If you export one namespace with -n, the manifests also include the volumes, CustomResourceDefinitions and classes
+    that this namespace needs.
+
+    The exit code is 1 if an object cannot be exported completely, for example because it is encrypted.
     """
     namespace = options.chosen_namespace(call, ())
     if (dir is None) == (etcd is None):

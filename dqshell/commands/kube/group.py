@@ -19,10 +19,11 @@ from . import options
 @options.at_option
 @connection_options
 def kube(call: Call, *words: str) -> None:
-    """Work with Kubernetes' objects in the datastore of MicroK8s or Canonical Kubernetes. No API server is needed.
+    """Work with the objects of Kubernetes directly in the datastore of MicroK8s or Canonical Kubernetes. No API server
+    is needed.
 
-    Commands that only read also take --directory, so they work when the cluster is dead. Resources, their short names,
-    -n and -A are as in kubectl.
+    Resources, their short names, and the options -n and -A work as in kubectl. The commands that only read also accept
+    --directory, so you can use them while the cluster is down.
 
     Examples:
       sudo dqshell -C microk8s kube top

@@ -44,9 +44,11 @@ _COLUMNS = ("revision", "entry", "time", "change", "resource", "namespace", "nam
 @click.argument("name", type=ValueKind("NAME"), required=False)
 @options.namespace_option
 @options.all_namespaces_option
-@click.option("--all", is_flag=True, help="also list leases and events, if no RESOURCE is named")
-@click.option("--since", type=ValueKind("TIME"), help="only from this time on, such as 02:13 or '2 hours ago'")
-@click.option("--last", type=ValueKind("N", number(1, of=int).parse), help="only the last N changes")
+@click.option("--all", is_flag=True, help="also list leases and events, which are left out if you name no RESOURCE")
+@click.option(
+    "--since", type=ValueKind("TIME"), help="list only the changes since this time, such as 02:13 or '2 hours ago'"
+)
+@click.option("--last", type=ValueKind("N", number(1, of=int).parse), help="list only the last N changes")
 @click.option("-o", "--output", type=one_of("yaml|json"), help="print the changes in this format, for programs")
 @options.secrets_option
 @options.database_option
@@ -64,14 +66,17 @@ def history(
     show_secrets: bool,
 ) -> ExitCode:
     """List which objects were created, changed and deleted, with the changed fields and the program that wrote them.
+    The newest change comes last.
 
-    The newest change comes last. A running cluster has only the changes since its last compaction, which is some
-    minutes. To look further back, name a node's data directory or an archive with --directory. Times are taken from the
-    renewals of Kubernetes' leases, or from the object itself.
+    A running cluster keeps changes only until Kubernetes compacts its database, which it does every few minutes. To
+    look further back, name a node's data directory or an archive with --directory.
 
     Examples:
       sudo dqshell -C microk8s kube history deploy web -n shop
       dqshell kube history -n shop --since 02:10 --directory /backup/microk8s
+
+    The database does not record when a change was made. dqshell takes the time from the object itself, or from the
+    leases that the components of Kubernetes renew regularly.
     """
     if format and output:
         raise InterfaceError("-o and -f exclude each other")

@@ -39,9 +39,12 @@ _PRINTERS = {"yaml": (printing.as_yaml, printing.list_as_yaml), "json": (printin
 @options.namespace_option
 @options.all_namespaces_option
 @click.option(
-    "-o", "--output", type=one_of("yaml|json|name|wide"), help="as in kubectl, but wide adds revision and size"
+    "-o",
+    "--output",
+    type=one_of("yaml|json|name|wide"),
+    help="choose the output format, as in kubectl. The format `wide` adds the revision and the size of each object",
 )
-@click.option("--show-managed-fields", is_flag=True, help="keep managedFields in YAML and JSON")
+@click.option("--show-managed-fields", is_flag=True, help="include the field managedFields in YAML and JSON output")
 @options.secrets_option
 @options.database_option
 @options.directory_option
@@ -50,9 +53,10 @@ _PRINTERS = {"yaml": (printing.as_yaml, printing.list_as_yaml), "json": (printin
 def get(
     call: Call, *words: str, output: str | None, format: str | None, show_managed_fields: bool, show_secrets: bool
 ) -> ExitCode:
-    """List the objects of RESOURCE, or of all resources. With -o yaml or -o json, show them as kubectl does.
+    """List the objects of RESOURCE, such as pods, or the objects of all resources. With `-o yaml` or `-o json`, show
+    the whole objects, as kubectl does.
 
-    Exits with 1 if an object is missing, or cannot be decoded.
+    The exit code is 1 if an object is missing, or cannot be decoded.
 
     Examples:
       sudo dqshell -C microk8s kube get pods -A

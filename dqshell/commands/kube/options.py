@@ -28,19 +28,29 @@ DATABASE = "k8s"
 SOURCE = PathKind("FILE", "dqshell cannot read a data directory, an archive or a backup from standard input here")
 
 database_option = click.option(
-    "--database", type=ValueKind("DATABASE"), help=f"Kubernetes' database  [default: the configured one, or {DATABASE}]"
+    "--database",
+    type=ValueKind("DATABASE"),
+    help=f"use this database of Kubernetes  [default: the configured database, or else {DATABASE}]",
 )
 directory_option = click.option(
-    "--directory", type=SOURCE, help="read a node's data directory, an archive or a backup, not a running cluster"
+    "--directory",
+    type=SOURCE,
+    help="read a node's data directory, an archive or a backup, instead of a running cluster",
 )
 at_option = click.option(
     "--at",
     type=ValueKind("ENTRY|TIME"),
-    help="read a directory or an archive as it was after this log entry, or at this time",
+    help="read the data directory or archive as it was after this log entry, or at this time",
 )
-namespace_option = click.option("-n", "--namespace", type=ValueKind("NAMESPACE"), help="this namespace")
-all_namespaces_option = click.option("-A", "--all-namespaces", is_flag=True, help="all namespaces")
-secrets_option = click.option("--show-secrets", is_flag=True, help="show the data of Secrets")
+namespace_option = click.option(
+    "-n", "--namespace", type=ValueKind("NAMESPACE"), help="work only with the objects in this namespace"
+)
+all_namespaces_option = click.option(
+    "-A", "--all-namespaces", is_flag=True, help="include the objects of all namespaces"
+)
+secrets_option = click.option(
+    "--show-secrets", is_flag=True, help="show the data of Secrets, which is otherwise hidden"
+)
 
 
 def resource_argument(required: bool) -> Callable[[Callable[..., object]], Callable[..., object]]:

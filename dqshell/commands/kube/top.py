@@ -48,9 +48,11 @@ _LINES_PER_LIST = 5  # rows of each ranking, if the output is for a person
     type=ValueKind("[SECONDS]", number(0.1, 3600).parse),
     is_flag=False,
     flag_value=2.0,
-    help="show the writes live, until q or Ctrl-C, updated every SECONDS (default 2)",
+    help="show the writes as they happen, until you press q or Ctrl-C. SECONDS is the time between updates (default 2)",
 )
-@click.option("-o", "--output", type=one_of("yaml|json"), help="print everything as one object, for programs")
+@click.option(
+    "-o", "--output", type=one_of("yaml|json"), help="print the whole report as one YAML or JSON object, for programs"
+)
 @options.database_option
 @options.directory_option
 @options.at_option
@@ -58,19 +60,24 @@ _LINES_PER_LIST = 5  # rows of each ranking, if the output is for a person
 def top(call: Call, *, watch: float | None, output: str | None, format: str | None) -> ExitCode:
     """Show why Kubernetes is stuck, or why its database is large or busy, and what to do about it.
 
-    It lists resources, namespaces and keys by rows and bytes, the programs that write most, the rate of writes, and how
-    far compaction lags behind. Then it checks every current value.
-
-    With --watch, a terminal shows the writes live. A pipe or a file gets one line of JSON for each update.
+    The output lists the resources, namespaces and keys that have the most rows and bytes. It also shows which programs
+    write most, the rate of writes, and how far compaction (the removal of old revisions) lags behind.
 
     Examples:
       sudo dqshell -C microk8s kube top
       sudo dqshell -C microk8s kube top --watch
       dqshell kube top --directory backup.db -o json
 
-    At the end, it reports the problems that it found, such as volumes that are about to be erased, a stalled watch,
-    damaged values, namespaces that stay Terminating, too many pods or events, and clear text in a resource that should
-    be encrypted.
+    After the lists, `kube top` checks the current value of every object, and reports the problems that it has found.
+    These include:
+    - volumes that are about to be erased;
+    - a stalled watch, which means that a component of Kubernetes no longer reacts to changes;
+    - damaged values;
+    - namespaces that stay in the state Terminating;
+    - too many pods or events;
+    - unencrypted values in a resource that should be encrypted.
+
+    With --watch, a terminal shows the writes as they happen. A pipe or a file gets one line of JSON for each update.
     """
     if format and output:
         raise InterfaceError("-o and -f exclude each other")

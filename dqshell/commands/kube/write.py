@@ -34,7 +34,10 @@ from .carrying_out import carry_out
 _RECENT_ARCHIVE_ENTRIES = 10_000
 
 erase_option = click.option(
-    "--erase-volumes", is_flag=True, help="let Kubernetes erase the data of volumes that lose their claim"
+    "--erase-volumes",
+    is_flag=True,
+    help="let Kubernetes erase the data of volumes that lose their claim. Without this option, dqshell protects "
+    "that data",
 )
 
 
@@ -48,14 +51,17 @@ erase_option = click.option(
 @dry_run_option
 @show_options
 def delete(call: Call, *words: str) -> CommandResult:
-    """Delete an object that is stuck or damaged, directly in the datastore. This bypasses admission and finalizers.
+    """Delete an object that is stuck or damaged, directly in the datastore. This bypasses Kubernetes' admission control
+    and finalizers, so prefer kubectl wherever it works.
 
-    Prefer kubectl wherever it works. This command shows its plan and asks, and then deletes the object only if it has
-    not changed in the meantime. A volume that may lose its claim first gets the reclaim policy Retain, so that
-    Kubernetes keeps its data.
+    dqshell shows its plan, and asks you to confirm it. It then deletes the object only if the object has not changed in
+    the meantime.
 
     Examples:
       sudo dqshell -C microk8s kube delete secret broken -n shop
+
+    If the deletion may leave a volume without its claim, dqshell first sets the volume's reclaim policy to Retain, so
+    that Kubernetes keeps the volume's data.
     """
     with options.cluster_table(call) as kine:
         return carry_out(call, kine, lambda: deletion(kine, _key(call, kine, words)))
@@ -77,20 +83,26 @@ def delete(call: Call, *words: str) -> CommandResult:
 @dry_run_option
 @show_options
 def undelete(call: Call, *words: str) -> CommandResult:
-    """Bring back a deleted object, or cancel a deletion that is in progress. This bypasses admission.
+    """Bring back a deleted object, or cancel a deletion that is in progress. This bypasses Kubernetes' admission
+    control.
 
-    What was deleted with the object comes back, too: the contents of a namespace, the objects of a
-    CustomResourceDefinition, the objects that it owned, and the volumes of claims. Pods that have a controller are
-    created again by it.
-
-    A running cluster keeps a deleted object only until its next compaction, which is some minutes. After that, use
-    --directory.
+    A running cluster keeps a deleted object only until Kubernetes compacts its database, which it does every few
+    minutes. After that, use --directory to read the object from a data directory, an archive or a backup.
 
     Examples:
       sudo dqshell -C microk8s kube undelete pvc data -n shop
       sudo dqshell -C microk8s kube undelete namespace shop --directory /backup/microk8s
 
-    Volumes get the reclaim policy Retain. Objects keep their uid, and those that exist now are not changed.
+    Whatever Kubernetes has deleted together with the object comes back, too:
+    - the contents of a namespace;
+    - the objects of a CustomResourceDefinition;
+    - the objects that the deleted object owned;
+    - the volumes of claims.
+
+    dqshell does not bring back a pod that has a controller, because the controller creates a new pod.
+
+    Objects come back with their old uid. Volumes get the reclaim policy Retain, so that Kubernetes keeps their data.
+    Objects that exist now are not changed.
     """
     directory = options.chosen_path(call)
     with options.cluster_table(call) as kine:
@@ -138,18 +150,22 @@ def _undeletion_from(call: Call, kine: Kine, path: str, words: Sequence[str]) ->
 @dry_run_option
 @show_options
 def restore(call: Call, file: str, *, namespace: str | None) -> CommandResult:
-    """Restore objects to their desired state in FILE, while Kubernetes runs. This bypasses admission and finalizers.
+    """Return the objects to the state that they have in FILE, while Kubernetes keeps running. This bypasses Kubernetes'
+    admission control and finalizers.
 
     FILE is a backup made by dqshell or by `microk8s dbctl backup`, a node's data directory, or an archive. Objects that
-    are not in FILE are deleted, except for nodes, volumes that may hold data, and what Kubernetes removes by itself.
+    are not in FILE are deleted, except for nodes, volumes that may hold data, and objects that Kubernetes removes by
+    itself.
 
     Examples:
       sudo dqshell -C microk8s kube restore backup.db --dry-run
       sudo dqshell -C microk8s kube restore backup-2027-01-31.tar.gz
       sudo dqshell -C microk8s kube restore /backup/microk8s --at 02:10 -n shop
 
-    Only the desired state is restored, such as the spec of a Deployment. Controllers then create and remove pods to
-    match it, so nothing needs a restart. Affected volumes first get the reclaim policy Retain, so that Kubernetes keeps
+    dqshell restores only the desired state of each object, such as the spec of a Deployment. The controllers of
+    Kubernetes then create and remove pods to match that state, so you do not have to restart anything.
+
+    Before the restore, dqshell sets the reclaim policy of the affected volumes to Retain, so that Kubernetes keeps
     their data.
     """
     console = call.console

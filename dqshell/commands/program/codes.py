@@ -29,7 +29,8 @@ _COLUMNS = ("code", "source", "name", "condition", "meaning", "outcome", "exit_c
 @output_options
 @message_options
 def errors(call: Call, code: str | None = None) -> CommandResult:
-    """Explain CODE: an exit code of dqshell, or the code of a server's failure. Without CODE, list all.
+    """Explain CODE, which is an exit code of dqshell, or an error code of SQLite or dqlite. Without CODE, list all
+    codes.
 
     Examples:
       dqshell errors 5

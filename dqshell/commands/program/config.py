@@ -28,14 +28,15 @@ from .config_mistakes import mistakes, mistakes_of_machine, settings_left_out
 @show_options
 def config(call: Call) -> CommandResult:
     """Show the settings for the selected cluster, and where each comes from: an option, a variable, a line of a
-    configuration file, or a profile. `config check` looks for mistakes in the files.
+    configuration file, or an application's profile. To find mistakes in the files, use `config check`.
 
     To name a cluster for -C, put this into ~/.config/dqshell/config.toml:
       [clusters.prod]
       servers = ["10.0.0.1:9001", "10.0.0.2:9001"]
       database = "library"
 
-    For all users, and under sudo, the file is /etc/dqshell/config.toml. `man dqshell-config` describes all settings.
+    Settings for all users, which also apply under sudo, belong in /etc/dqshell/config.toml. `man dqshell-config`
+    describes all settings.
 
     Examples:
       dqshell config
@@ -109,14 +110,18 @@ def _printable(value: Setting | None, key: SettingKey) -> Setting | None:
 @click.command(cls=Command)
 @show_options
 def check(call: Call) -> CommandResult:
-    """Look for mistakes in the configuration files, and print each with its line. Exits with 1 if there are any.
-
-    The machine's file, and the keys that it names, may be meant for root alone. If you may not read them, a notice says
-    that they were not checked. Notices also name a read_only of the machine that your file lifts without naming it, and
-    startup commands that are ignored.
+    """Look for mistakes in the configuration files, and print each mistake with its line number. The exit code is 1 if
+    there are any mistakes.
 
     Examples:
       dqshell config check
+
+    The file /etc/dqshell/config.toml, and the private keys that it names, may be readable only by root. If you may not
+    read one of these files, a notice says that it was not checked. To check it, run the command with sudo.
+
+    A notice also tells you if a valid setting in /etc/dqshell/config.toml has no effect:
+    - Its read_only is lost if your own file replaces the section of that cluster, and does not set read_only.
+    - Its startup commands are ignored if dqshell cannot trust the file, as dqshell-config(5) explains.
     """
     variables = call.environment.variables
     own = settings.locate(variables)
@@ -146,8 +151,11 @@ def check(call: Call) -> CommandResult:
 @output_options
 @message_options
 def profiles(call: Call) -> None:
-    """Show which applications, such as MicroK8s or LXD, have a cluster on this machine. Choose one with `-C NAME`.
-    `-f line` also says why the others were not found. To give another cluster a name, see `dqshell config --help`.
+    """Show which applications, such as MicroK8s or LXD, have a cluster on this machine. You can select each of these
+    clusters with `-C NAME`.
+
+    To see why an application was not found, add `-f line`. To give a name to any other cluster, see `dqshell config
+    --help`.
 
     Examples:
       sudo dqshell profiles

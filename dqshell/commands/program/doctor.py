@@ -51,9 +51,10 @@ _OLDEST_PYTHON, _NEWEST_PYTHON = (3, 10), (3, 15)
 @format_option
 @connection_options
 def doctor(call: Call, *, cluster: str | None, servers: str | None) -> ExitCode:
-    """Check this installation: Python, the terminal, libdqlite, files, profiles, and whether a sandbox starts. With -C
-    or -s, also examine that cluster, as `health` does. Exits with 6 if there is a problem with the installation, or if
-    no node can be reached.
+    """Check this installation of dqshell: Python, the terminal, libdqlite, dqshell's files, the applications on this
+    machine, and whether a sandbox starts. With -C or -s, also examine that cluster, as `health` does.
+
+    The exit code is 6 if the installation has a problem, or if no node can be reached.
 
     Examples:
       dqshell doctor

@@ -34,20 +34,25 @@ DATABASE = "demo"
 LATENCY_MS = 100  # a new leader is found within about 2 s, instead of up to 10 s with dqlite's own timing
 
 _nodes_options = together(
-    click.option("--nodes", type=ValueKind("N", number(1, 9, int).parse), default=3, help="how many voters"),
+    click.option("--nodes", type=ValueKind("N", number(1, 9, int).parse), default=3, help="start N voters"),
     click.option(
         "--spares",
         type=ValueKind("N", number(0, 9, int).parse),
         default=0,
-        help="how many spares, in addition to the voters",
+        help="start N spares in addition to the voters",
     ),
     click.option(
-        "--port", type=ValueKind("PORT", number(1, 65535, int).parse), help="the first node's port; the others follow"
+        "--port",
+        type=ValueKind("PORT", number(1, 65535, int).parse),
+        help="give PORT to the first node, and the following ports to the others  [default: the first free ports "
+        "from 9001 on]",
     ),
-    click.option("--tls", is_flag=True, help="nodes use TLS, with a generated certificate"),
+    click.option("--tls", is_flag=True, help="let the nodes use TLS, with a certificate that dqshell generates"),
 )
 _common_options = together(
-    click.option("--dir", type=DIRECTORY, help="where its data is  [default: in the state directory]"),
+    click.option(
+        "--dir", type=DIRECTORY, help="use the sandbox in this directory  [default: ~/.local/state/dqshell/sandbox]"
+    ),
     output_options,
     message_options,
 )
@@ -61,15 +66,25 @@ _DONE = {
     "start": "was started",
     "wipe": "was killed, and its data deleted",
 }
+_HELP = {
+    "kill": "Kill node N of the sandbox, as a crash would. The node keeps its data, so you can start it again.",
+    "pause": "Freeze node N of the sandbox, to imitate a machine that hangs. The node answers nothing until you resume "
+    "it.",
+    "resume": "Let node N of the sandbox run again after you have paused it.",
+    "stop": "Stop node N of the sandbox in an orderly way. The node keeps its data, so you can start it again.",
+    "wipe": "Kill node N of the sandbox, and imitate the loss of its disk. All data of the node is deleted.",
+}
 
 
 @click.command(cls=Command)
 @_nodes_options
 @message_options
 def sandbox(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool) -> int:
-    """Start a throw-away cluster of real dqlite nodes on this machine, and open a shell on it.
+    """Start a temporary cluster of real dqlite nodes on this machine, and open a prompt on it. Use this sandbox to try
+    things out without risk.
 
-    It ends with the shell. `sandbox up` starts one that stays until `sandbox down`.
+    The cluster and its data are removed when you leave the prompt. For a cluster that keeps running in the background,
+    use `sandbox up`.
 
     Examples:
       dqshell sandbox
@@ -112,7 +127,8 @@ def sandbox_dot_commands(directory: str) -> dict[str, DotCommandSpec]:
     "--latency",
     type=ValueKind("MS", number(0, of=int).parse),
     default=LATENCY_MS,
-    help="milliseconds of latency to expect; an election takes 15 times that (0: dqlite's own timing)",
+    help="tell the nodes to expect MS milliseconds of network latency. They hold an election if the leader is "
+    "silent for 15 times as long. With 0, they keep dqlite's own timing",
 )
 @_nodes_options
 @yes_option
@@ -120,7 +136,8 @@ def sandbox_dot_commands(directory: str) -> dict[str, DotCommandSpec]:
 def up(
     call: Call, *, nodes: int, spares: int, port: int | None, tls: bool, latency: int, dir: str | None
 ) -> CommandResult:
-    """Start a cluster that stays until `sandbox down`, and print its addresses.
+    """Start a sandbox that keeps running in the background, and print the addresses of its nodes. Connect to it with
+    `-C sandbox`, and remove it with `sandbox down`.
 
     Examples:
       export DQSHELL_SERVERS=$(dqshell sandbox up)
@@ -157,7 +174,7 @@ def _open_sandbox(call: Call, directory: str | None) -> Sandbox:
 @click.command(cls=Command)
 @_common_options
 def status(call: Call, *, dir: str | None) -> CommandResult:
-    """Show the nodes and their status.
+    """List the nodes of the sandbox, each with its number, address, process id, state and role.
 
     Examples:
       dqshell sandbox status
@@ -175,7 +192,7 @@ def status(call: Call, *, dir: str | None) -> CommandResult:
 @yes_option
 @_common_options
 def down(call: Call, *, dir: str | None) -> CommandResult:
-    """Kill all nodes and remove their data.
+    """Kill all nodes of the sandbox, and remove their data.
 
     Examples:
       dqshell sandbox down
@@ -188,11 +205,15 @@ def down(call: Call, *, dir: str | None) -> CommandResult:
 
 @click.command(cls=Command)
 @click.argument("n", type=ValueKind("N"))
-@click.option("--address", type=ValueKind("127.0.0.1:PORT"), help="its new address, after `dqshell recover --move`")
+@click.option(
+    "--address",
+    type=ValueKind("127.0.0.1:PORT"),
+    help="start the node at the new address that you have given it with `dqshell recover --move`",
+)
 @yes_option
 @_common_options
 def start(call: Call, number: str, *, address: str | None, dir: str | None) -> CommandResult:
-    """Start node N again, with its data. N counts from 1.
+    """Start node N of the sandbox again, with the data that it had. The nodes are numbered from 1.
 
     Examples:
       dqshell sandbox start 1
@@ -238,9 +259,8 @@ def _node_command(name: str) -> Command:
     def act(call: Call, number: str, *, dir: str | None) -> CommandResult:
         return _act_on_node(call, name, number, dir)
 
-    help = PROGRAM_COMMANDS[f"sandbox {name}"].help
     example = exact_command("dqshell", "sandbox", name, "1")
-    text = f"{help[0].upper()}{help[1:]}. N counts from 1.\n\nExamples:\n  {example}"
+    text = f"{_HELP[name]} The nodes are numbered from 1.\n\nExamples:\n  {example}"
     return click.command(name, cls=Command, help=text)(act)
 
 

@@ -23,25 +23,36 @@ _BYTE_ORDER_MARK = "\ufeff"  # by which spreadsheets know UTF-8
 _data = partial(dot_command, "Data")
 _output = partial(dot_command, "Output")
 
+_BOM_OPTION = {"--bom": "begin the file with a byte order mark, by which spreadsheets recognize UTF-8"}
+
 
 @_data(
     "import FILE TABLE",
     short="im",
-    options=("--csv", "--ascii", "--skip N", "--schema NAME", "-v", "-H", "--columns NAMES", "--yes"),
+    options={
+        "--csv": "read FILE as CSV",
+        "--ascii": "separate fields and records at the ASCII characters 0x1F and 0x1E",
+        "--skip N": "leave out the first N records",
+        "--schema NAME": "import into a table of this schema, such as temp",
+        "-v": "show more details about the import",
+        "-H": "take the first record as the names of the columns, and not as data",
+        "--columns NAMES": "name the columns that receive the fields of each record, separated by commas",
+        "--yes": "answer all questions with yes",
+    },
     changes=True,
 )
 def _import(shell: Shell, file: str, table: str, **options: Any) -> None:
     """Insert the records of a file into a table.
 
-    At the prompt, the format of the file is detected, as by `dqshell import`. Use -H if the first record has the names
-    of the columns, or name them with --columns. Other options, such as --types, need `dqshell import`.
+    If TABLE is missing, it is created, and the first record names its columns. To read the output of a shell command,
+    give '|COMMAND' as FILE. Unless a transaction is open, the rows are committed 10,000 at a time.
 
-    In a script, the command works as in sqlite3, unless you give -H or --columns. With --ascii, --schema or -v, it
-    works as in sqlite3 at the prompt, too. In both cases, the current mode, --csv or --ascii decides how fields and
-    records are separated. -v shows more details.
+    At the prompt, and with -H or --columns, dqshell detects the format of FILE, as `dqshell import` does. For more
+    options, such as --types, use that command.
 
-    --skip N leaves out the first N records. A missing table is created, and the first record names its columns. FILE
-    may be '|COMMAND'. Unless a transaction is open, the rows are committed 10,000 at a time.
+    In a script without -H or --columns, .import works as in sqlite3: it separates fields and records as the current
+    .mode does, unless you give --csv or --ascii. The options --ascii, --schema and -v select this behaviour at the
+    prompt, too.
 
     Examples:
       .import -H people.csv people
@@ -94,16 +105,26 @@ def _import_detected(
 
 
 @_data(
-    "dump [PATTERN...]", short="du", options=("--data-only", "--newlines", "--nosys", "--preserve-rowids", "--force")
+    "dump [PATTERN...]",
+    short="du",
+    options={
+        "--data-only": "write only the INSERT statements",
+        "--newlines": "write the line ends within texts as they are, instead of escaping them",
+        "--nosys": "leave out SQLite's internal tables",
+        "--preserve-rowids": "include the rowid of each row",
+        "--force": "with ADDRESS, replace the files of an earlier copy",
+    },
 )
 def _dump(shell: Shell, *words: str, **options: object) -> None:
     """Write the database as SQL.
 
-    It shows the data at one point in time. The options --data-only, --newlines, --nosys and --preserve-rowids work as
-    in sqlite3. Unless --data-only is given, a table also keeps its rowids if a full-text index refers to them.
+    The SQL shows the data as it was at one point in time. To dump only some tables, give their names, or patterns as
+    for SQL's LIKE.
 
-    `.dump ADDRESS [DATABASE]` works as in go-dqlite's shell instead. It copies the database's files from that node into
-    the current directory. --force replaces the files of an earlier copy.
+    If a full-text index refers to the rowids of a table, the dump preserves those rowids, unless you give --data-only.
+
+    The form `.dump ADDRESS [DATABASE]` writes no SQL. As in go-dqlite's shell, it copies the database's files from the
+    node at ADDRESS into the current directory.
 
     Examples:
       .dump
@@ -146,7 +167,13 @@ def _chosen_database(shell: Shell, name: str | None = None) -> str:
 
 @_data("backup FILE", short="bac", offline=True)
 def _backup(shell: Shell, file: str) -> None:
-    """Make a backup of the database."""
+    """Make a backup of the database.
+
+    FILE becomes an ordinary SQLite database, as with `dqshell backup`.
+
+    Examples:
+      .backup library.db
+    """
     from ..data.copies import backup
 
     run_at_prompt(backup, shell, _chosen_database(shell), file)
@@ -155,16 +182,21 @@ def _backup(shell: Shell, file: str) -> None:
 @_data(
     "restore FILE [DATABASE]",
     short="res",
-    options=("--dry-run", "--force", "--save-first", "--table TABLE...", "--yes"),
+    options={
+        "--dry-run": "show what would be done, without doing it",
+        "--force": "replace everything in the database. If you restore single tables, replace only their rows",
+        "--save-first": "save the old content of the database to a file, and drop that content before loading FILE",
+        "--table TABLE...": "restore only this table. You can repeat this option",
+        "--yes": "answer all questions with yes",
+    },
     offline=True,
     changes=True,
 )
 def _restore(shell: Shell, file: str, database: str | None = None, **options: object) -> None:
     """Load a SQLite file into a database.
 
-    Without DATABASE, it goes into the open database. --force replaces everything that the database has. --dry-run
-    only shows what would be done. --save-first saves the old content to a file, and drops it before loading. With
-    --table, which can be repeated, only that table is restored, and --force replaces only its rows.
+    Without DATABASE, the file is loaded into the open database. `dqshell restore` works in the same way, and its manual
+    has the details.
 
     Examples:
       .restore library.db library
@@ -175,12 +207,12 @@ def _restore(shell: Shell, file: str, database: str | None = None, **options: ob
     run_at_prompt(restore, shell, file, _chosen_database(shell, database), **options)
 
 
-@_data("output [FILE...]", short="ou", options=["--bom"], offline=True)
+@_data("output [FILE...]", short="ou", options=_BOM_OPTION, offline=True)
 def _send_output(shell: Shell, *words: str, bom: bool = False) -> None:
     """Send results to a file, or to stdout again.
 
-    To send them to a shell command, give |COMMAND and its arguments. Without FILE, or with -, off or stdout, results
-    go to standard output again.
+    To send the results to a shell command, give |COMMAND and its arguments in place of FILE. To return to standard
+    output, type .output alone, or give -, off or stdout as FILE.
 
     Examples:
       .output people.txt
@@ -190,11 +222,12 @@ def _send_output(shell: Shell, *words: str, bom: bool = False) -> None:
     _redirect(shell, words, bom, lasts=None)
 
 
-@_data("once FILE...", short="on", options=["--bom"], offline=True)
+@_data("once FILE...", short="on", options=_BOM_OPTION, offline=True)
 def _once(shell: Shell, *words: str, bom: bool = False) -> None:
     """Send the next result to a file.
 
-    For CSV, type `.mode csv --null ''` first. To send it to a shell command, give |COMMAND and its arguments.
+    To send the result to a shell command, give |COMMAND and its arguments in place of FILE. The result has the current
+    format, so for a CSV file, first type `.mode csv --null ''`.
 
     Examples:
       .once people.txt
@@ -240,9 +273,9 @@ def send_results(
 def _excel(shell: Shell, path: str = "") -> None:
     """Write the next result for a spreadsheet.
 
-    If FILE ends with .xlsx, it becomes a workbook, in which texts stay texts, and long numbers keep their digits.
-    Otherwise it becomes CSV with a byte order mark. Without FILE, dqshell makes a temporary file and tells you its
-    name.
+    If FILE ends in .xlsx, dqshell writes a workbook, in which texts stay texts, and long numbers keep all their digits.
+    Any other FILE is written as CSV with a byte order mark. Without FILE, dqshell makes a temporary file, and tells you
+    its name.
 
     Examples:
       .excel people.xlsx
@@ -266,13 +299,21 @@ def _excel(shell: Shell, path: str = "") -> None:
 
 @_output("echo on|off", short="ec", offline=True)
 def _echo(shell: Shell, flag: str) -> None:
-    """Print each statement and command before it runs."""
+    """Print each statement and command before it runs.
+
+    Examples:
+      .echo on
+    """
     shell.options.echo = on_off(flag)
 
 
 @_output("timer on|off", offline=True)
 def _timer(shell: Shell, flag: str) -> None:
-    """Show how long each statement took."""
+    """Show how long each statement took.
+
+    Examples:
+      .timer on
+    """
     shell.options.timer = on_off(flag)
 
 
@@ -280,14 +321,22 @@ def _timer(shell: Shell, flag: str) -> None:
 def _eqp(shell: Shell, flag: str) -> None:
     """Show the query plan before each statement.
 
-    Scans of large tables are marked. An old server answers no other request during a scan, and may lose the leadership.
+    The plan marks each full scan of a large table. Such scans matter because a node with an old release of dqlite
+    answers no other request during a scan, and may lose the leadership.
+
+    Examples:
+      .eqp on
     """
     shell.options.plans = on_off(flag)
 
 
 @_output("changes on|off", short="ch", offline=True)
 def _changes(shell: Shell, flag: str) -> None:
-    """Show how many rows each statement changed."""
+    """Show how many rows each statement changed.
+
+    Examples:
+      .changes on
+    """
     options = shell.options
     options.changes = on_off(flag)
     if not (options.changes and options.is_behind):  # is_behind: we have not counted the rows of combined writes
@@ -302,7 +351,12 @@ def _changes(shell: Shell, flag: str) -> None:
 
 @_output("log FILE|off", short="lo", offline=True)
 def _log(shell: Shell, file: str) -> None:
-    """Append notices, warnings and errors to FILE."""
+    """Append notices, warnings and errors to FILE.
+
+    Examples:
+      .log messages.log
+      .log off
+    """
     if file in ("-", "stdout"):
         shell.console.warning("messages stay on standard error, because standard output is only for results")
     if file in ("off", "-", "stdout", "stderr"):

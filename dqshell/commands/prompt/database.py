@@ -19,7 +19,12 @@ _database = partial(dot_command, "Database")
 def _tables(shell: Shell, pattern: str = "%") -> None:
     """List the tables and views.
 
-    Unlike in sqlite3, temporary ones are left out, as they are by .indexes and .schema.
+    To list only some of them, give a PATTERN as for SQL's LIKE. Unlike in sqlite3, temporary tables and views are not
+    listed. They are also left out by .indexes and .schema.
+
+    Examples:
+      .tables
+      .tables peo%
     """
     lines = list(table_lines(shell.session, pattern))
     for line in lines:
@@ -30,14 +35,22 @@ def _tables(shell: Shell, pattern: str = "%") -> None:
 
 @_database("indexes [TABLE]", short="in")
 def _indexes(shell: Shell, table: str = "%") -> None:
-    """List all indexes, or those of one table."""
+    """List all indexes, or those of one table.
+
+    Examples:
+      .indexes people
+    """
     for line in index_lines(shell.session, table):
         shell.console.line(line)
 
 
 @_database("databases", short="da", offline=True)
 def _databases(shell: Shell) -> None:
-    """Show the open database; on a terminal, others too."""
+    """Show the name of the open database.
+
+    On a terminal, a notice also lists the other databases whose names dqshell knows. There may be more, because dqlite
+    does not tell clients which databases exist.
+    """
     session, console = shell.session, shell.console
     access = "r/o" if session.readonly else "r/w"
     if session.database or not console.is_for_a_person:
@@ -89,11 +102,18 @@ def is_known(session: Session) -> bool:
     return name in session.known_databases + known_names(session) or session.databases.has(name, session.members)
 
 
-@_database("schema [PATTERN...]", short="sc", options=("--indent", "--nosys"))
+@_database(
+    "schema [PATTERN...]",
+    short="sc",
+    options={
+        "--indent": "give each column of a long statement its own line",
+        "--nosys": "leave out SQLite's internal tables",
+    },
+)
 def _schema(shell: Shell, *patterns: str, indent: bool = False, nosys: bool = False) -> None:
     """Show the CREATE statements.
 
-    --indent gives each column of a long statement its own line. --nosys leaves out SQLite's internal tables.
+    To see only some tables, give their names, or patterns as for SQL's LIKE.
 
     Examples:
       .schema
@@ -110,8 +130,8 @@ def _schema(shell: Shell, *patterns: str, indent: bool = False, nosys: bool = Fa
 def _size(shell: Shell) -> None:
     """Show what takes up space in the database.
 
-    This lists the rows and pages of each table and index, and the free pages. It also estimates how much space VACUUM
-    would give back.
+    The output lists the rows and pages of each table and index, and the free pages. It also estimates how much space
+    VACUUM would give back.
     """
     from ..data.measuring import show_size
 
@@ -122,8 +142,9 @@ def _size(shell: Shell) -> None:
 def _references(shell: Shell, table: str, *key: str) -> None:
     """Count the rows that refer to a row.
 
-    Use it to see what a DELETE would affect. KEY is the row's primary key, with one value for each of its columns, or
-    COLUMN=VALUE. If a DELETE would also remove the rows that were found, the rows that refer to them are counted, too.
+    Use this command to see what a DELETE of that row would affect. KEY selects the row in TABLE: give one value for
+    each column of the primary key, or give COLUMN=VALUE. If the DELETE would cascade to other rows, dqshell also counts
+    the rows that refer to those.
 
     Examples:
       .references people 7

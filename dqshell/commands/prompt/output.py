@@ -15,13 +15,11 @@ _output = partial(dot_command, "Output", offline=True)
 def _mode(shell: Shell, name: str | None = None, table: str = "table", **options: object) -> None:
     """Choose the format of results.
 
-    `.help formats` lists the formats. TABLE is the table's name for the format insert. On the command line, -f takes
-    the format and its options as one argument.
+    MODE is the name of a format; `.help formats` lists them. TABLE is needed only for the format insert, where it names
+    the table in the INSERT statements.
 
-    Options for tables: --wrap N, --wordwrap on|off, --ww, --quote, --noquote, --exact-widths, --numbers right.
-
-    Options for programs that read the result: --big-ints text (JSON, csv and tsv), --formulas text (csv and tsv), --lf
-    (csv without carriage returns), --blobs hex|base64|text, --null TEXT.
+    To choose a format on the command line, give the format and its options to -f as one argument, as in
+    `-f 'box --wrap 20'`.
 
     Examples:
       .mode box --wrap 20
@@ -42,8 +40,8 @@ def _mode(shell: Shell, name: str | None = None, table: str = "table", **options
 def _width(shell: Shell, *widths: str) -> None:
     """Set the widths of a table's columns.
 
-    Give one number of characters for each column. 0 means as wide as needed, and a negative width aligns the column to
-    the right. Without numbers, all widths are automatic again.
+    Give one NUMBER of characters for each column. With 0, the column is as wide as it needs to be. A negative number
+    aligns the column to the right. To make all widths automatic again, type .width alone.
 
     Examples:
       .width 10 -5 0
@@ -57,19 +55,34 @@ def _width(shell: Shell, *widths: str) -> None:
 
 @_output("headers on|off", short="head")
 def _headers(shell: Shell, flag: str) -> None:
-    """Show or hide the column names."""
+    """Show or hide the column names.
+
+    Examples:
+      .headers on
+    """
     shell.console.settings.headers = on_off(flag)
 
 
 @_output("nullvalue TEXT", short="nu")
 def _nullvalue(shell: Shell, text: str) -> None:
-    """Set the text that stands for NULL."""
+    """Set the text that stands for NULL.
+
+    Examples:
+      .nullvalue (none)
+    """
     shell.console.settings.nullvalue = text
 
 
 @_output("separator COLUMN [ROW]", short="sep")
 def _separator(shell: Shell, column: str, row: str | None = None) -> None:
-    """Set the separators of columns and rows."""
+    """Set the separators of columns and rows.
+
+    COLUMN is the text between two values, and ROW is the text at the end of each row. They apply to formats such as
+    list and csv.
+
+    Examples:
+      .separator ;
+    """
     shell.console.settings.separator = column
     if row is not None:
         shell.console.settings.row_separator = row

@@ -32,7 +32,7 @@ _command = partial(dot_command, "Program")
 def _help(shell: Shell, name: str | None = None) -> None:
     """Explain a command or a topic.
 
-    For SQL, it names the page of SQLite's manual.
+    For an SQL keyword, such as INSERT, .help names the page of SQLite's manual that explains it.
 
     Examples:
       .help
@@ -54,11 +54,15 @@ def _help(shell: Shell, name: str | None = None) -> None:
 
 
 @_command("quit [CODE]", short="q", offline=True)
-@_command("exit [CODE]", short="ex", offline=True)
 def _quit(shell: Shell, code: str | None = None) -> None:
     """Leave dqshell.
 
-    CODE becomes its exit code. In a script that runs with --transaction, any other code than 0 rolls everything back.
+    CODE becomes the exit code of dqshell. In a script that runs with --transaction, a CODE other than 0 rolls the whole
+    transaction back.
+
+    Examples:
+      .quit
+      .quit 1
     """
     if code is not None:
         if not code.isdecimal() or int(code) > 255:
@@ -67,10 +71,37 @@ def _quit(shell: Shell, code: str | None = None) -> None:
     raise Quit
 
 
-@_command("shell LINE", short="she", offline=True)
+@_command("exit [CODE]", short="ex", offline=True)
+def _exit(shell: Shell, code: str | None = None) -> None:
+    """Leave dqshell.
+
+    This is another name for .quit. CODE becomes the exit code of dqshell.
+
+    Examples:
+      .exit 1
+    """
+    _quit(shell, code)
+
+
 @_command("system LINE", short="sy", offline=True)
+def _system(shell: Shell, line: str) -> None:
+    """Run a shell command.
+
+    This is another name for .shell.
+
+    Examples:
+      .system date
+    """
+    _shell(shell, line)
+
+
+@_command("shell LINE", short="she", offline=True)
 def _shell(shell: Shell, line: str) -> None:
-    """Run a shell command."""
+    """Run a shell command.
+
+    Examples:
+      .shell ls -l
+    """
     import subprocess
 
     shell.console.flush()
@@ -96,8 +127,12 @@ def _shell(shell: Shell, line: str) -> None:
 def _edit(shell: Shell, statement: str = "") -> bool | None:
     """Edit the last statement, and run it.
 
-    That is the one that you gave last, even if it failed. It opens in $VISUAL or $EDITOR. Nothing is run if you change
-    nothing, or delete everything.
+    dqshell opens your last statement in $VISUAL or $EDITOR, even if that statement has failed. If you give STATEMENT,
+    it opens that text instead. Nothing is run if you leave the text unchanged, or delete all of it.
+
+    Examples:
+      .edit
+      .edit SELECT * FROM people
     """
     import subprocess
     from tempfile import NamedTemporaryFile
@@ -130,7 +165,11 @@ def _edit(shell: Shell, statement: str = "") -> bool | None:
 
 @_command("print [TEXT...]", short="pr", offline=True)
 def _print(shell: Shell, *words: str) -> None:
-    """Print a text."""
+    """Print a text.
+
+    Examples:
+      .print Loading the people
+    """
     shell.console.line(" ".join(words))
 
 
@@ -175,7 +214,13 @@ def _run_script(shell: Shell, path: str) -> bool:
 
 @_command("bail on|off", short="bai", offline=True)
 def _bail(shell: Shell, flag: str) -> None:
-    """Choose whether a script stops at an error."""
+    """Choose whether a script stops at an error.
+
+    With `off`, a script continues after an error, as with the option --keep-going.
+
+    Examples:
+      .bail off
+    """
     shell.options.keeps_going = not on_off(flag)
 
 
@@ -183,9 +228,11 @@ def _bail(shell: Shell, flag: str) -> None:
 def _parameter(shell: Shell, action: str, *rest: str) -> None:
     """Give values to the parameters in statements.
 
-    `set` gives the parameter NAME a value. NAME begins with one of the signs : @ $ ?. VALUE is evaluated as SQL, and
-    may use other parameters. If it is not SQL, it is taken as text. `unset` removes one parameter, `clear` removes all,
-    and `list` shows them. `init` does nothing, and is there for scripts that were written for sqlite3.
+    `set` gives VALUE to the parameter NAME, which must begin with a colon, @, $ or a question mark. dqshell evaluates
+    VALUE as an SQL expression, which may use other parameters. If VALUE is not valid SQL, it is taken as text.
+
+    `list` shows all parameters, `unset` removes the parameter NAME, and `clear` removes all. `init` does nothing; it
+    exists so that scripts written for sqlite3 keep working.
 
     Examples:
       .parameter set :id 7

@@ -62,7 +62,11 @@ def _quoted(text: str) -> str:
 
 @dot_command("Look", "cluster", short="cl", offline=True)
 def _cluster(shell: Shell) -> None:
-    """List the members; in a pipe, as go-dqlite does."""
+    """List the members of the cluster.
+
+    On a terminal, the output is the same as that of .nodes. In a pipe, it has the format of go-dqlite's shell, so that
+    scripts written for that shell keep working.
+    """
     from ...monitoring.node_table import show_like_go_dqlite
 
     show_like_go_dqlite(shell.console, Target.of(shell.session))
@@ -72,9 +76,14 @@ def _cluster(shell: Shell) -> None:
 def _last(shell: Shell, number: str = "10") -> None:
     """Show whether the last statements were applied.
 
-    The outcome of each is applied, not applied or unknown. In an open transaction it is pending, until the COMMIT
-    decides. N is the number of statements: 10 by default, and at most 50. Of a long statement, you see the beginning,
-    the end, and where it differs from the others.
+    The outcome of each statement is "applied", "not applied" or "unknown". In an open transaction, the outcome is
+    "pending" until the transaction ends.
+
+    N is the number of statements to show: 10 by default, and at most 50. A long statement is shortened to its
+    beginning, its end, and the part in which it differs from the other statements.
+
+    Examples:
+      .last 3
     """
     if not number.isdecimal():
         raise InterfaceError(f"{number!r}: expected a number")
@@ -85,7 +94,8 @@ def _last(shell: Shell, number: str = "10") -> None:
 def _use(shell: Shell, database: str | None = None) -> None:
     """Switch to another database.
 
-    Without DATABASE, it fails, and lists the known ones. With Juju, DATABASE can also be the name of a model.
+    Without DATABASE, the command fails with a message that lists the databases whose names dqshell knows. On a Juju
+    controller, DATABASE can also be the name of a model.
 
     Examples:
       .use library
@@ -118,10 +128,12 @@ def _query_models(shell: Shell, sql: str) -> None:
 def _connect(shell: Shell, cluster: str | None = None, database: str | None = None) -> None:
     """Connect now, or switch to another cluster.
 
-    CLUSTER is the name of a cluster in the configuration file, which brings its own settings, but not its startup
-    commands. It can also be addresses or a cluster.yaml, as for -s. These are reached with the present settings and
-    certificates. In both cases, a read-only session stays read-only, and --no-create and the time limits that you have
-    typed still hold.
+    If CLUSTER is the name of a cluster in the configuration file, dqshell uses the settings of that cluster, but does
+    not run its startup commands. CLUSTER can also be a list of addresses or a cluster.yaml, as for -s. dqshell then
+    keeps the present settings and certificates.
+
+    After a switch, a read-only session is still read-only. The option --no-create, and any time limits that you have
+    given, also still apply.
 
     Examples:
       .connect
@@ -138,7 +150,7 @@ def _connect(shell: Shell, cluster: str | None = None, database: str | None = No
 def _timeout(shell: Shell, milliseconds: str) -> None:
     """Set how long to wait for another writer.
 
-    While another connection holds the write lock, a statement is tried again for up to MS milliseconds.
+    If another connection holds the write lock, dqshell retries your statement for up to MS milliseconds.
 
     Examples:
       .timeout 2000
@@ -163,8 +175,9 @@ def _reconnect(shell: Shell) -> None:
 def _set(shell: Shell, name: str | None = None, value: str | None = None) -> None:
     """Show the settings, or change one.
 
-    The change lasts until you leave. `.help settings` explains the settings, and how to keep them. You can also set
-    exactly_once and idle_timeout, which work like the options --exactly-once and --idle-timeout.
+    A change lasts until you leave dqshell. `.help settings` lists the settings, and explains how to make a change
+    permanent. You can also set exactly_once and idle_timeout, which work like the options --exactly-once and
+    --idle-timeout.
 
     Examples:
       .set
@@ -219,8 +232,10 @@ def _set_for_session(shell: Shell, name: str, value: str) -> None:
 def _save(shell: Shell, name: str, statement: str = "") -> None:
     """Save a statement under a name.
 
-    Without STATEMENT, the last statement is saved. Each goes to its own file in ~/.local/share/dqshell/queries. To run
-    it, type `.run NAME`. Unlike in sqlite3, this does not save the database: .backup does.
+    Without STATEMENT, the last statement is saved. To run a saved statement, type `.run NAME`. dqshell keeps each one
+    in a file in ~/.local/share/dqshell/queries.
+
+    Unlike in sqlite3, .save does not save the database. Use .backup for that.
 
     Examples:
       .save busy
@@ -238,8 +253,8 @@ def _save(shell: Shell, name: str, statement: str = "") -> None:
 def _run(shell: Shell, query: str | None = None, *arguments: str) -> bool | None:
     """Run a saved query, or list them all.
 
-    The arguments become the values of ?1, ?2 and so on. Each is a number, NULL, or a text. Queries come from .save, and
-    from the section [queries] of the configuration file.
+    QUERY is a name that you have given with .save, or in the section [queries] of the configuration file. The arguments
+    become the values of the parameters ?1, ?2 and so on. Each argument is a number, NULL, or a text.
 
     Examples:
       .run
@@ -266,8 +281,9 @@ def _run(shell: Shell, query: str | None = None, *arguments: str) -> bool | None
 def _watch(shell: Shell, seconds: str, sql: str) -> None:
     """Repeat a statement until Ctrl-C.
 
-    It goes on when the leader changes. It stops at any other error, if the outcome of the statement is unknown, and if
-    the statement may have stopped a node.
+    dqshell runs STATEMENT every SECONDS seconds, and continues when the leader changes. Any other error ends the
+    repetition. dqshell also stops if the outcome of the statement is unknown, or if the statement may have crashed a
+    node.
 
     Examples:
       .watch 2 SELECT count(*) FROM jobs

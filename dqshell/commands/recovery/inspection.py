@@ -44,14 +44,21 @@ _SNAPSHOT_KEYS = ("file", "index", "size", "compressed", "wal", "sound")
 
 @click.command(cls=Command)
 @click.argument("dir", type=DIRECTORY, nargs=-1)
-@click.option("--directory", "more_directories", type=DIRECTORY, multiple=True, help="the same as DIR; repeatable")
+@click.option(
+    "--directory",
+    "more_directories",
+    type=DIRECTORY,
+    multiple=True,
+    help="name a data directory, as the argument DIR does. You can repeat this option",
+)
 @output_options
 @data_options
 def inspect(call: Call, *directories: str, more_directories: list[str]) -> CommandResult:
-    """Check a node's data directory for damage, without changing anything. DIR may also be a copy, or a .tar.gz
-    archive. With -C, dqshell finds the directory of an application on this machine.
+    """Check a node's data directory for damage, without changing anything. DIR may also be a copy of the directory, or
+    a .tar.gz file of it. With -C, dqshell finds the directory of an application on this machine.
 
-    The exit code is 1 if there is damage. Of several directories, it names the newest.
+    The exit code is 1 if there is damage. If you name several directories, dqshell also tells you which of them has the
+    newest data.
 
     Examples:
       dqshell inspect /var/lib/app/data
@@ -59,12 +66,15 @@ def inspect(call: Call, *directories: str, more_directories: list[str]) -> Comma
       dqshell inspect node1 node2 node3
       dqshell inspect node? -f json | jq -r '.[] | select(.newest) | .directory'
 
-    The output shows which node the data belongs to, its last entry, the members and the databases. For any damage, it
-    says whether the node starts, what is lost, and what to do; the exit code is then 1.
+    The output shows which node the data belongs to, the last entry of its log, the members of the cluster, and the
+    databases. For each kind of damage, the output says whether the node can still start, which data is lost, and what
+    you should do.
 
-    With several directories, it also says which is the newest, and whether the others contain something that it lacks.
-    If their logs have diverged at a recovery, it counts the transactions that each side has on its own.
-    The node may be running: only its files are read.
+    To prepare a recovery, name the directories of all nodes. dqshell reports which directory is the newest, and whether
+    the others contain anything that the newest one lacks. If an earlier recovery has split the logs into two different
+    histories, dqshell counts the transactions that exist in only one of the two.
+
+    You do not have to stop the node, because `inspect` only reads its files.
     """
     paths = [*directories, *more_directories] or call.data_directories()
     console, cluster = call.console, call.application

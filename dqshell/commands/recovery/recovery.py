@@ -74,10 +74,14 @@ from .ways_to_members import ways_to_members
     "--keep",
     type=ValueKind("NODE,NODE"),
     multiple=True,
-    help="the remaining nodes, by address, host, name, id or the beginning of an id; repeatable",
+    help="name the nodes that remain in the cluster, each by its address, host, name, id, or the beginning of "
+    "its id. You can repeat this option",
 )
 @click.option(
-    "--move", type=ValueKind("NODE=ADDRESS"), multiple=True, help="give a remaining node a new address; repeatable"
+    "--move",
+    type=ValueKind("NODE=ADDRESS"),
+    multiple=True,
+    help="give a remaining node a new address. You can repeat this option",
 )
 @click.option("--undo", is_flag=True, help="undo the last recovery of DIR")
 @force_option
@@ -89,10 +93,10 @@ from .ways_to_members import ways_to_members
 def recover(
     call: Call, *directories: str, keep: list[str], move: list[str], undo: bool, force: bool, dry_run: bool
 ) -> None:
-    """Form a new cluster from the remaining nodes, if a majority of the voters is permanently lost.
+    """Form a new cluster from the remaining nodes, after a majority of the voters has been lost for good.
 
-    Stop all nodes first, and run it once, on one machine. Name all data directories that you still have, so that the
-    newest data is used.
+    Stop all nodes first. Then run this command once, on one machine. DIR is the data directory of a remaining node, or
+    a .tar.gz file of it. Name all data directories that you still have, so that dqshell can use the newest data.
 
     Examples:
       dqshell recover /var/lib/app --keep 10.0.0.1:9001,10.0.0.2:9001
@@ -100,15 +104,18 @@ def recover(
       sudo dqshell -C microk8s recover --keep 10.0.0.1:19001
       dqshell recover --undo /var/lib/app
 
-    DIR is the data directory of a remaining node, or a .tar.gz of it. With -C, dqshell finds the directory of an
-    application on this machine.
+    For an application on this machine, such as MicroK8s, give -C instead of DIR. dqshell then finds the data directory
+    itself.
 
-    The command first asks the members, and refuses if they have a leader, or if one of them runs
-    and rejects this machine. For a drill beside a running cluster, recover a copy, and give it another address with
-    --move.
+    Before it changes anything, dqshell contacts the members, to make sure that the cluster is really down. It refuses
+    the recovery if the members have a leader, or if a member is running but rejects connections from this machine.
 
-    Only one directory is replaced, in a single step, and its old content is kept beside it. The command then prints the
-    next steps; the other nodes only need to be started. With --move, a node keeps its data under a new address.
+    To practise a recovery while the real cluster keeps running, recover a copy of a data directory, and give the copy
+    another address with --move. A node keeps its data when --move changes its address.
+
+    `recover` replaces only one data directory. It does so in a single step, and keeps the old content beside the new
+    directory. Afterwards, it prints the steps that remain for you to do. You only have to start the other remaining
+    nodes; do not run `recover` on them.
     """
     paths = directories or call.data_directories()
     nodes = [node for part in ",".join(keep).split(",") if (node := part.strip())]

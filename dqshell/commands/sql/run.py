@@ -73,9 +73,10 @@ def _is_prompt(call: Call, statements: Sequence[str]) -> bool:
 @click.argument("database", type=ValueKind("DATABASE"), required=False)
 @click.argument("sql", type=ValueKind("SQL"), nargs=-1)
 def sql(call: Call, *words: str) -> int:
-    """Run SQL: at a prompt, from arguments, from files, or from stdin.
+    """Run SQL on DATABASE: at a prompt, from arguments, from files, or from standard input.
 
-    The word "sql" is only needed if a database has the name of a command, or a new one has a similar name.
+    You can usually leave out the word "sql". You need it if the database has the name of a command, or if it is new and
+    has a name similar to a command.
 
     Examples:
       dqshell library
