@@ -183,8 +183,8 @@ def _join_faults(view: View, node: Node, owner: Owner, directory: str) -> Iterat
             cure,
         )
     elif age > _MAX_JOIN_SECONDS:
-        restart = _restart_command(view, directory)
-        cure = f"On this machine, move the file {path} out of its directory, and restart the node. {restart}".rstrip()
+        steps = f"On this machine, move the file {path} out of its directory, and restart the node."
+        cure = f"{steps} {_restart_command(view, directory)}".rstrip()
         yield "is already a member, but still tries to join", advise_restart(view, node, cure, is_fault_seen=True)
 
 

@@ -214,7 +214,7 @@ def test_it_comes_back_by_import(servers: str, database: str, tmp_path: Path) ->
         (["nowhere"], 2, "error: there is no table nowhere"),
         (["--query", "DELETE FROM t"], 2, "error: only a query"),
         (["--query", "SELECT nope FROM t"], 1, "error: no such column: nope"),
-        ([], 2, "error: name a table"),
+        ([], 2, "error: name a database and a table"),
         (["t", "--query", "SELECT 1"], 2, "error: export was given too many arguments"),
     ],
 )

@@ -688,7 +688,7 @@ def test_commas_that_may_belong_to_values_are_not_taken_for_separators(data: str
 @pytest.mark.parametrize("table", ["Date;Text;Sum\n1.1.2024;Bread;-1,20\n", "Text|Sum\nBread|-1\nWages|5\n"])
 def test_a_title_may_be_longer_than_its_table(table: str, into: Into) -> None:
     done = into.run(f"Bank\nAccount\nof Anna\nJanuary\n{table}", "-H")
-    assert (done.code, done.stderr) == (2, Facts("does not name", "--skip-lines 4"))
+    assert (done.code, done.stderr) == (2, Facts("cannot be the header", "--skip-lines 4"))
 
 
 @pytest.mark.parametrize("format", ["json", "jsonl"])

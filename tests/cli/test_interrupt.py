@@ -340,7 +340,7 @@ def test_an_import_says_where_to_go_on_when_it_is_ended(cluster: Sandbox, databa
         running.interrupt(signal.SIGTERM)
         _, done = running.seconds_to_finish()
     assert done.code == -signal.SIGTERM
-    assert "error: interrupted; " in done.stderr
+    assert "error: interrupted. Work done before" in done.stderr
     assert "hint: To resume" in done.stderr
     assert "--skip " in done.stderr
 

@@ -90,7 +90,7 @@ def open_offline(console: Console, path: str, database: str, at: str | None) -> 
         with open_file(path, "file") as node:
             _report_flaws(console, node)
             yield OfflineDatabase(
-                node, database, log=None, readonly=f"{path} is an SQLite file. Use sqlite3 to change it"
+                node, database, log=None, readonly=f"{path} is an SQLite file, which dqshell only reads"
             )
         return
     with ExitStack() as stack:

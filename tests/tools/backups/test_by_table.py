@@ -106,7 +106,7 @@ def test_an_existing_table_keeps_its_definition_and_its_counter(live, both_ways)
     assert (plan["before"]["rows"], plan["after"]["rows"]) == ({"books": 3}, {"books": 2})
     assert live.everything() == before
     done = live.restore("books")
-    assert (done.code, done.stderr) == (0, Facts("not the index 'by_title'"))
+    assert (done.code, done.stderr) == (0, Facts("not bring back the index 'by_title'"))
     assert live.everything() == {**before, "rows of books": in_file("saved.db")["rows of books"]}
 
 
