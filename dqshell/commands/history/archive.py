@@ -274,7 +274,7 @@ def _keep_member(console: Console, member: LiveMember, to: str, with_keys: bool)
     try:
         notes = member.keep_in(to, with_keys)
     except Error as error:
-        problem = f"the entries were copied, but the member's own files were not saved: {error.message}"
+        problem = f"the entries were copied, but not the member's certificates and settings: {error.message}"
         if isinstance(error, FlawedMember):
             problem = f"the entries were copied, but some of the application's files are unusable: {error.message}"
         if with_keys or isinstance(error, FlawedMember):

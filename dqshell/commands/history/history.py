@@ -22,6 +22,7 @@ import click
 
 from ...applications import Application, by_name
 from ...config.schema import number
+from ...data_directory.damage import entries as entries_in_words
 from ...errors import Error, ExitCode, InterfaceError, ProgrammingError
 from ...output.console import Console
 from ...render.json_text import json_of
@@ -352,9 +353,7 @@ class _Caveats:
             self._tell_reach(console)
         self._tell_unreadable(console)
         if lost:
-            console.warning(
-                f"the history is incomplete. These entries are lost because of damage: {', and '.join(lost)}"
-            )
+            console.warning(f"the history is incomplete, because the log is damaged and has lost {', and '.join(lost)}")
             inspect = shell_command("dqshell", "inspect", directory)
             console.tell("hint", f"To see the damage, run:\n  {inspect}", shown=True)
         if lost or self._unreadable:
@@ -386,7 +385,10 @@ def _why_it_begins(log: Log) -> str:
     """Why an undamaged log has no earlier entries."""
     if isinstance(log.files, PackedFolder) and (gap := log.files.missing()):
         first, last = gap
-        return f"there is a gap before entry {last + 1}; `--until {first - 1}` shows the changes before the gap"
+        return (
+            f"the archive lacks {entries_in_words(first, last)}, and only the changes after that gap are shown. To see "
+            f"the changes before the gap, use `--until {first - 1}`"
+        )
     return f"the log begins with entry {log.first}: earlier changes were removed from it, and cannot be shown"
 
 

@@ -26,12 +26,14 @@ from ...output.question import confirm_for_database
 from ...sql.executor import check_reads
 from ...system import clock
 from ...tools.kube.kine import Kine
+from ...tools.kube.kubectl import kubectl
 from ...tools.kube.writing import plans, second_look
 from ...tools.kube.writing.draft import Draft
 from ...tools.kube.writing.old_policies import policy_advice
 from ...tools.kube.writing.ownership import adoption
 from ...tools.kube.writing.statements import WriteResult, write
 from ...tools.kube.writing.steps import WriteAction, WriteStep
+from ...tools.kube.writing.undeletion import PartlyInSource
 from ...tools.kube.writing.volumes import RetainedVolume, named_volumes
 from ...wording import counted, listed
 from ..framework.call import Call
@@ -57,7 +59,10 @@ def carry_out(call: Call, kine: Kine, make_draft: Callable[[], Draft]) -> Comman
     """
     console = call.console
     is_dry = call.values["dry_run"]
-    plan = plans.plan(make_draft(), may_erase=call.values["erase_volumes"])
+    try:
+        plan = plans.plan(make_draft(), may_erase=call.values["erase_volumes"])
+    except PartlyInSource as error:  # `_remainder` can get this error, too, but only after a part was written
+        raise PartlyInSource(f"nothing was undeleted: {error.message}", advice=error.advice) from None
     console.progress("")
     check_reads(kine.session, console)
     _show(call, plan, is_dry)
@@ -117,8 +122,8 @@ def _show(call: Call, plan: plans.WritePlan, is_dry: bool) -> None:
         console.warning(warning)
     for volume in plan.erased:
         console.warning(
-            f"Kubernetes may erase the data of the volume {volume!r}, because the volume loses its claim, and "
-            "--erase-volumes leaves it unprotected"
+            f"Kubernetes may erase the data of the volume {volume!r}, because the volume loses its claim. To keep the "
+            "data, leave out --erase-volumes"
         )
     if any(step.action is WriteAction.RETAIN for step in plan.steps):
         call.tell("The reclaim policy Retain keeps Kubernetes from erasing a volume that loses its claim.", wraps=True)
@@ -181,8 +186,14 @@ def _advice_after(error: Error, kine: Kine, volumes: list[RetainedVolume]) -> li
     if isinstance(error, Interrupted):  # after other errors, the cluster may not answer
         with suppress(Cancelled, Error):
             return policy_advice(kine, volumes)
-    named = named_volumes([volume.key.name for volume in volumes])
-    return [f"To protect the data, dqshell has set the reclaim policy of {named} to Retain. The policy stays Retain."]
+    lines = []
+    for policy in dict.fromkeys(volume.old_policy for volume in volumes):
+        named = named_volumes([volume.key.name for volume in volumes if volume.old_policy == policy])
+        lines.append(
+            f"To protect the data, dqshell has changed the reclaim policy of {named} from {policy} to Retain, and will "
+            "not change it back."
+        )
+    return lines
 
 
 def _done_so_far(written: WriteResult) -> str:
@@ -190,17 +201,22 @@ def _done_so_far(written: WriteResult) -> str:
 
 
 @contextmanager
-def _after_the_controllers(console: Console, written: WriteResult, purpose: str) -> Iterator[None]:
+def _after_the_controllers(
+    console: Console, written: WriteResult, purpose: str, advice: str | None = None
+) -> Iterator[None]:
     """Wait for Kubernetes' controllers to react, and then run the block.
 
     An interrupt or an error is reported as partly done: it says what was written, and that `purpose` was left undone.
+    `advice` is for an interrupt, which has none of its own.
     """
     console.progress("waiting for Kubernetes' controllers")
     try:
         clock.sleep(second_look.REACTION_WAIT_SECONDS)
         yield
     except (Cancelled, Error) as error:
-        raise partly_done(error, Partial(_done_so_far(written), left=purpose)) from None
+        is_interrupt = isinstance(error, (Cancelled, Interrupted))
+        partial = Partial(_done_so_far(written), left=purpose)
+        raise partly_done(error, partial, advice if is_interrupt else None) from None
     finally:
         console.progress("")
 
@@ -210,9 +226,7 @@ def _remainder(
 ) -> plans.WritePlan:
     """Plan to bring back what a controller has deleted before it saw that the deletion was cancelled."""
     console = call.console
-    with _after_the_controllers(
-        console, written, "bringing back what Kubernetes deleted before it noticed the cancellation"
-    ):
+    with _after_the_controllers(console, written, "bringing back the objects that were already deleted"):
         plan = plans.remainder(first, make_draft())
     _show_steps(call, plan, is_dry=False)
     for warning in plan.warnings:
@@ -226,7 +240,8 @@ def _set_owners(console: Console, kine: Kine, written: WriteResult) -> None:
     if not written.without_owners:
         return
     adopted = WriteResult()  # the report counts each object once
-    with _after_the_controllers(console, written, "giving the restored objects their ownerReferences back"):
+    advice = "If kubectl shows that ownerReferences are missing, add them by hand."
+    with _after_the_controllers(console, written, "giving the restored objects their ownerReferences back", advice):
         write(kine, adoption(kine, written.without_owners), adopted, console.progress)
     if left := adopted.skipped | adopted.held_back:  # changed meanwhile, or dependent on such an object
         _warn_of_missing_owners(console, left.values())
@@ -243,7 +258,8 @@ def _warn_of_missing_owners(console: Console, steps: Iterable[WriteStep]) -> Non
 def _report(call: Call, kine: Kine, written: WriteResult, retained: list[RetainedVolume]) -> list[str]:
     """Say what is still true after the controllers have had their turn. Returns what they have undone."""
     console = call.console
-    with _after_the_controllers(console, written, "checking that Kubernetes has kept the changes"):
+    by_hand = "To make that check yourself, look at the objects of the plan with kubectl."
+    with _after_the_controllers(console, written, "checking that Kubernetes has kept the changes", by_hand):
         reaction = second_look.second_look(kine, written.done)
         advice = policy_advice(kine, retained) if retained else []
     if reaction.in_effect:
@@ -259,25 +275,27 @@ def _check_complete(written: WriteResult, undone: Sequence[str]) -> None:
     problems = []
     if written.skipped:
         problems.append(
-            "dqshell did not write these objects, because they have changed since it made the plan: "
+            f"dqshell has skipped {counted(len(written.skipped), 'object')} that changed after the plan was made: "
             f"{_keys(written.skipped.values())}"
         )
     if written.held_back:
         problems.append(
-            "these objects were not written, because they depend on an object that has changed: "
+            f"dqshell has {'also ' if written.skipped else ''}skipped what depends on a changed object: "
             f"{_keys(written.held_back.values())}"
         )
     if undone:
-        problems.append(
-            f"Kubernetes has undone some of the changes that dqshell wrote: {listed(undone, _MAX_SHOWN_PLAN_LINES)}"
-        )
+        shown = list(undone[:_MAX_SHOWN_PLAN_LINES])
+        if len(undone) > len(shown):
+            shown.append(f"and {len(undone) - len(shown):,} more")
+        problems.append(f"Kubernetes has undone {len(undone):,} of the changes that dqshell wrote: {'; '.join(shown)}")
     if not problems:
         return
     advice = "Run the command again, which makes a new plan."
     if undone:
-        advice = "A controller has reversed the change. See the warnings above, and the events of these objects."
+        events = kubectl("get", "events", "-A")
+        advice = f"A controller probably manages what was undone. To find that controller, read the events:\n  {events}"
     kind = PartlyDone if written.done else Refused
-    raise kind("; ".join(problems), advice=advice)
+    raise kind(". ".join(problems), advice=advice)
 
 
 def _keys(steps: Iterable[WriteStep]) -> str:

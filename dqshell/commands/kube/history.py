@@ -27,7 +27,7 @@ from ...output.wrapping import wrapped
 from ...shell_command import shell_command
 from ...tools.history.lines import shorten_pair
 from ...tools.kube import printing
-from ...tools.kube.catalog import ObjectCatalog
+from ...tools.kube.catalog import HIDDEN, ObjectCatalog
 from ...tools.kube.changes import CHANGED, FieldDifference, ObjectChange, ObjectFilter, changes
 from ...tools.kube.sources import HistoryLimits, moment
 from ..framework.call import Call
@@ -93,6 +93,8 @@ def history(
         selected = changes(source.kine, rows, show_secrets)
         if begin is not None:
             selected = _since(selected, begin)
+        if not show_secrets:
+            selected = _with_notice_if_hidden(console, selected)
         _show(console, _with_notice_if_empty(console, selected, namespace), source.entries, output, format)
         if revision := source.complete_after():
             notice = (
@@ -130,6 +132,15 @@ def _show(
             for line in _lines(change, entries, width):
                 console.line(line)
             console.shown()
+
+
+def _with_notice_if_hidden(console: Console, selected: Iterable[ObjectChange]) -> Iterator[ObjectChange]:
+    is_hidden = False
+    for change in selected:
+        is_hidden |= any(HIDDEN in (difference.old, difference.new) for difference in change.differences)
+        yield change
+    if is_hidden:
+        console.notice(f'"{HIDDEN}" stands for the data of a Secret. To see the data, use --show-secrets')
 
 
 def _since(selected: Iterable[ObjectChange], begin: float) -> Iterator[ObjectChange]:

@@ -219,7 +219,7 @@ def _show_verdict(console: Console, usage: Usage, contents: ValueFindings, verdi
         for key, why in contents.undecodable.items():
             console.line(f"undecodable: {key}: {why}")
     if verdict.causes:
-        console.paragraph(f"checked: {listed(verdict.checked)}")
+        console.paragraph(f"checked: {listed(verdict.checked)}. The problems follow below.")
     for text in verdict.unchecked:
         console.paragraph(f"not checked: {text}")
     if verdict.causes or verdict.unchecked:

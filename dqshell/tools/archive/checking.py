@@ -61,7 +61,8 @@ def check_archive(
             bases = [0, *(index for index in bases if index)]
         if not bases:
             problems.texts.append(
-                f"{entries(first, last)} cannot be restored, because the archive has no snapshot to start from"
+                f"{entries(first, last)} cannot be restored, because the archive lacks the entries just before, and "
+                "has no snapshot to start from after that gap"
             )
             continue
         problems_before = len(problems.texts)

@@ -420,8 +420,8 @@ def _remove_uncommitted(shown: str, files: Folder, store: ArchiveStore, copied: 
         raise _other_cluster(shown, store)
     if their_term < our_term:
         copied.notes.append(
-            f"nothing was copied, because {shown} lags behind the archive. The node's last entries come from an "
-            "earlier leader, and are not committed"
+            f"nothing was copied, because {shown} lags behind the archive. Archive this node again when it has "
+            "caught up, or archive another node"
         )
         return False
     try:
@@ -482,8 +482,8 @@ def _members_of(files: Folder) -> set[tuple[int, str]]:
 
 def _other_cluster(shown: str, store: ArchiveStore) -> Error:
     return Error(
-        f"cannot continue the archive {store.path}, because {shown} lacks entries that the archive has. The cluster "
-        "was restored or recovered, or this node belongs to another cluster",
-        advice="If another node still has the missing entries, continue this archive from that node's directory. "
-        "Otherwise keep this archive, and start a new archive in another folder.",
+        f"cannot continue the archive {store.path}, because it has entries that {shown} does not have. Either the "
+        "cluster was restored or recovered, or this node belongs to another cluster",
+        advice="Keep this archive, and start a new archive in another folder. Only a node that still has the same "
+        "entries as this archive can continue it.",
     )

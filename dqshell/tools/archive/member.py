@@ -104,7 +104,7 @@ class LiveMember:
             if old and flaws:
                 new = _with_earlier_files(new, old, staying(old, flaws))
             if old and (loss := _loss(old, new)):
-                raise _would_lack(loss, path)
+                raise _would_lack(loss, path, do_keys_help=not with_keys and not _loss(old, present))
             if new.files and new != old:
                 _write(new, path)
             if flaws:
@@ -199,12 +199,13 @@ class LiveMember:
         elif new.withheld and (old is None or old.withheld != new.withheld):
             notes.reminders.append(
                 f"{new.application.title} cannot be brought back from the archive alone, because the archive lacks "
-                f"{listed(new.withheld)}. Use --with-keys, or save these secrets elsewhere"
+                f"{listed(new.withheld)}. Use --with-keys, or keep a copy elsewhere"
             )
         if not with_keys and _was_given_keys(new):
+            secrets = "some of the secrets" if new.withheld else "secrets"
             notes.reminders.append(
-                "the archive still has secrets from an earlier run with --with-keys. To take the secrets out of the "
-                f"archive, move {path} to a safe place"
+                f"the archive still has {secrets} from an earlier run with --with-keys. If you want an archive "
+                f"without secrets, move {path} to a safe place"
             )
         return notes
 
@@ -327,11 +328,11 @@ def _loss(old: SavedMember, new: SavedMember) -> str:
     return " and ".join(f"{', '.join(paths)} ({why})" for why, paths in reasons.items() if paths)
 
 
-def _would_lack(loss: str, path: str) -> Error:
-    return Error(
-        f"saving them would overwrite the files from an earlier run, and the archive would lose {loss}",
-        advice=f"To save this member's files anyway, move {path} out of the archive, and run this command again.",
-    )
+def _would_lack(loss: str, path: str, do_keys_help: bool = False) -> Error:
+    advice = f"To save this member's files anyway, move {path} out of the archive, and run this command again."
+    if do_keys_help:
+        advice = f"To replace the files in {path} with this member's files and keys, add --with-keys to this command."
+    return Error(f"they would replace those from an earlier run, and the archive would lose {loss}", advice=advice)
 
 
 def _write(member: SavedMember, path: str) -> None:

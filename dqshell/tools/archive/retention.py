@@ -71,6 +71,6 @@ def remove_old(store: ArchiveStore, oldest: float, keep: float) -> list[str]:
         removed = f"removed snapshots that are older than {duration(keep)} from the archive, but no entries"
     return [
         removed,
-        f"the archive has kept {entries(first, parts[-1].last)}. The kept history begins at {shown_time(since)}, and "
-        f"covers {duration(parts[-1].until - since)}",
+        f"the archive has kept {entries(first, parts[-1].last)}. Its history now reaches from {shown_time(since)} to "
+        f"{shown_time(parts[-1].until)}",
     ]

@@ -217,12 +217,15 @@ def shorten_pair(old: str, new: str, longest: int | None) -> list[str]:
 def _describe_unknown(table: str, changes: list[Change], longest: int | None) -> str:
     """Say what may have changed on pages whose earlier content is not in the log."""
     keys = [shown_value(change.key, longest) for change in changes if change.key is not None]
-    lack = "because the log lacks the old values"
+    unlisted = "If the entry deleted rows there, they are not listed"
     if not table:
-        return f"dqshell cannot tell which table a part of this entry affects, {lack}. Some rows may have been deleted"
-    why = f"dqshell cannot show exactly what this entry did to the table, {lack} of its rows"
+        return (
+            "this entry wrote pages that dqshell cannot match with a table, because the log lacks their earlier "
+            f"contents. {unlisted}"
+        )
+    why = f"this entry wrote to the table {table!r}, but the log lacks the old values that would show what changed"
     if not keys:
-        return f"{why}. Some rows may have been deleted"
+        return f"{why}. {unlisted}"
     rows = plural(len(keys), "row with the key", "rows with the keys")
     return f"{why}. The {rows} {listed(keys, _MAX_NAMED_KEYS)} may have changed, and other rows may have been deleted"
 

@@ -424,10 +424,11 @@ def entry_of(log: Log, database: str, text: str) -> tuple[int, str]:
             advice=f"The log has the entries {log.extent()}. To see their times, run:\n  {listing}",
         )
     if may_be_lost:
+        changes = "the newest changes" if _is_now(text) else f"changes from before the time {text!r}"
         raise InterfaceError(
-            f"the log is damaged, and may lack changes that were made up to the time {text!r}",
-            advice=f"The log has the entries {log.extent()}. To use the last readable entry, give its number, "
-            f"{log.last}, in place of the time.",
+            f"the log is damaged, so {changes} may be missing",
+            advice=f"Only the entries {log.first} to {log.last} have survived the damage. For the state after the "
+            f"last of them, use `--at {log.last}`",
         )
     return index, warning_if_later(log, database, index, time)
 
@@ -453,8 +454,8 @@ def warning_if_later(log: Log, database: str, index: int, time: float, certain: 
     elif certain < max(log.first, log.certain_from - 1) or (log.first == 1 and certain < writes[0]):
         # Either not all pages are known at that entry, or the database did not exist yet.
         advice = (
-            f"Only the entries up to {certain} are certainly from before that time, and the log cannot show the "
-            f"database {database!r} at those entries."
+            f"The last entry that is certainly early enough is entry {certain}, but the log cannot show the database "
+            f"{database!r} that far back."
         )
     else:
         advice = f"For the last entry that is certainly from before that time, use `--at {certain}`"

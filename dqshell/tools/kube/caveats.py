@@ -28,10 +28,7 @@ _IPV4 = re.compile(r"(?<![\d.])\d{1,3}(?:\.\d{1,3}){3}(?![./]?\d)")  # but no ra
 _DELETE = '{"spec":{"persistentVolumeReclaimPolicy":"Delete"}}'
 
 # Each is followed by the objects that it concerns.
-_KEPT_ADDRESS = (
-    "the new cluster needs the same Service CIDR, because some Services keep their addresses. If the new cluster "
-    "already has a Service of the same name, its address must be the same. These Services keep their addresses"
-)
+_KEPT_ADDRESS = "these Services keep their addresses"
 _NEW_ADDRESS = "these Services get new cluster addresses"
 _BALANCED = "the addresses that a load balancer gave to these Services are not kept"
 _HAS_OLD_ADDRESS = "some Services get new addresses, so update these objects, which still contain an old address"
@@ -131,6 +128,11 @@ class Caveats:
             if not names:
                 continue
             message = f"{caveat}: {listed(names, MAX_NAMED_OBJECTS)}"
+            if caveat == _KEPT_ADDRESS:
+                message += (
+                    ". So the new cluster needs the same Service CIDR. If one of these Services already exists there, "
+                    "it must have the address shown here"
+                )
             if caveat == _RETAINED:
                 command = kubectl("patch", "pv", "NAME", "-p", _DELETE)
                 message += f". If you want Kubernetes to erase a volume when its claim is deleted, run:\n  {command}"

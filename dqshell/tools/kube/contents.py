@@ -79,6 +79,7 @@ class ClearText:
     current: int = 0  # in the value of their newest row
     previous: int = 0  # in the old_value of that row, which compaction does not remove
     replaced: int = 0  # in rows that wait for compaction
+    keys: list[str] = field(default_factory=list, compare=False)  # all that are counted above
 
 
 @dataclass
@@ -232,4 +233,5 @@ def _clear_text(kine: Kine, resource: Resource) -> ClearText:
             elif in_value or in_old_value or name in places:
                 places[name] = "replaced"
         name, id = page[-1][:2]
-    return ClearText(**Counter(places.values()))
+    counts = Counter(places.values())
+    return ClearText(counts["current"], counts["previous"], counts["replaced"], list(places))

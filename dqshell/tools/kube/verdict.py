@@ -34,6 +34,7 @@ from .values import short_size
 
 MAX_SINGLE_FINDINGS = 3  # undecodable values, or namespaces, that get a finding each
 
+_MAX_NAMED_OBJECTS = 10
 _BUSY_WRITES_PER_SECOND = 20.0  # writes a second; an idle control plane makes about one
 _LARGE_DATABASE_BYTES = 50_000_000  # each node holds the database in memory, and writes all of it with each snapshot
 _HOT_KEY_ROWS = 500
@@ -84,21 +85,21 @@ def judge(kine: Kine, usage: Usage, contents: ValueFindings, is_running: bool) -
 
 def _scope(usage: Usage, contents: ValueFindings, leases: LeaseActivity) -> tuple[list[str], list[str]]:
     """What was checked, and what was not."""
-    checked, unchecked = ["the size", "the numbers of objects"], []
+    checked, unchecked = ["database size", "object counts"], []
     if not usage.compaction.revision:
         unchecked.append("compaction, and whether Kubernetes reacts to changes: this backup has no revisions")
     elif leases.has_manager:
-        checked += ["compaction", "the reaction of controllers to changes"]
+        checked += ["compaction", "controller activity"]
     else:
         checked.append("compaction")
         unchecked.append(NO_MANAGER)
     if usage.rate is not None:
-        checked.append("the rate of writes")
-    checked += ["claims that are being deleted", "namespaces that are being deleted", "APIServices"]
+        checked.append("write rate")
+    checked += ["pending deletions of PersistentVolumeClaims", "stuck namespaces", "APIServices"]
     if encrypted := contents.encrypted.total():
-        checked.append("clear text beside encrypted values")
+        checked.append("completeness of encryption")
         unchecked.append(f"{counted(encrypted, 'encrypted value')}, which only the API server can read")
-    checked.append(f"the encoding of {counted(contents.checked - encrypted, 'value')}")
+    checked.append(f"readability of {counted(contents.checked - encrypted, 'value')}")
     return checked, unchecked
 
 
@@ -157,8 +158,8 @@ def _unavailable_api(stuck: StuckNamespaces) -> Cause:
 
 def _clear_text(contents: ValueFindings) -> Iterator[Cause]:
     elsewhere = (
-        "Rotate these credentials, because the clear text can also remain in free pages, the raft log, snapshots and "
-        "backups."
+        "Rotate the credentials in these objects, because the clear text can also remain in free pages, the raft log, "
+        "snapshots and backups."
     )
     for name, clear in contents.clear_text.items():
         places = []
@@ -169,13 +170,14 @@ def _clear_text(contents: ValueFindings) -> Iterator[Cause]:
         if clear.replaced:
             places.append(f"{counted(clear.replaced, 'value')} in old rows that wait for compaction")
         finding = f"Encryption is on for {name}, but some values are still stored in clear text: {', '.join(places)}."
+        objects = [str(split(key) or key) for key in clear.keys]
+        finding += f" This concerns {listed(objects, _MAX_NAMED_OBJECTS)}."
         if clear.current or clear.previous:
             # `kubectl replace`, which Kubernetes' manual advises, writes nothing if the value is encrypted already.
             annotate = ("annotate", name, "--all", "-A", "--overwrite")
             yield Cause(
                 finding,
-                f"{elsewhere} To remove the clear text from the table, write each object twice with this command, and "
-                "wait for compaction:",
+                f"{elsewhere} To remove the clear text from the table, run this line once, and wait for compaction:",
                 f"{kubectl(*annotate, 'rewritten=yes')} && {kubectl(*annotate, 'rewritten-')}",
             )
         elif clear.replaced:

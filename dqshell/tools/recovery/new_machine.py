@@ -76,7 +76,10 @@ class NewMachine:
         """Yield the warnings for the plan: why the member may not come back from this archive."""
         title = self.application.title
         if self.other:
-            yield f"the archive has the files of another member; to bring that member back, use `--keep {self.other}`"
+            yield (
+                f"the certificates and settings in the archive belong to {self.other}, and not to the member that you "
+                f"keep. If you meant to bring back {self.other}, use `--keep {self.other}` instead"
+            )
         if self.lacks:
             yield (
                 f"the archive lacks this member's {listed(self.lacks)}. {title[0].upper()}{title[1:]} does not work "

@@ -176,8 +176,11 @@ def test_a_complete_copy_is_not_replaced_by_an_incomplete_one(lxd: Machine, acci
         (lxd.home / accident).unlink()
         assert lxd.archive("--with-keys").code == 1
     done = lxd.archive()
-    code, said = (0, "own files were not saved") if accident == "another member" else (1, accident)
+    code, said = (0, "not the member's certificates and settings") if accident == "another member" else (1, accident)
     assert (done.code, done.stderr, lxd.kept) == (code, Facts(said, MEMBER), before)
+    if accident == "another member":
+        assert done.stderr == Facts("add --with-keys")
+        assert (lxd.archive("--with-keys").code, lxd.kept != before) == (0, True)
 
 
 @pytest.mark.parametrize("journal", ["delete", "wal"])

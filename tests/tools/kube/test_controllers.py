@@ -147,9 +147,7 @@ def test_a_policy_that_is_set_while_the_user_reads_the_plan_is_noticed(live, aft
 def test_no_claim_is_deleted_if_its_volume_could_not_be_protected(live, after_the_plan):
     live.put(SHOP, claim(), volume(claim()))
     after_the_plan(lambda: live.write(key_of(volume(claim())), ENCRYPTED))
-    assert (
-        "depend on an object that has changed" in live.kube("delete", "pvc", "data-db-0", "-n", "shop", code=7).stderr
-    )
+    assert "depends on a changed object" in live.kube("delete", "pvc", "data-db-0", "-n", "shop", code=7).stderr
     assert "--erase-volumes" in live.kube("delete", "pvc", "data-db-0", "-n", "shop", "-y", code=7).stderr
     assert stored(live, claim())
 
@@ -184,7 +182,7 @@ def test_a_claim_that_was_bound_since_the_backup_stays_bound(live, file):
 def test_what_was_being_deleted_in_the_backup_is_not_deleted_again(live, file):
     file.put(SHOP, terminating(claim()), volume(claim()))
     live.put(SHOP, claim(), volume(claim()))
-    assert "deletion had already begun" in live.kube("restore", file.path, "-y").stderr
+    assert "its namespace was being deleted" in live.kube("restore", file.path, "-y").stderr
     assert live.current()[key_of(claim())] == encode(claim())
 
 
@@ -342,7 +340,7 @@ def test_a_stateful_set_does_not_come_back_without_its_claim(live, file, after_t
     file.put(SHOP, DB, claim(), volume(claim()))
     after_the_plan(lambda: live.put(claim(uid="theirs", disk="theirs")))
     done = live.kube("restore", file.path, code=1)
-    assert "depend on an object that has changed: persistentvolumes disk and statefulsets shop/db" in " ".join(
+    assert "depends on a changed object: persistentvolumes disk and statefulsets shop/db" in " ".join(
         done.stderr.split()
     )
     assert (stored(live, DB), stored(live, volume(claim()))) == (None, None)

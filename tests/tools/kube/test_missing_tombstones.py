@@ -58,7 +58,7 @@ def test_an_earlier_deletion_comes_back_only_by_its_name(node: Node, by_sql: boo
     words = "rolebindings revoked -n shop"
     assert node.undelete("ns", "shop").stderr.splitlines() == [Facts("left out"), Facts(words)]
     assert node.has(SHOP, WANTED, REVOKED) == [True, True, False]
-    assert node.undelete(*words.split()).stderr == Facts("may come back without its last changes")
+    assert node.undelete(*words.split()).stderr == Facts("may have changed again before it was deleted")
     assert node.has(REVOKED) == [True]
 
 

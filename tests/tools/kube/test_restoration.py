@@ -87,9 +87,9 @@ def test_ten_objects_that_stay_are_named_and_the_others_counted():
         ([thing("Node", "one")], [], "neither adds nor removes Kubernetes nodes"),
         ([], [thing("Node", "one")], "neither adds nor removes Kubernetes nodes"),
         ([DISK], [], "may hold data"),
-        ([], [terminating(TOM)], "deletion had already begun"),
-        ([], [terminating(SHOP), TOM], "deletion had already begun"),
-        ([TOM], [terminating(SHOP)], "deletion had already begun"),
+        ([], [terminating(TOM)], "its namespace was being deleted"),
+        ([], [terminating(SHOP), TOM], "its namespace was being deleted"),
+        ([TOM], [terminating(SHOP)], "its namespace was being deleted"),
     ],
 )
 def test_what_stays_as_it_is_comes_with_its_reason(present, wanted, reason):

@@ -47,7 +47,7 @@ def test_a_quiet_verdict_says_what_was_checked_and_what_was_not(file: File) -> N
     file.write("/registry/configmaps/shop/a", ENCRYPTED)
     found = file.json("top")
     assert found["verdict"] == [{"finding": Facts("No problems were found", *found["checked"]), "advice": None}]
-    assert "the encoding of 2 values" in found["checked"]
+    assert "readability of 2 values" in found["checked"]
     assert found["unchecked"] == [Facts("needs a recent lease of the controller manager"), Facts("1 encrypted value")]
     assert file.kube("top").stdout.count("\nnot checked: ") == 2
 

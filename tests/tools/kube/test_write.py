@@ -177,7 +177,7 @@ def test_a_namespace_comes_back_with_what_it_had_and_owners_first(live: Running)
     live.put(thing("Event", "shop/e"))
     _delete_shop(live, *contents, thing("Event", "shop/e"))
     assert "undelete namespace shop" in live.kube("undelete", "cm", "a", "-n", "shop", "-y", code=7).stderr
-    assert "192.0.2.1, which services other/new now uses" in live.kube("undelete", "ns", "shop", "-y").stderr
+    assert "192.0.2.1, which the Service other/new now uses" in live.kube("undelete", "ns", "shop", "-y").stderr
     del before[key_of(POD)]  # its ReplicaSet makes a new one
     assert live.current() == before
     assert [row[1] for row in live.rows()[-5:]] == list(map(key_of, (SHOP, _map("shop/a"), WEB, SET, service)))

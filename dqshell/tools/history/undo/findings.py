@@ -22,7 +22,7 @@ _MAX_STATEMENT_CHARACTERS = 1 << 14  # characters of checks that one statement g
 def make_finding(subject: str, text: str, condition: str) -> str:
     """Return a row for `record`. `subject` and `condition` are SQL, and `text` follows the subject in the list."""
     if condition == "1":
-        return f"(1, /* known from the log, so always report */ {subject}, {expression(text)})"
+        return f"(1, /* no condition, so always report */ {subject}, {expression(text)})"
     return f"(/* if */ {condition}, /* then {'report' if text else 'note'} */ {subject}, {expression(text)})"
 
 

@@ -230,13 +230,13 @@ class ResultCheck:
         only_then = "" if self._partial else " WHERE NOT EXISTS (SELECT 1 FROM undo_stays)"
         yield f"INSERT OR IGNORE INTO undo_stays SELECT * FROM undo_differs{only_then};"
         yield "SELECT what || why AS obstacle FROM undo_stays ORDER BY rowid;"
-        yield "-- If the undo must fail, the next trigger rolls everything back, and prints the error that applies."
+        yield "-- The next trigger holds the possible errors. Only if one applies does it roll everything back."
         yield "CREATE TEMP TRIGGER undo_verdict BEFORE DELETE ON undo_stays BEGIN SELECT CASE"
         yield _failure(_SCHEMA_DIFFERS, _HAS_OTHER_SCHEMA)
         yield _failure(_NOTHING_TO_UNDO, _IS_NOTHING_RESTORED) if self._partial else _failure(_FAILED, _HAS_OBSTACLE)
         yield "END; END;"
         if self._partial:
-            yield "-- The next statement makes the undo fail if no row has got its old values back."
+            yield "-- The next statement makes the undo fail if not a single row was restored."
             yield f"INSERT INTO undo_stays SELECT NULL, '' WHERE /* no row was restored */ NOT {self._has_restored()};"
         yield "DELETE FROM undo_stays WHERE why NOT NULL;"
         yield from self._notices()

@@ -121,7 +121,7 @@ class UndoScript:
     def _stays(self, subject: str, why: str, condition: str = "1") -> str:
         """Return the finding that `subject` cannot be undone if the condition holds."""
         if self._partial:
-            return make_finding(subject, f" stays as it is: {why}", condition)
+            return make_finding(subject, f" is not undone: {why}", condition)
         return with_reason(subject, why, condition)
 
     def _sign(self) -> Iterator[str]:
@@ -132,6 +132,7 @@ class UndoScript:
         if self._plan.is_signed:
             [[known]] = self._current.rows("PRAGMA application_id")
             differs = f"(SELECT * FROM pragma_application_id) != {known}"
+            yield "-- The next check stops the undo if it would overwrite a newer value of PRAGMA application_id."
             yield from record(
                 "undo_stays", [with_reason(THE_SCHEMA, "the value of PRAGMA application_id has changed", differs)]
             )
@@ -162,7 +163,7 @@ class UndoScript:
         # No two objects have the same SQL, so these two counts show that the sets are equal.
         are_same = f"count(*) = {len(known)} AND total(sql IN ({', '.join(known)})) = {len(known)}"
         differs = f"NOT (SELECT {are_same} FROM {objects})"
-        yield "-- The next check compares the definitions of the affected tables and triggers with those in the log."
+        yield "-- The next check stops the undo if the affected tables or triggers are not defined as in the log."
         finding = make_finding(THE_SCHEMA, " differs from the schema in the data directory", differs)
         yield from record("undo_stays", [finding])
 
@@ -207,12 +208,12 @@ class UndoScript:
         """In a partial undo, also skip each row that depends on a skipped one, such as the books of an author."""
         if self._partial and (needs := self._checks.needs()):
             pairs = ", ".join(f"({row}, {other})" for row, other in needs)
-            yield "-- The next statement also skips each row that depends on a skipped row, as a child does."
+            yield "-- The next statement also skips the rows that depend on a skipped row, such as its child rows."
             yield (
                 f"INSERT OR IGNORE INTO undo_stays WITH RECURSIVE needs(what, other) AS (VALUES {pairs}), "
                 "held(what, other) AS (SELECT what, NULL FROM undo_stays "
                 "UNION SELECT needs.what, needs.other FROM needs JOIN held ON needs.other = held.what) "
-                "SELECT what, ' stays as it is: it depends on ' || other FROM held WHERE other NOT NULL;"
+                "SELECT what, ' is not undone: it depends on ' || other FROM held WHERE other NOT NULL;"
             )
 
     def _change_rows(self, plan: TablePlan) -> Iterator[str]:

@@ -26,8 +26,8 @@ def deletion(kine: Kine, name: str) -> Draft:
     key, obj = present.key, present.object
     if encryption(present.value):
         draft.advise_restart(
-            f"{key} is encrypted. If the API servers cannot decrypt this object, they may miss its deletion. So if "
-            "kubectl has been failing to read the object, then after the deletion"
+            f"{key} is encrypted. If kubectl was able to read this object, nothing more is needed. If not, the API "
+            "servers may not notice the deletion. In that case, once the object is deleted"
         )
     if finalizers := [*dig(obj, "metadata", "finalizers", of=list), *dig(obj, "spec", "finalizers", of=list)]:
         draft.warnings.append(f"these finalizers will not run: {', '.join(map(str, finalizers))}")

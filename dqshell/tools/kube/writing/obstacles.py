@@ -140,7 +140,12 @@ def _of_services(draft: Draft, services: list[ObjectState]) -> Iterator[str]:
     for service in services:
         for address in _addresses(service.object):
             if address in taken:
-                yield f"{service.key} has {address}, which {taken[address]} now uses, so the two Services conflict"
+                ours, other = service.key, taken[address]
+                yield (
+                    f"the Service {ours.namespace}/{ours.name} gets {address}, which the Service "
+                    f"{other.namespace}/{other.name} now uses. The two conflict until you recreate one of them "
+                    f"without {address}"
+                )
         ports += [str(port) for port in _node_ports(service.object) if port not in reserved]
     if ports:
         yield (

@@ -75,8 +75,9 @@ def _advice(names: list[str], policy: str, use: _Use) -> list[str]:
         ]
     if use is _Use.MOUNTED:
         return [
-            f"{retained} The plan leaves the data without a claim, but existing pods may still be using the data. Do "
-            f"not change the policy back to {policy} while those pods run, because Kubernetes would erase the data."
+            f"{retained} The data are kept, but no longer have a PersistentVolumeClaim. Existing pods may still be "
+            f"using them. Do not change the policy back to {policy} while those pods run, because Kubernetes would "
+            "erase the data."
         ]
     what = f"The data stay in {named_volumes(names)}, without a claim. If you want to erase them, run:"
     return [what, _command(names, policy, "Released")]

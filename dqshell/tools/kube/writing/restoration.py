@@ -44,7 +44,10 @@ _LABELS, _GENERATION = ("metadata", "labels"), ("metadata", "generation")
 _MAX_NAMED_OBJECTS = 10
 
 # The reasons why an object is not made as it is in the backup.
-_ENDING = "the backup was made after the deletion had already begun. To get an earlier state, use an older backup"
+_ENDING = (
+    "the backup was made while the object or its namespace was being deleted. To get the state from before that "
+    "deletion, use an older backup"
+)
 _MACHINE = "a restore neither adds nor removes Kubernetes nodes"
 
 
@@ -96,7 +99,7 @@ class _Restoration:
                 "this is the backup that you mean"
             )
         for reason, names in self._left.items():
-            draft.warnings.append(f"the restore does not change {listed(names, _MAX_NAMED_OBJECTS)}, because {reason}")
+            draft.warnings.append(f"the restore skips {listed(names, _MAX_NAMED_OBJECTS)}, because {reason}")
         if self._kept_volumes:
             draft.warnings.append(
                 f"the backup does not have {named_volumes(self._kept_volumes)}. The restore does not delete such a "

@@ -241,7 +241,7 @@ def _error_for_plan(error: Error, written: WriteResult, total: int) -> Error:
             "The last write may or may not have been applied. To see which changes are left, run the command with "
             "--dry-run."
         )
-        known = Partial(done) if written.done else None
+        known = Partial(done, unknown="the last write") if written.done else None
         return error.amended(partial=known, advice=advice)
     run_again = "Run the command again to write the remaining changes."
     if error.outcome is Outcome.APPLIED:  # an interrupt came between the statement and our reading of its answer

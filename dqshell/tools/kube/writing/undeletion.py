@@ -41,8 +41,8 @@ from .plans import CONTAINERS
 from .references import stem_of, volume_of
 from .steps import WriteAction
 
-_FURTHER_BACK = "To read older data, use --directory with a node's data directory, an archive or a backup."
-_EARLIER = "Try an earlier time with --at, or an older backup."
+_FURTHER_BACK = "To undelete from older data, add --directory with a node's data directory, an archive or a backup."
+_EARLIER = "Use data from before the deletion: give an earlier time with --at, or an older backup with --directory."
 _MAX_NAMED_OBJECTS = 20
 # Finalizers that only wait, and so have done nothing yet.
 _PROTECTION_FINALIZERS = ("kubernetes.io/pvc-protection", "kubernetes.io/pv-protection")
@@ -96,9 +96,10 @@ def undeletion(
     if key.path in CONTAINERS and is_source_after_deletion:
         _check_readable(former.state)
         if former.since <= complete_after() or former.state.is_terminating:  # early rows of the deletion are gone
+            kind = "namespace" if key.path == NAMESPACES.path else "CustomResourceDefinition"
             what = (
-                f"Kubernetes' compaction has removed a part of the history of {key}, so dqshell cannot bring back all "
-                "of its objects"
+                f"dqshell cannot find all objects of the {kind} {key.name!r}, because Kubernetes' compaction has "
+                "removed a part of their history"
             )
             if not (is_last and _is_useful_in_part(key, present)):
                 raise PartlyInSource(what, advice=advice)
@@ -204,8 +205,8 @@ def _missing_tombstone_warnings(draft: Draft, name: str, vanished: Mapping[str, 
     own = vanished.get(name)
     if own and own.is_compaction:
         yield (
-            f"{split(name)} may come back without its last changes, because its deletion is not recorded in the log "
-            "that dqshell has read. Check the object afterwards"
+            f"{split(name)} comes back in the last version that dqshell found in the log. The object may have changed "
+            "again before it was deleted, so check it afterwards"
         )
         own = None
     others = [step for step in draft.returning() if step.name != name and step.name in vanished]

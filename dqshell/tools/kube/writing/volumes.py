@@ -208,11 +208,11 @@ def _refuse_encrypted(draft: Draft, present: dict[str, ObjectState], written: di
     if at_risk:
         names = named_volumes([volume.key.name for volume in at_risk.values()])
         raise Refused(
-            f"dqshell cannot keep Kubernetes from erasing the data of {names}, because it can neither read nor set "
-            "the reclaim policy of an encrypted volume",
+            f"not done, because Kubernetes might erase the data of {names}. dqshell can neither read nor set the "
+            "reclaim policy of a PersistentVolume object that is stored encrypted",
             advice="Check the policy with kubectl. If the policy is already Retain, or if you do not need the data, "
-            "run the command again with --erase-volumes. That option turns off dqshell's protection, but Retain "
-            "still keeps the data.",
+            "run the command again with --erase-volumes. Despite its name, that option erases no volume whose "
+            "policy is Retain.",
         )
 
 
