@@ -104,7 +104,7 @@ def test_a_bug_names_the_address_in_pyproject_or_else_the_supplier(tmp_path: Pat
     with_a_bug = "import dqshell.output.console as c, dqshell.start as s; c.Console.line = None; s.main()"
     words = [sys.executable, "-c", with_a_bug, "errors", "5"]
     done = subprocess.run(words, cwd=tmp_path / "installed", capture_output=True, text=True, check=False)
-    assert f"Please report it to {recipient} and" in done.stderr
+    assert f"Please report the bug to {recipient} and" in done.stderr
 
 
 def test_the_source_archive_is_the_same_each_time(built: Path, tmp_path: Path) -> None:

@@ -75,9 +75,9 @@ class BugReports:
         recipient = _where_to_report()
         # The path is in the message, because the advice is replaced if the outcome of a statement is unknown.
         if path := self._files[text]:
-            advice = f"Please report it to {recipient} and attach that file."
+            advice = f"Please report the bug to {recipient} and attach that file."
             return Error(f"a bug in dqshell, recorded in {path}: {what}", advice=advice)
-        advice = f"Please report it to {recipient} and attach the traceback above."
+        advice = f"Please report the bug to {recipient} and attach the traceback above."
         return Error(f"a bug in dqshell: {what}", advice=advice)
 
     def _heading(self) -> str:

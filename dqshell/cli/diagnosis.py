@@ -65,8 +65,9 @@ def tracing(path: str, with_values: bool, is_option: bool, warn: Callable[[str],
     file = TraceFile(path, with_values, warn)
     try:
         if path == "-":  # from the variable; the option has refused it
-            raise OSError(errno.EINVAL, "standard output is only for results")
-        file.open()
+            warn('no trace is written: DQSHELL_TRACE is "-", but standard output is only for results. Name a file')
+        else:
+            file.open()
     except OSError as error:
         if is_option and error.errno not in (errno.ENOSPC, errno.EDQUOT):
             raise ConfigurationError(f"cannot write {path}: {reason_of(error)}") from None

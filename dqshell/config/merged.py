@@ -63,8 +63,9 @@ class Configuration:
         if not _read_only(machine, cluster) or _read_only(own, cluster) is not None:
             return ""
         return (
-            f"{cluster} is not read-only. {machine.path} sets read_only, but your own file {own.path} replaces those "
-            f"settings. Set read_only to true or false in [clusters.{cluster}] of your file."
+            f"{cluster} is not read-only, although {machine.path} sets read_only. Your own file {own.path} replaces "
+            f"that file's settings for {cluster}. To forbid writes, add `read_only = true` to [clusters.{cluster}] in "
+            "your file. To allow writes without this notice, add `read_only = false`."
         )
 
 

@@ -140,6 +140,12 @@ def read_dsn(text: str, origin: str) -> dict[str, Setting]:
         raise ConfigurationError(f"{origin}: no servers in {text.partition('?')[0]!r}")
     settings: dict[str, Setting] = {"servers": unquote(hosts)}
     if "/" in database:
+        name, _, parameters = database.partition("&")
+        if "=" in parameters and "/" not in name:  # they are not shown, because they may hold a private key
+            raise ConfigurationError(
+                f"{origin}: the URL has & after the database's name {name!r}, but its parameters must begin with ?",
+                advice="Replace the first & with ?. If the name itself has a slash, write the slash as %2F.",
+            )
         raise ConfigurationError(
             f"{origin}: the URL has a slash in the database's name {database!r}",
             advice="Write a slash in a name as %2F. If parameters follow the name, put ? before the first one.",

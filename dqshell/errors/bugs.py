@@ -9,10 +9,6 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from .base import Error
-from .facts import Partial
-
-CUT_SHORT = Partial("", unknown="everything that the command had begun")
-"""For a command that a bug has ended."""
 
 # Stores the traceback of a bug, and returns the error to report. Only the program sets it (see cli/reporter.py): the
 # library writes no files that nobody has asked for.

@@ -103,6 +103,9 @@ class Partial(NamedTuple):
     left: str = ""
 
 
+CUT_SHORT = Partial("", unknown="everything that the command had begun")
+"""For a command that a bug has ended."""
+
 _MAX_CHAINED_CLAUSES = 2  # more are split into sentences
 
 
@@ -121,7 +124,9 @@ def describe(
     if len(clauses) > _MAX_CHAINED_CLAUSES:
         clauses = [clauses[0] + "".join(map(_as_next_sentence, clauses[1:]))]
     message = joined(*clauses)
-    if partial is not None:
+    if partial == CUT_SHORT:
+        message += ". It is unknown whether the command has changed anything. Check that before you repeat it"
+    elif partial is not None:
         parts = {"done before": partial.done, "whose outcome is unknown": partial.unknown, "not done": partial.left}
         message += "".join(f". Work {label}: {part}" for label, part in parts.items() if part)
     return message

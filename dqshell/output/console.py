@@ -558,8 +558,8 @@ class Console(Listener):
             if "yes" in self.lacks:
                 advice = "Run it on a terminal."
             else:
-                advice = "Use --yes to agree in advance. For a dot-command, give --yes when you start dqshell."
-            raise Refused(f"not done without confirmation: {question}", advice=advice)
+                advice = "To agree in advance, add --yes to the command line."
+            raise Refused(f'not done without confirmation. The question is: "{question}. Go on?"', advice=advice)
         beginning = "" if plan else f"{question}. "
         if len(f"{beginning}Go on? [y/N] yes") >= self.environment.width:
             beginning = f"{beginning.rstrip()}\n".lstrip()
@@ -617,7 +617,7 @@ class Console(Listener):
     def creates(self, database: str, allowed: bool) -> None:
         """On a terminal, ask before a database is created. Otherwise only report it. Raises Refused."""
         if not allowed:
-            raise Refused(f"there is no database {database!r}", advice=self.no_such_database(database))
+            raise Refused(f"there is no database {database!r}", advice=self.other_databases(database))
         if self._assume_yes or not self.environment.interactive:
             self.notice(f"the database {database!r} is new")
             return
@@ -628,12 +628,14 @@ class Console(Listener):
 
     def no_such_database(self, database: str) -> str:
         """A message that a database does not exist, with the name that may have been meant."""
+        return f"Nothing was ever created in the database {database!r}. {self.other_databases(database)}"
+
+    def other_databases(self, missing: str) -> str:
+        """The hint for an error that has already said that a database does not exist."""
         from ..driver.routing.database_names import which_databases  # only a mistake needs it
 
-        message = f"Nothing was ever created in the database {database!r}."
-        if self.usual_database:
-            message += f" This cluster's usual database is {self.usual_database!r}."
-        return f"{message} {which_databases(self._known_databases(), database)}"
+        hint = which_databases(self._known_databases(), missing)
+        return f"{hint} This cluster's usual database is {self.usual_database!r}." if self.usual_database else hint
 
     def joined(self, members: Sequence[ServerInfo]) -> None:
         """Report once where the given cluster.yaml differs from the members that the leader knows."""

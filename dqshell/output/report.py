@@ -42,6 +42,8 @@ _PRIVATE_KEY = (
     r"\bM(?:I[A-Z]|HcC|C4C)(?:[\w+/=%]|\\n|\n){50,}"
 )
 
+IMPORT_AGAIN = "Run the import again."
+
 
 class InputPlace(NamedTuple):
     """The position of a statement or command in the input."""
@@ -79,7 +81,9 @@ def explain(
         excerpt = pointed_out(error, first_line, width, _without_secrets)
         lines += [line for line in excerpt if line != lines[-1]]  # a short statement may stand there already
     mismatch = mismatch_of(error) if in_short else None
-    if advice := f"{mismatch.advice} -v shows the details." if mismatch else error.advice:
+    advice = f"{mismatch.advice} -v shows the details." if mismatch else error.advice
+    resumes = place is not None and place.resume
+    if advice and not (resumes and advice in (TransactionLost.advice, IMPORT_AGAIN)):  # resuming does just that
         lines.append(f"hint: {advice}")
     if place is not None and place.resume:
         lines.append(f"hint: {_how_to_resume(error, place)}")
@@ -174,16 +178,13 @@ def _how_to_resume(error: Error, place: InputPlace) -> str:
             f"To resume, run the same input with `--resume-from {place.number + 1}` if the statement was applied, "
             f"or with `--resume-from {place.resume}` if it was not."
         )
+    step = f"run the same input with `--resume-from {place.resume}`."
     if place.resume < place.number:
-        where = f"at the start of the transaction (statement {place.resume})"
-    elif place.resume == place.number:
-        where = f"at this statement (number {place.resume})"
-    else:
-        where = "after this statement"
-    hint = f"To resume {where}, run the same input with `--resume-from {place.resume}`."
-    if place.file is not None and place.line != place.number:
-        return f"{hint} That option counts statements, not lines."
-    return hint
+        return f"The transaction began at statement {place.resume}. To repeat the transaction and go on, {step}"
+    line = f" (line {place.line})" if place.file is not None and place.line != place.number else ""
+    if place.resume == place.number:
+        return f"The input has stopped at statement {place.number}{line}. To repeat that statement and go on, {step}"
+    return f"The input has stopped after statement {place.number}{line}. To go on at statement {place.resume}, {step}"
 
 
 def json_line(fields: Mapping[str, object]) -> str:

@@ -260,7 +260,12 @@ class Prompt:
                 self._unfinished = f"{statement}\n"
             if text.split()[0] in _ABOUT_LAST_STATEMENT:
                 advice = "End the statement with a semicolon first, or press F4 to edit it."
-                self._runner.refuse(InterfaceError(f"`{text}` does not work on an unfinished statement", advice=advice))
+                self._runner.refuse(
+                    InterfaceError(
+                        f"`{text}` was not run: it would act on the previous statement, not on the unfinished one",
+                        advice=advice,
+                    )
+                )
                 return True
         if is_quit(text):
             return False

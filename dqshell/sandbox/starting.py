@@ -91,7 +91,7 @@ def _did_not_start(node: SandboxNode, code: int, output: str) -> SandboxError:
     if code == node_script.EXIT_OLD_LIBRARY:
         return SandboxError(
             f"libdqlite is too old: the sandbox needs {node_script.OLDEST_RELEASE} or later",
-            advice=f"To use a sandbox, install libdqlite {node_script.OLDEST_RELEASE} or later, or set "
+            advice=f"Only the sandbox needs a newer libdqlite. Install {node_script.OLDEST_RELEASE} or later, or set "
             f"{node_script.LIBRARY_VARIABLE} to the path of such a library.",
         )
     if code == node_script.EXIT_PORT_TAKEN:

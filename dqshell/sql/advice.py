@@ -59,7 +59,8 @@ _ADVICE_BY_ERROR = {
     'near "ilike": syntax error': "SQLite has no ILIKE. Its LIKE ignores the case of ASCII letters.",
     'unrecognized token: ":"': "SQLite has no :: for types. Write `CAST(VALUE AS TYPE)`.",
     "no such function: now": "Write datetime('now'), which is in UTC.",
-    _NEAR_DATABASE: "dqlite creates a database with its first CREATE TABLE.",
+    _NEAR_DATABASE: "To create a database, open its name with `.use NAME`, or give the name on the command line. "
+    "Then run a CREATE TABLE in it.",
     "no such table: information_schema.tables": "Use .tables, or query sqlite_master.",
     "no such table: information_schema.columns": "Use .schema, or query pragma_table_info('TABLE').",
     "not authorized": _NOT_FOR_ANYBODY,
@@ -76,6 +77,9 @@ def with_advice(error: Error, session: Session, console: Console, script: str) -
 
     `script` is the beginning of the script in which it occurred, or "" if the user types.
     """
+    if isinstance(error, Refused) and (hint := instead_of_show(error.statement or "")):
+        # A read-only session refuses SHOW itself, but a writable one would not help.
+        return error.amended(reason="dqlite has no SHOW statement", advice=hint)
     # The most specific cause goes first.
     advice = _dialect_advice(error, script) or _foreign_key_advice(error, session, bool(script))
     advice = advice or _other_shell_advice(error, session) or _habit_advice(error, session)
@@ -97,9 +101,6 @@ def _dialect_advice(error: Error, script: str) -> str:
 
 def _other_shell_advice(error: Error, session: Session) -> str:
     sql = error.statement or ""
-    if isinstance(error, Refused):  # a read-only session refuses SHOW itself, so no server sees it
-        hint = instead_of_show(sql)
-        return hint and f"This SHOW statement would not work in a writable session either. {hint}"
     if not isinstance(error, DatabaseError):
         return ""
     if error.reason == 'unrecognized token: "\\"':

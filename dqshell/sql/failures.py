@@ -163,8 +163,8 @@ class Failures:
                 return place, f"The input cannot be resumed after this command: {obstacle}."
             return (
                 place,
-                "When no rows are left to import, continue the script: run the same input with `--resume-from "
-                f"{position.following}`.",
+                "First import any missing rows that you need. Then, to continue the script, run the same input with "
+                f"`--resume-from {position.following}`.",
             )
         if place is None or not is_resumable:
             return place, ""
@@ -207,10 +207,8 @@ class Failures:
             if_applied = self._resuming.obstacle(place.number + 1, is_done)
             if obstacle or if_applied:
                 applied = _resume_clause(place.number + 1, if_applied)
-                return (
-                    place,
-                    f"If the statement was applied, {applied} If it was not, {_resume_clause(first, obstacle)}",
-                )
+                cases = f"If the statement was applied, {applied} If it was not, {_resume_clause(first, obstacle)}"
+                return place, f"{cases} If you cannot resume, put the statements that are left into a new script."
         elif obstacle:
             return place, f"The input cannot be resumed: {obstacle}. {BY_HAND}"
         elif first == 1:  # that is simply to run the input again

@@ -68,7 +68,7 @@ _INSTEAD_OF_COMMAND = _by_word(
         "p print errverbose": "`.last` shows the last statements, and what became of them.",
         "e edit": r"`\e` edits the last statement. For a file, type `\! $EDITOR FILE`, and run it with `\i FILE`.",
         "w write ns fs": "`.save NAME` saves the last statement, and `.run NAME` runs it.",
-        "n np": "`.run` lists the saved queries, and `.run NAME` runs one.",
+        "n np": "In pgcli, that command is for saved queries. Here, `.run` lists them, and `.run NAME` runs one.",
         "nd fd": "Each saved query is a file. `.help save` says where they are.",
         "cd setenv": r"Do that before you start dqshell. For one shell command, type `\! cd DIR && NAME=VALUE LINE`.",
         ".": "`.read FILE` runs a script.",
@@ -136,6 +136,8 @@ def instead_of_backslash(sql: str) -> str:
         return f"\\{name} is unknown here. {hint_for_psql(name)}"
     if name in ("g", "gx", "G", "watch", "bind"):
         return hint_for_psql(name)
+    if not sql[:begin].strip():
+        return "This command was sent as SQL, probably because it follows a statement. Give it a line of its own."
     return _IN_STATEMENT
 
 

@@ -92,7 +92,10 @@ class Parameters:
                 raise error.amended(context=f"{name} was not set", statement=None, advice=_AS_TEXT) from None
             return text
         if missing:  # only now is it certain that the text is SQL; the server got NULL for these parameters
-            raise NoValue(f"{name} was not set: {_without_value(missing)}", advice=_AS_TEXT)
+            raise NoValue(
+                f"{name} was not set, because {_without_value(missing)}",
+                advice=f"Check the spelling, or set what is missing first. {_AS_TEXT}",
+            )
         self._used.update(map(self._key_of, names))
         return rows[0][0] if rows else None
 

@@ -244,7 +244,7 @@ def test_a_piped_transfer_needs_yes(cluster: Sandbox, database: str) -> None:
     leader = leader_of(cluster)
     done = dqshell("-s", cluster.addresses[0], database, stdin=".transfer\nSELECT 1;\n")
     assert (done.code, done.stdout) == (7, "")
-    assert done.first.startswith("error: line 1: not done without confirmation: ")
+    assert done.first.startswith("error: line 1: not done without confirmation. The question is: ")
     assert leader_of(cluster) == leader
 
 

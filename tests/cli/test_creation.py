@@ -275,7 +275,7 @@ def test_the_configuration_may_settle_it_for_a_cluster(servers: str, new: str, t
     )
     done = within("-C", "prod", new, "CREATE TABLE t (a)", DQSHELL_CONFIG=str(config))
     assert done.code == ExitCode.REFUSED
-    assert done.stderr == Facts("hint: Nothing", f"'{new}'", "usual database is 'library'")
+    assert done.stderr == Facts("there is no database", f"'{new}'", "usual database is 'library'")
     done = within("-C", "test", new, "CREATE TABLE t (a)", DQSHELL_CONFIG=str(config))
     assert (done.code, done.stderr) == (0, "")
 

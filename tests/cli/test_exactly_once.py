@@ -41,7 +41,7 @@ def test_the_table_is_made_when_somebody_says_yes(cluster: Sandbox, database: st
     servers = ",".join(cluster.addresses)
     run = within("-s", servers, "--exactly-once", database, "CREATE TABLE t (n)")
     assert run.code == 7
-    assert f"creates a table of its own, {TABLE}" in run.stderr
+    assert f"must first create its own table {TABLE}" in run.stderr
     assert within("-s", servers, database, ".tables").stdout == ""
 
     assert within("-s", servers, "--exactly-once", "--yes", database, "CREATE TABLE t (n)").code == 0
@@ -54,7 +54,7 @@ def test_the_table_is_made_when_somebody_says_yes(cluster: Sandbox, database: st
 def test_the_question_is_asked_at_a_terminal(cluster: Sandbox, database: str, tmp_path: Path) -> None:
     servers = ",".join(cluster.addresses)
     words = ("-s", servers, "--exactly-once", database)
-    question = f"{TABLE}, in the database {database!r}"
+    question = f"{TABLE} in the database {database!r}"
     with Terminal(*words, "CREATE TABLE t (n)", home=tmp_path) as terminal:
         terminal.expect(question)
         terminal.type("n" + ENTER)
@@ -144,7 +144,7 @@ def test_restore_has_the_option_too(cluster: Sandbox, database: str, tmp_path: P
         file.executescript("CREATE TABLE t (n); INSERT INTO t VALUES (1)")
     words = ("-s", servers, "restore", str(tmp_path / "file.db"), database, "--exactly-once")
     run = within(*words)
-    assert (run.code, f"creates a table of its own, {TABLE}" in run.stderr) == (7, True)
+    assert (run.code, f"must first create its own table {TABLE}" in run.stderr) == (7, True)
     assert within(*words, "--yes").code == 0
     assert within("-s", servers, database, "SELECT n FROM t").stdout == "1\n"
     assert within("-s", servers, "sessions", database).stdout == ""

@@ -161,7 +161,8 @@ def test_7_refused_because_nobody_confirmed_it(cluster: Sandbox) -> None:
     done = dqshell("-s", servers(cluster), "transfer", stdin="y\n")
     assert done.code == 7
     assert done.first.startswith(
-        f"error: not done without confirmation: leadership moves from {cluster.addresses[leader - 1]} to "
+        'error: not done without confirmation. The question is: "'
+        f"leadership moves from {cluster.addresses[leader - 1]} to "
     )
     assert leader_of(cluster) == leader
 

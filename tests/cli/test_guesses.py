@@ -188,7 +188,7 @@ def test_a_mistyped_name_gets_the_nearest_one(sql, name, run):
         ("DB 'SELECT * FROM books WHERE title ILIKE 1'", "LIKE ignores the case"),
         ("DB 'SELECT title::text FROM books'", "CAST("),
         ("DB 'SELECT NOW()'", "datetime('now')"),
-        ("DB 'CREATE DATABASE other'", "first CREATE TABLE"),
+        ("DB 'CREATE DATABASE other'", "run a CREATE TABLE"),
         ("DB 'SELECT * FROM information_schema.tables'", ".tables"),
         ("DB 'SELECT $1'", "--param '$1=VALUE'"),
         ("DB -o out.txt 'SELECT 1'", "dqshell export --help"),

@@ -89,7 +89,7 @@ def test_a_command_that_is_not_listed_cannot_be_resumed(job, new_command):
 
 def test_a_command_that_runs_statements_which_the_list_does_not_expect_cannot_be_resumed(job, monkeypatch):
     monkeypatch.setitem(COMMANDS, "show", DotCommandSpec("show", "Also", lambda shell: shell.run("SELECT 1")))
-    job.check_refusal(job.stop(f".show\n{LOST}"), 3, "cannot count them")
+    job.check_refusal(job.stop(f".show\n{LOST}"), 3, "does not know how many")
 
 
 def test_a_transaction_whose_imported_file_has_changed_is_not_resumed(job):
@@ -230,11 +230,15 @@ def test_wherever_an_interrupt_comes_no_item_is_done_twice(job):
 @pytest.mark.parametrize(
     ("script", "first", "reason"),
     [
-        (".output a\nSELECT 1;\nBEGIN;\nSELECT 2;\nINSERT INTO t VALUES ('lost');\nCOMMIT;\n", 3, "'a' already has"),
-        ("SELECT 1;\nBEGIN;\n.once '|cat >> a'\nSELECT 2;\nINSERT INTO t VALUES ('lost');\n", 2, "already has"),
-        (f".output '|sort > a'\nSELECT 1;\n{LOST}SELECT 2;\n", 3, "cannot be appended to"),
-        (f".output a.zip\nSELECT 1;\n{LOST}SELECT 2;\n", 3, "cannot be appended to"),
-        (f".output a\n.changes on\nINSERT INTO t VALUES (1);\n{LOST}", 4, "'a' already has"),
+        (
+            ".output a\nSELECT 1;\nBEGIN;\nSELECT 2;\nINSERT INTO t VALUES ('lost');\nCOMMIT;\n",
+            3,
+            "twice to the output 'a'",
+        ),
+        ("SELECT 1;\nBEGIN;\n.once '|cat >> a'\nSELECT 2;\nINSERT INTO t VALUES ('lost');\n", 2, "written twice"),
+        (f".output '|sort > a'\nSELECT 1;\n{LOST}SELECT 2;\n", 3, "cannot append to"),
+        (f".output a.zip\nSELECT 1;\n{LOST}SELECT 2;\n", 3, "cannot append to"),
+        (f".output a\n.changes on\nINSERT INTO t VALUES (1);\n{LOST}", 4, "twice to the output 'a'"),
     ],
 )
 def test_a_file_that_would_be_wrong_prevents_resuming(job, script, first, reason):
@@ -258,12 +262,12 @@ def test_an_unknown_outcome_gets_only_the_number_that_is_exact(job):
 @pytest.mark.parametrize(
     ("before", "after", "reason"),
     [
-        (f"{COUNT}INSERT INTO t VALUES (?1);", "DELETE FROM t WHERE a = ?1;", "value that ?1 got at line 3"),
+        (f"{COUNT}INSERT INTO t VALUES (?1);", "DELETE FROM t WHERE a = ?1;", "?1, which is set at line 3"),
         (f"{COUNT}INSERT INTO t VALUES (5);", '.parameter set ?2 "?1 + 1"', "?1"),
         (f"{COUNT}SELECT ?1;", ".read uses.sql", "?1"),
-        (f"{COUNT}SELECT ?1;", ".read '|cat uses.sql'", "need the value"),
-        (f"{COUNT}SELECT ?1;", ".read '|sh -c true'", "statements in advance"),
-        ("CREATE TEMP TABLE b (a);", ".system true\n.read uses.sql", "statements in advance"),
+        (f"{COUNT}SELECT ?1;", ".read '|cat uses.sql'", "need the parameter"),
+        (f"{COUNT}SELECT ?1;", ".read '|sh -c true'", "cannot check in advance"),
+        ("CREATE TEMP TABLE b (a);", ".system true\n.read uses.sql", "cannot check in advance"),
         (f'{COUNT}.parameter set ?2 "?1 + 1"\nSELECT ?2;', "SELECT ?2;", "?2"),
         (".parameter set ?1 random()\nSELECT ?1;", "SELECT ?1;", "?1"),
         ("INSERT INTO t VALUES (1);\n.parameter set ?1 last_insert_rowid()", "SELECT ?1;", "?1"),
@@ -272,8 +276,8 @@ def test_an_unknown_outcome_gets_only_the_number_that_is_exact(job):
         ("CREATE TEMP TABLE b (a);\nBEGIN;\nDROP TABLE b;\nROLLBACK;", ".import uses.sql b", "temporary table b"),
         ("CREATE TEMP TRIGGER g AFTER INSERT ON t BEGIN SELECT 1; END;", "", "temporary trigger g"),
         ("UPDATE t SET a = 1;", "SELECT total_changes();", "total_changes()"),
-        (".save q SELECT 1\n.run q\n.save q SELECT 1; SELECT 2", "", "has changed the script"),
-        (".once b.sql\nSELECT ';';\n.read b.sql\n.once b.sql\nSELECT 'SELECT 1;';", "", "b.sql was run"),
+        (".save q SELECT 1\n.run q\n.save q SELECT 1; SELECT 2", "", "no longer has the statements"),
+        (".once b.sql\nSELECT ';';\n.read b.sql\n.once b.sql\nSELECT 'SELECT 1;';", "", "b.sql no longer has"),
     ],
 )
 def test_what_cannot_be_skipped_or_repeated_prevents_resuming(job, before, after, reason):

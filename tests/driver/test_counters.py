@@ -268,7 +268,7 @@ def test_a_script_that_is_resumed_lacks_the_values_of_what_it_skips(session: Ses
     assert (code, shown, errors) == (
         ExitCode.REFUSED,
         "",
-        Facts("last_insert_rowid()", "would skip", "Nothing was run"),
+        Facts("last_insert_rowid()", "were skipped", "Nothing was run"),
     )
     assert run_script(session, f"SELECT 1;\n{SCRIPT}", first=2)[0] == ExitCode.OK
     assert session.run("SELECT * FROM t").fetchall() == [(41, "a"), (42, 41)]

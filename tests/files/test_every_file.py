@@ -369,7 +369,7 @@ def test_a_full_disk_for_output(scene: Scene) -> None:
         scene.path = Path("disk", scene.use.file)
         with filled(disk):
             done = scene.run()
-        assert done.code != 0 or "goes on without a trace" in done.stderr, done
+        assert done.code != 0 or "goes on, but is not traced" in done.stderr, done
         scene.check_message(done, DISK_IS_FULL)
         assert scene.use in STREAM_WRITERS or not content(disk)
         scene.check_it_works()

@@ -133,8 +133,8 @@ def test_where_nobody_can_be_asked_yes_must_be_said_beforehand() -> None:
     with pytest.raises(Refused) as caught:
         console().confirm("the sky falls")
     assert explain(caught.value) == [
-        "error: not done without confirmation: the sky falls",
-        Facts("hint: Use --yes"),
+        'error: not done without confirmation. The question is: "the sky falls. Go on?"',
+        Facts("hint:", "add --yes"),
     ]
     out = console(assume_yes=True)
     out.confirm("the sky falls")

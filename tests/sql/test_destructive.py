@@ -196,7 +196,7 @@ def test_a_database_is_deleted_only_after_a_question_that_names_it(session: Sess
             with pytest.raises(Refused):
                 ask_about(statement, session, output)
         assert f"This deletes the database {session.database!r}" in said(output.environment.stderr)
-    with pytest.raises(Refused, match=f"not done without confirmation: .*{session.database!r}"):
+    with pytest.raises(Refused, match=f"not done without confirmation.*{session.database!r}"):
         ask_about(Statement(sql), session, console())
     session.run("BEGIN")
     statement = Statement(sql)

@@ -45,7 +45,7 @@ def show_size(session: Session, console: Console, *, is_on_files: bool = False) 
     [(version, pages, free)] = ask("SELECT * FROM pragma_schema_version, pragma_page_count, pragma_freelist_count")
     if not version:  # the schema's version is 0 until something is created
         name = session.database
-        raise ProgrammingError(f"there is no database {name!r}", advice=console.no_such_database(name))
+        raise ProgrammingError(f"there is no database {name!r}", advice=console.other_databases(name))
     sizes = measure(ask) if can_measure(ask) else _measure_copy(session, console, pages, free)
     console.progress("")
     _show_sizes(console, sizes)

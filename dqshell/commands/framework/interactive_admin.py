@@ -219,7 +219,8 @@ class InteractiveAdmin(ClusterAdmin):
             self.console.warning(f"{member.address} lists only itself as a voter. Stop it first, or it may lead alone")
         elif member.replaced:
             self.console.notice(
-                f"{member.address} does not count for the quorum, because another node runs at its address"
+                f"the member {member.address} does not count for the quorum, because a different node has taken over "
+                "its address"
             )
         elif member.cut_off:
             self.console.notice(
@@ -331,6 +332,8 @@ class InteractiveAdmin(ClusterAdmin):
         if self.relies_on_test_write:
             return self._proven_or_with_check(plan, question, node, database)
         if database and (obstacle := check_writes_without(node.address, database, self.target, self.console)):
+            if repr(database) in obstacle:
+                obstacle += " (the setting `database` chooses where to write)"
             self.console.caveat(f"{_NOT_CHECKED} {obstacle}. {_GOES_AHEAD}")
         return plan
 
@@ -356,7 +359,7 @@ class InteractiveAdmin(ClusterAdmin):
             running = [one.address for one in leaving if not one.is_stopped]
             verb = "is" if len(running) == 1 else "are"
             obstacle = f"{listed(running)} {verb} running now, and may have helped to commit the write"
-        self.console.notice(f"the test write has proved nothing, because {obstacle}. A quorum check is needed instead")
+        self.console.notice(f"the test write has proved nothing, because {obstacle}. dqshell tries a quorum check next")
         checked = self._with_needed_check(plan, node)
         if checked.has_check:
             self.show_plan(checked)

@@ -34,7 +34,7 @@ VERBS = _ONE_WORD_STATEMENTS | set(
 
 _KEYS = {key.option: key for key in SETTINGS.values()}
 _NUMBER = setting_types.SettingType("a number", int, limits=(0, 999_999_999))
-_MESSAGE_FILE = PathKind("FILE", "standard output is only for results; /dev/stderr works")
+_MESSAGE_FILE = PathKind("FILE", "standard output is only for results. For standard error, give /dev/stderr")
 NO_KEY_FROM_STDIN = "standard input is kept for SQL, data and answers"
 
 
@@ -375,9 +375,9 @@ def choose_format(settings: Settings, text: str) -> None:
     """`choose` for the value of -f. If the user has left the value out, -f has taken the next option for it."""
     try:
         choose(settings, text)
-    except InterfaceError:
+    except InterfaceError as error:
         if not (text.startswith("-") and len(text) == 2):
-            raise
+            raise error.amended(reason=error.reason.replace(".mode has", "the output format has", 1)) from None
         raise InterfaceError(
             f"-f needs a format, not the option {text}", advice="Put a format after -f, as in `-f csv`."
         ) from None

@@ -34,17 +34,16 @@ def _first(command: str, x: str = "") -> str:
     return f"{hint} Replace X with {x}." if x else hint
 
 
-ECHO_OF_PSQL = (
-    "In dqshell, -e takes SQL to run. To echo statements as psql's -e does, make `.echo on` the first line of the "
-    "input, or use `-e '.echo on' -e SQL`."
-)
+ECHO_OF_PSQL = "If you want to echo statements as in psql, make `.echo on` the first line of the input."
 _NO_USE = "Leave it out, because dqshell has no such setting."
 
 # An option of sqlite3 stands here with one dash, although it may have two.
 _HINTS_BY_OPTIONS = {
     "-echo -a --echo-all --echo-queries": _first(".echo on"),
     "-separator -F --field-separator": _first(".separator X", "the text that separates the columns"),
-    "-newline -R --record-separator": _first(".separator | X", "the text that ends each row"),
+    "-newline -R --record-separator": _first(
+        ".separator | X", "the text that ends each row. The | separates the columns"
+    ),
     "-z --field-separator-zero": _first(r".separator \0"),
     "-0 --record-separator-zero": _first(r".separator | \0"),
     "-nullvalue": _first(".nullvalue X", "the text to show for NULL"),
@@ -54,7 +53,8 @@ _HINTS_BY_OPTIONS = {
     "-cmd": "Make the command the first line of the input, or use `-e COMMAND -e SQL`.",
     "-init": "Use `--read FILE -e SQL`, or `--read FILE --read -` to go on with stdin. At the prompt: `.read FILE`.",
     "-version": "Type `--version`, with two dashes.",
-    "-safe": "`--readonly` refuses changes of the cluster and its data, but no option turns off .shell or .output.",
+    "-safe": "The closest option is `--readonly`, which protects the cluster and its data. Unlike sqlite3's option, "
+    "it still lets .shell run programs, and .output write files.",
     "-ifexists": "`--no-create` keeps dqshell from creating a missing database.",
     "-interactive": "Leave it out. The prompt opens if stdin is a terminal, and no SQL is given.",
     "-memtrace -pcachetrace -vfstrace --echo-hidden": "`--trace FILE` records each request to a node, and its answer.",

@@ -80,7 +80,8 @@ class PathKind(ValueKind):
         if value == "-" and self.refusal:
             what = param.opts[-1] if isinstance(param, click.Option) else self.name
             raise InterfaceError(
-                f'{what} cannot be "-": {self.refusal}', advice='Give a path. If its name really is "-", write ./-'
+                f'{what} cannot be "-": {self.refusal}',
+                advice='Give a path. For a file or directory that is named "-", write ./-',
             )
         return super().convert(value, param, ctx)
 

@@ -109,7 +109,13 @@ def mistaken_words(
                 "To run a script, use `--read FILE`. The command `import` loads a table, and `restore` loads a backup."
             )
             return ConfigurationError(message, advice=advice)
-        names_command = first in FOREIGN_COMMANDS or probable_command(first) or second in COMMANDS
+        if second in COMMANDS and not probable_command(first):
+            usage = shell_command("dqshell", second, "--help")
+            return ConfigurationError(
+                f"the command {second!r} must come first, before {shortened(first)!r}",
+                advice=f"To see the order of its arguments, run:\n  {usage}",
+            )
+        names_command = first in FOREIGN_COMMANDS or probable_command(first)
         is_meant_as_sql = not names_command and len(words) == 2  # the server explains one mistyped word better
         return None if is_meant_as_sql else ConfigurationError(message, advice=_NO_GUESS)
     keeps_first = first in better  # as the name of the database, which is wrong for `rollback x.sql`
@@ -127,7 +133,7 @@ def mistaken_words(
 
 def nothing_to_do(word: str, which_databases: str) -> ConfigurationError:
     """The error for a word that is neither a command nor a database, and came without SQL."""
-    advice = f"{which_databases} {_NO_GUESS}"
+    advice = f"{_NO_GUESS}\n{which_databases}"
     if ours := our_phrase([word]):
         writer().choices.settings = None  # so that `shell_command` adds no --no-readonly to a mere guess
         advice = f"Type:\n  {shell_command('dqshell', *ours)}"

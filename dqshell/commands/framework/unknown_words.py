@@ -128,7 +128,12 @@ def mistaken_database(word: str, known: Sequence[str] = ()) -> ConfigurationErro
         )
     if word == "completion":
         advice = how_to_complete(os.path.basename(os.environ.get("SHELL", "bash")))
-    elif meant := probable_command(word) or _probable_database(word, known):
+    elif (meant := probable_command(word)).startswith("DATABASE ."):
+        advice = (
+            f"To list the {word.lower()}, run:\n  {shell_command('dqshell', *meant.split())}\n"
+            f"To open a new database named {word!r}, run:\n  {shell_command('dqshell', 'sql', '--', word)}"
+        )
+    elif meant := meant or _probable_database(word, known):
         advice = f"Did you mean {meant}? If you want to create the database {word!r}, type `sql` before its name."
     else:
         return None

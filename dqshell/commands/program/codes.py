@@ -39,7 +39,9 @@ def errors(call: Call, code: str | None = None) -> CommandResult:
     if code is None:
         return CommandResult.table(_COLUMNS, _rows(ALL_EXIT_CODES, known_codes()), _lines(call, _overview()))
     if not code.isdecimal():
-        raise InterfaceError(f"{code!r} is not a code", advice="Codes are numbers; `dqshell errors` lists them.")
+        raise InterfaceError(
+            f"{code!r} is not a code", advice="A code has only digits. `dqshell errors` lists all codes."
+        )
     lines = _lines(call, _explanations(int(code)))
     if not lines:
         raise InterfaceError(f"{code} is neither an exit code nor a code that servers send")

@@ -52,6 +52,12 @@ def config(call: Call) -> CommandResult:
     for file in files:
         clusters = f", which defines these clusters: {', '.join(sorted(file.clusters))}" if file.clusters else ""
         console.notice(f"configuration file: {file.path}{clusters}")
+    if configuration is not None and len(files) > 1:
+        for name in sorted(files[0].clusters.keys() & files[1].clusters.keys()):
+            if configuration.is_own(name):
+                console.notice(f"for the cluster {name!r}, only the first file is used")
+            else:
+                console.notice(f"for the cluster {name!r}, both files are used. Where they differ, the first one wins")
     if configuration is not None and configuration.unreadable is not None and not chosen.notices:
         console.notice(configuration.unreadable.message)  # otherwise, `chosen.notices` says that below
     for notice in chosen.notices + prompt.notices:
@@ -130,7 +136,7 @@ def check(call: Call) -> CommandResult:
             "no configuration file is used",
             advice=f"{settings.CONFIG} is empty, which turns the file off. Unset it, or set it to the file's path.",
         )
-    rows = []
+    rows, faultless = [], []
     for path in settings.paths(variables) or [own]:
         found, denied = (mistakes(call, path), []) if path == own else mistakes_of_machine(call, path)
         for text in denied:
@@ -138,8 +144,10 @@ def check(call: Call) -> CommandResult:
         if denied:
             call.console.notice(f"to check all of {path}, run this command with sudo")
         elif not found:
-            call.console.notice(f"{path}: no mistakes")
+            faultless.append(path)
         rows += [{"file": path, "mistake": text} for text in found]
+    for path in faultless:
+        call.console.notice(f"{path}: no mistakes{' in this file, but the other file has some' if rows else ''}")
     for notice in settings_left_out(variables):
         call.console.notice(notice)
     messages = [row["mistake"] for row in rows]

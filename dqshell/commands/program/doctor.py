@@ -212,7 +212,7 @@ def _check_configuration(call: Call) -> CheckResult:
             return CheckResult(state, error.message, error.advice)
         if messages:
             check = shell_command("dqshell", "config", "check")
-            return CheckResult(state, messages[0], f"`{check}` shows all mistakes in the file.")
+            return CheckResult(state, messages[0], f"{path} has mistakes. To list them, run:\n  {check}")
     return CheckResult(OK, ", ".join(paths) or f"{own} (not there)")
 
 

@@ -56,9 +56,10 @@ class PsqlCommand(DotCommandSpec):
         return psql_words(rest.rstrip("; "))
 
     def misused(self) -> InterfaceError:
-        usage = f"{self.name} {self.arguments}".rstrip()
-        advice = f"Other forms are not supported. {hint_for_psql(self.name[1:])}"
-        return InterfaceError(f"usage: {usage}", advice=advice)
+        hint = hint_for_psql(self.name[1:])
+        if not self.arguments:
+            return InterfaceError(f"{self.name} takes no arguments in dqshell", advice=hint)
+        return InterfaceError(f"usage: {self.name} {self.arguments}", advice=f"dqshell supports only this form. {hint}")
 
 
 _COMMANDS: dict[str, PsqlCommand] = {}
@@ -345,8 +346,8 @@ def _tell(shell: Shell, message: str) -> None:
 def _timing(shell: Shell, flag: str = "") -> None:
     shell.options.timer = on_off(flag) if flag else not shell.options.timer
     message = f"timing is {on_or_off(shell.options.timer)}"
-    if shell.console.has_footer:
-        message += ". Note that the line below each result always shows the time, whatever this setting is"
+    if shell.console.has_footer and not shell.options.timer:
+        message += ", but the line below each result always shows the time"
     _tell(shell, message)
 
 

@@ -157,7 +157,7 @@ def _copy_from(shell: Shell, target: str, path: str) -> None:
             try:
                 _load(loading, table, source, console)
             except (Error, Cancelled) as cause:
-                raise _failure(cause, loading, is_atomic) from None
+                raise _failure(cause, loading, path, is_atomic) from None
     if not is_in_transaction:  # the rows are committed, so a Ctrl-C from now on must report the copy as applied
         shell.position.if_interrupted = lambda: interrupted_behind(r"\copy")
     if not shell.reads_script:
@@ -178,9 +178,9 @@ def _load(loading: FileLoader, table: TargetTable, source: ImportSource, console
     loading.run(rows, source, console, columns=[quoted(name) for name, _ in columns], is_view=table.is_view)
 
 
-def _failure(cause: Error | Cancelled, loading: FileLoader, is_atomic: bool) -> Error:
+def _failure(cause: Error | Cancelled, loading: FileLoader, path: str, is_atomic: bool) -> Error:
     """The error of a failed load, with the line of the record at which it stopped, and with what was copied."""
     error = cause if isinstance(cause, Error) else Interrupted("interrupted")
     if loading.bulk is not None and loading.bulk.stopped_at is not None:
-        error = error.amended(context=f"line {loading.bulk.stopped_at.line} of the data file")
+        error = error.amended(context=f"\\copy has stopped at line {loading.bulk.stopped_at.line} of {path}")
     return error.amended(detail="no row was copied") if is_atomic else loading.with_progress(error)

@@ -36,7 +36,7 @@ from ...errors import (
     interrupted_behind,
     unforeseen,
 )
-from ...errors.bugs import CUT_SHORT
+from ...errors.facts import CUT_SHORT
 from ...output.console import Console, Declined, SeenEnough
 from ...output.report import InputPlace
 from ...sql.executor import Executor, check_reads
@@ -337,9 +337,9 @@ class Interpreter:
         error = Interrupted("interrupted; the rest of the script was not run")
         if may_be_cut_off:
             advice = (
-                "Ctrl-C may also have stopped the program that pipes the script in, so the script may be incomplete. "
-                "To let the transaction commit after you end a .watch with Ctrl-C, put .quit on the line after .watch. "
-                "Pipe in the .watch line and the .quit line together, for example with one printf."
+                "Ctrl-C may also have stopped the program that pipes the script in, so dqshell cannot tell whether the "
+                "script is complete. To commit after a .watch, mark the script's end with .quit on the next line. Send "
+                "both lines at once, for example with one printf, so that .quit arrives before you press Ctrl-C."
             )
             return self._report_failure(error.amended(advice=advice), None)
         self._held_interrupt = self._held_interrupt or (error, None)

@@ -229,8 +229,8 @@ def _ask_the_others(console: Console, cluster: str | None, unsafe: bool, home: N
                 advice="Run the SQL on the cluster, or stop the nodes on all machines. To change a copy, use --unsafe.",
             )
         console.warning(
-            f"{problem}. Never start a node with this data where it can reach that cluster. Follow the steps below "
-            "only in a separate network"
+            f"{problem}. The SQL changes only this directory, and not that cluster. Never start a node with this data "
+            "where it can reach that cluster. If you want to start one, follow the steps below in a separate network"
         )
     elif unknown := [*answers.answering, *answers.listening, *answers.unreached]:
         console.caveat(
@@ -245,9 +245,9 @@ def _restart_steps(directory: str, voters: int) -> list[NextStep]:
     If a majority of the others started earlier, they would elect a leader that lacks the change.
     """
     if voters < 2:
-        return [NextStep(f"Start the node of {directory}")]
-    others = "one other voter" if voters < 4 else f"{voters // 2} other voters"
-    steps = [NextStep(f"Start the node of {directory} and {others} first. Wait until one of them leads")]
+        return [NextStep(f"Start the node that uses {directory}")]
+    others = "any one other voter" if voters < 4 else f"any {voters // 2} other voters"
+    steps = [NextStep(f"First start the node that uses {directory}, and {others}. Wait until one of them leads")]
     if voters > 2:
         steps.append(NextStep("Start the other nodes"))
     return steps

@@ -150,7 +150,7 @@ def describe(use: CommandUse) -> Treatment:
     entry = ENTRIES.get(use.command.name)
     if entry is None:
         name = use.command.name if use.command.name.startswith("\\") else f".{use.command.name}"
-        use.ledger.obstruct(f"{name} at {use.ledger.where()} can be neither skipped nor repeated safely")
+        use.ledger.obstruct(f"{name} at {use.ledger.where()} may affect later statements, and is not safe to repeat")
         return Treatment.REFUSE
     try:
         return entry(use)

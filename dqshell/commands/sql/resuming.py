@@ -30,6 +30,7 @@ from typing import TYPE_CHECKING
 
 from ...errors import Error, Refused
 from ...output.report import InputPlace
+from ...shell_command import shell_command
 from ...sql.failures import BY_HAND
 from ...sql.resuming.ledger import Ledger, OutputTarget, Replay
 from ...sql.resuming.upcoming import NestedInput, ScriptPieces
@@ -105,8 +106,8 @@ class ResumeTracker:
         ledger = self._ledger
         if self._is_on and self._sources and not self._is_translating and self._entered_at != ledger.number:
             ledger.obstruct(
-                f"the command at {ledger.where()} has run further statements, and dqshell cannot count them without "
-                "running that command again"
+                f"the command at {ledger.where()} has run statements of its own. dqshell does not know how many, so it "
+                "cannot find the place to resume at"
             )
         self._sources.append(source)
 
@@ -168,11 +169,12 @@ class ResumeTracker:
         session, name = self._shell.session, self._sources[0].name
         self._identity = sorted(session.addresses), session.database, name and os.path.abspath(name), item.text
         if self._first > 1 and (reason := self._record().reason(self._first)):
+            path = self._record().path
             advice = (
-                f"{BY_HAND}\nThe last run found this problem, and dqshell has not checked again. If you are sure "
-                f"that the problem is gone, rename dqshell's note of it, {self._record().path}, and try again."
+                f"{BY_HAND}\nTo resume all the same, at the risk of repeated or missing work, first run:\n"
+                f"  {shell_command('mv', path, f'{path}.old')}"
             )
-            return self._refuse(reason, advice)
+            return self._refuse(f"the earlier run found that {reason}", advice)
         return True
 
     def end(self, place: InputPlace) -> None:
@@ -209,10 +211,8 @@ class ResumeTracker:
         if not self._is_on:
             return
         if ledger.set_at == ledger.number:
-            ledger.obstruct(
-                f"the setting at {ledger.where()} has failed in this run, but would take effect in a resumed run"
-            )
-        reason = f"the last run went on after the error at {ledger.where()}, so the later statements would run twice"
+            ledger.obstruct(f"the setting at {ledger.where()} has failed, but would take effect in a resumed run")
+        reason = f"later statements would run twice, because the script went on after the error at {ledger.where()}"
         for first in self._shell.position.began, ledger.number + 1:
             if len(self._gone_past) < _MAX_WITHHELD_NUMBERS:
                 self._gone_past.setdefault(first, reason)
@@ -273,7 +273,7 @@ class ResumeTracker:
 
     def _refuse(self, reason: str, advice: str = BY_HAND) -> bool:
         message = f"the input cannot be resumed at statement {self._first}: {reason}"
-        return self._shell.failures.report(Refused(message, advice=f"Nothing was run. {advice}"))
+        return self._shell.failures.report(Refused(message, advice=f"Nothing was run this time. {advice}"))
 
     # The run that stops.
 
@@ -315,7 +315,7 @@ class ResumeTracker:
             if fingerprint != _fingerprint(path):
                 return f"{path} has changed since it was imported"
         if path := self._point.written_twice():
-            return f"the output {path!r} already has results that would be written to it again"
+            return f"some results would be written twice to the output {path!r}"
         return ""
 
     def caveat(self, first: int) -> str:

@@ -202,7 +202,9 @@ def _check_words(call: Call, database: str | None, words: Sequence[str]) -> None
         if word := next(filter(is_no_sql, call.values["execute"]), ""):  # psql -e DATABASE
             from ..framework.other_options import ECHO_OF_PSQL
 
-            advice = f"-e has taken {word!r} for SQL. If that is the database, leave out -e.\n{ECHO_OF_PSQL}"
+            advice = (
+                f"{word!r} was read as SQL, because it follows -e. If it is the database, leave out -e.\n{ECHO_OF_PSQL}"
+            )
         raise ConfigurationError("no database given", advice=advice)
     if database is not None and is_to_be_run(database):
         raise ConfigurationError(

@@ -68,7 +68,7 @@ class TraceFile:
     def give_up(self, error: OSError) -> None:
         """Write nothing more, because a trace with a gap would mislead."""
         self.is_open = False
-        self._warn(f"cannot write {self._path}: {reason_of(error)}; the work goes on without a trace")
+        self._warn(f"cannot write {self._path}: {reason_of(error)}; the work goes on, but is not traced")
 
 
 @cache

@@ -130,7 +130,7 @@ def read(pem: str) -> list[Certificate]:
     except ValueError:
         raise ConfigurationError(f"{where}: the certificate in it is damaged") from None
     if not certificates:
-        raise ConfigurationError(f"{where}: no certificate in it (expected PEM: {_BEGIN})")
+        raise ConfigurationError(f"{where} contains no certificate (expected PEM: {_BEGIN})")
     return certificates
 
 

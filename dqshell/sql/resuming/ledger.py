@@ -214,7 +214,7 @@ class Ledger:
             if counter != TOTAL_CHANGES or (_COUNTER, counter) not in states:
                 self._make(
                     (_COUNTER, counter),
-                    f"{counter}() of an earlier statement, which a resumed run would skip",
+                    f"the value of {counter}(), which would be wrong if the earlier statements were skipped",
                     is_guarded=True,
                 )
             if _TOTAL_SHOWN not in states:
@@ -306,7 +306,8 @@ class Ledger:
         for counter in counters_called(expression):
             uses_state |= self.needs.use((_COUNTER, counter), self.number)
         state = ProcessState(
-            self.number, f"the value that {name} got at {self.where()}. That value may be different now"
+            self.number,
+            f"the parameter {name}, which is set at {self.where()}. Setting it again might give another value",
         )
         if self.computed.set(name, expression, state, is_constant, uses_state):
             self.repeat(set_again)
@@ -350,7 +351,9 @@ class Ledger:
             return
         self.needs.use(_OUTPUT, self.number)
         if not (output.has_results or output.can_be_continued):
-            self._make(_OUTPUT, f"the output {output.path}, which has results already and cannot be appended to")
+            self._make(
+                _OUTPUT, f"to add results to {output.path}, but dqshell cannot append to that output. Use a new one"
+            )
         if not output.has_results:
             self.output = output._replace(has_results=True)
 
@@ -363,7 +366,7 @@ class Ledger:
         self._written[os.path.abspath(path)] = self.number
         if read_at := self._scripts.get(os.path.abspath(path)):
             self.obstruct(
-                f"the command at {self.where()} has changed the script {path} after {path} was run",
+                f"the script {path} no longer has the statements that were run, because {self.where()} has changed it",
                 since=read_at,
             )
 

@@ -84,7 +84,7 @@ class LookAhead:
         except InputNotVisible:
             if self._unguarded() and self._missed() is None:
                 return (
-                    "dqshell cannot read the remaining statements in advance, and they may need "
+                    "the remaining statements, which dqshell cannot check in advance, may need "
                     f"{self._unguarded()[0].what}"
                 )
         missed = self._missed()

@@ -171,7 +171,7 @@ class SqlDump:
         """
         if self._session.is_new():
             database = self._session.database
-            raise InterfaceError(f"there is no database {database!r}", advice=self._console.no_such_database(database))
+            raise InterfaceError(f"there is no database {database!r}", advice=self._console.other_databases(database))
         for pattern in self._patterns:
             if not self._fetch(f"SELECT 1 FROM sqlite_schema AS o WHERE {_like(pattern)} LIMIT 1"):
                 self._console.caveat(f"nothing matches {pattern!r}, so the dump does not contain it")

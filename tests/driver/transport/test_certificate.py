@@ -81,6 +81,6 @@ def test_a_file_with_a_key_and_several_certificates(tmp_path: Path) -> None:
     first, second = make(tmp_path, "first"), make(tmp_path, "second")
     texts = [(tmp_path / name).read_text("ascii") for name in ("first.key", "first.crt", "second.crt")]
     assert [one.subject for one in read("".join(texts))] == ["CN=first", "CN=second"]
-    with pytest.raises(ConfigurationError, match="no certificate in it"):
+    with pytest.raises(ConfigurationError, match="contains no certificate"):
         read(first.key)
     assert read(second.cert)[0].subject == "CN=second"

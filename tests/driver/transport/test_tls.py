@@ -388,7 +388,7 @@ def test_files_that_do_not_do_are_named(home: Path, shared: Pair, other: Pair) -
     assert f"cannot read {nothing}: no such file" in refusal(Tls(*shared, ca=nothing))
     for pin in (nothing, "ab" * 20):  # as SHA-1 is
         assert f"cannot read {pin}: no such file or directory\nA pin is a" in refusal(Tls(*shared, pin=pin))
-    assert f"{text}: no certificate in it" in refusal(Tls(str(text), shared.key))
+    assert f"{text} contains no certificate" in refusal(Tls(str(text), shared.key))
     assert refusal(Tls(str(damaged), shared.key)) == Facts(damaged, "certificate", "is damaged")
     assert refusal(Tls(shared.cert, str(text))) == Facts(text, "no private key")
     text.write_text("-----BEGIN PRIVATE KEY-----\nMAMCAQA=\n-----END PRIVATE KEY-----\n")

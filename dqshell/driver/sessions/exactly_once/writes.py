@@ -219,7 +219,9 @@ class ExactlyOnce:
     def _ensure_table(self, connection: Connection) -> None:
         if not self._has_rows(connection, TABLE_EXISTS):
             if self._consent is not None:
-                self._consent(f"exactly_once creates a table of its own, {TABLE}, in the database {self._database!r}")
+                self._consent(
+                    f"exactly_once must first create its own table {TABLE} in the database {self._database!r}"
+                )
             _log.info("creating the table %s for commit tokens", TABLE)
             self._exec(connection, self.create)
 
