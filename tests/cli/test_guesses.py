@@ -135,7 +135,7 @@ def test_a_word_that_is_no_database_is_an_error_without_any_input(word, meant, r
     assert run("DB 'SELECT * FROM books'", DQSHELL_CREATE="").code == 0  # from now on, its name is known here
     done = run(word)
     assert done.code == 2
-    assert meant in done.stderr.partition("Did you mean")[2]
+    assert meant in done.stderr.partition("hint: ")[2]
 
 
 @pytest.mark.parametrize("stdin", ["", "\n"])
