@@ -135,7 +135,7 @@ def test_a_word_that_is_no_database_is_an_error_without_any_input(word, meant, r
     assert run("DB 'SELECT * FROM books'", DQSHELL_CREATE="").code == 0  # from now on, its name is known here
     done = run(word)
     assert done.code == 2
-    assert meant in done.stderr.partition("Did you mean")[2]
+    assert meant in done.stderr.partition("hint: ")[2]
 
 
 @pytest.mark.parametrize("stdin", ["", "\n"])
@@ -188,7 +188,7 @@ def test_a_mistyped_name_gets_the_nearest_one(sql, name, run):
         ("DB 'SELECT * FROM books WHERE title ILIKE 1'", "LIKE ignores the case"),
         ("DB 'SELECT title::text FROM books'", "CAST("),
         ("DB 'SELECT NOW()'", "datetime('now')"),
-        ("DB 'CREATE DATABASE other'", "first CREATE TABLE"),
+        ("DB 'CREATE DATABASE other'", "run a CREATE TABLE"),
         ("DB 'SELECT * FROM information_schema.tables'", ".tables"),
         ("DB 'SELECT $1'", "--param '$1=VALUE'"),
         ("DB -o out.txt 'SELECT 1'", "dqshell export --help"),
