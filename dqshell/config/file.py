@@ -141,7 +141,9 @@ def read(path: str) -> ConfigFile:
         return ConfigFile(path, small_files.read(path).decode("utf-8-sig").replace("\r\n", "\n"))
     except OSError as error:
         advice = "Try sudo, or ask its owner for access." if isinstance(error, PermissionError) else None
-        raise ConfigurationError(f"cannot read {path}: {reason_of(error)}", advice=advice) from None
+        raise ConfigurationError(
+            f"cannot read the configuration file {path}: {reason_of(error)}", advice=advice
+        ) from None
     except UnicodeDecodeError as error:
         file = ConfigFile(path, "")
         file.problems.append(("not UTF-8", error.object.count(b"\n", 0, error.start) + 1))

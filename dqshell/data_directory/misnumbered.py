@@ -113,8 +113,8 @@ def _items_of(files: Folder, segment: ClosedSegment) -> list[ReadEntry | None]:
 def _finding(segment: ClosedSegment, snapshot: Snapshot, *, is_placed: bool) -> FileFinding:
     """The finding for a misnumbered segment. `is_placed`: its run begins right after the snapshot."""
     what = (
-        "the numbers in the file's name are wrong. The file really has changes that come after entry "
-        f"{snapshot.index}, the last entry of the snapshot"
+        "the file's name has the wrong entry numbers. The changes in the file are really newer than the snapshot, "
+        f"which ends at entry {snapshot.index}"
     )
     proper_name = ""
     if is_placed:

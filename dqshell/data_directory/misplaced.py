@@ -36,6 +36,8 @@ from .segments import FIRST_BATCH_OFFSET, FORMAT
 ASIDE, NEWER = "aside", "newer"
 """The kinds of notes on a file or subfolder that is not used, and on one that has more than the log."""
 
+SECOND_DIRECTORY = "this subfolder is a second data directory"
+_IGNORED_FOLDER = "this subfolder has segments or snapshots, but nodes and dqshell use only the data directory itself"
 _PACKED = (".gz", ".bz2", ".xz", ".zst", ".lz4", ".zip", ".packed")
 
 
@@ -97,9 +99,7 @@ class MisplacedFiles:
                 elif any(basename(path) in METADATA for path in paths):
                     self._check_copy(f"{folder}/", other)
                 else:
-                    self._note(
-                        f"{folder}/", ASIDE, "this subfolder has files of a log, but nodes do not read subfolders"
-                    )
+                    self._note(f"{folder}/", ASIDE, _IGNORED_FOLDER)
                     loose += paths
             except PermissionError:  # it may have more than the log, so a recovery must warn of it
                 self._note(
@@ -136,9 +136,9 @@ class MisplacedFiles:
         uncounted = max([snapshot.index for snapshot in other.snapshots], default=0)
         if other.lost:
             uncounted = other.lost.last
-        what = "this subfolder is a data directory of its own"
+        what = SECOND_DIRECTORY
         if count:
-            self._note(folder, NEWER, f"{what}, with {counted(count, 'transaction')} that the log lacks")
+            self._note(folder, NEWER, f"{what}, with {counted(count, 'transaction')} that the node's log lacks")
         elif uncounted > self._directory.last.index:
             self._note(folder, NEWER, f"{what}, whose log goes on to entry {other.end}")
         else:
@@ -251,8 +251,8 @@ class MisplacedFiles:
                 self._note(
                     name,
                     NEWER,
-                    f"this file is a snapshot that no node reads, and it has newer data of the database {database!r} "
-                    "than the log",
+                    "this file is a snapshot under a name that nodes ignore, and has newer data of the database "
+                    f"{database!r} than the node's log",
                 )
                 return
 
@@ -261,15 +261,8 @@ class MisplacedFiles:
         if name.endswith(_PACKED):
             finding = FileFinding(name, "packed", f"{what}, but no node reads a compressed file")
         else:
-            where = "in a subfolder" if "/" in name else "under this name"
-            place = "directly in the data directory"
-            belongs = f"Its proper name is {proper_name}, {place}"
-            if name.endswith(f"/{proper_name}"):
-                belongs = f"The file belongs {place}"
-            finding = FileFinding(
-                name,
-                "renamed",
-                f"{what}, but no node reads it {where}. {belongs}",
-                proper_name=proper_name,
-            )
+            what += f", but nodes ignore it, because it {'is in a subfolder' if '/' in name else 'has the wrong name'}"
+            if not name.endswith(f"/{proper_name}"):
+                what += f". Its proper name is {proper_name}"
+            finding = FileFinding(name, "renamed", what, proper_name=proper_name)
         self._directory.damage.append(finding)

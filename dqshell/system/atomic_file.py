@@ -22,6 +22,7 @@ from typing import BinaryIO
 from ..errors import Error, Refused, reason_of
 
 _LARGE_DISK = "/var/tmp"  # /tmp may be in memory
+ALREADY_EXISTS = "it already exists, and is not replaced"
 _LIMITS = {
     errno.EMFILE: "Allow more open files with ulimit -n.",
     errno.EFBIG: "Allow larger files with ulimit -f, or set TMPDIR to another disk.",
@@ -61,7 +62,7 @@ class AtomicFile:
             on_failure.callback(os.unlink, self.partial)
             if not replace and os.path.lexists(path):
                 raise Refused(
-                    f"cannot write the file {path}: it already exists, and is not replaced",
+                    f"cannot write the file {path}: {ALREADY_EXISTS}",
                     advice="Choose another name, or move the existing file aside.",
                 )
             self.file.truncate()
@@ -198,7 +199,9 @@ def scratch_file() -> BinaryIO:
 
 def scratch_error(error: Exception) -> MachineError:
     """The error for a temporary file that the system or SQLite cannot make or write."""
-    reason, advice = str(error), "Set TMPDIR to a larger disk."
+    # SQLite's "database file" would be taken for one of the user's.
+    reason = str(error).replace("unable to open database file", "SQLite cannot open it")
+    advice = "Set TMPDIR to a writable folder with enough free space."
     if isinstance(error, OSError):
         reason, advice = reason_of(error), _LIMITS.get(error.errno or 0, advice)
     place = ""

@@ -61,4 +61,4 @@ def test_writes_fail_until_there_is_space_and_the_nodes_are_restarted(
                 print(f"the log of node {node.number}:\n{log_of(node)}")
         done = within("inspect", *(node.home for node in cluster.nodes))
         # A leader whose disk is full can use the numbers of entries again, after another node has got them.
-        assert done.code == 0 or "disagree about the contents" in " ".join(done.stdout.split()), done
+        assert done.code == 0 or "has different contents for entry" in " ".join(done.stdout.split()), done

@@ -84,7 +84,7 @@ def text_without_damage(done: Finished) -> str:
         "move the damaged file",
         "unexpected",
         "differs",
-        "disagree about the contents",
+        "has different contents for entry",
     ):
         assert claim not in said.lower(), done
     return said

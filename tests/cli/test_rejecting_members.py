@@ -92,9 +92,9 @@ def test_recover_counts_what_may_be_a_node_as_running(recover_beside, peers, kin
     done = recover_beside([peers[kind]] * count, "--yes")
     least = REFUSED_FROM[kind]
     if least is not None and count >= least:
-        assert (done.code, done.stderr) == (7, Facts("not done", "may still be running", "dqshell health -C prod"))
+        assert (done.code, done.stderr) == (7, Facts("not done", "may still be in use", "dqshell health -C prod"))
     else:
-        assert (done.code, done.stderr) == (0, Facts("could not talk to")), done
+        assert (done.code, done.stderr) == (0, Facts("gave no usable answer")), done
 
 
 @pytest.mark.usefixtures("no_route_out")
@@ -155,7 +155,7 @@ def test_real_nodes_that_need_certificates_are_running(launcher: list[str], ours
         assert "Start it" not in health.stdout
         copy = shutil.copytree(node.home, Path(cluster.directory) / "copy")
         done = within("recover", str(copy), "--keep", node.address, "--yes")
-        assert (done.code, done.stderr) == (7, Facts("a majority of its voters accepts connections", "-C")), done
+        assert (done.code, done.stderr) == (7, Facts("a majority of the voters accepts connections", "-C")), done
 
 
 def test_a_dry_run_on_an_archive_only_warns_of_the_live_cluster(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:

@@ -62,10 +62,10 @@ class Investigator(Operator):
 
     def _refill(self, host: Host, text: str) -> None:
         advice = line_in(text, "needs a new copy of the data")
-        if "With the node stopped" in advice:
+        if "Stop the node if it runs" in advice:
             self.stop(host)
         self.type(host, command_in(advice))
-        if "With the node stopped" in advice:
+        if "Stop the node if it runs" in advice:
             self.start(host)
 
     def _visit_the_absent(self, said: Said) -> str:

@@ -56,7 +56,7 @@ def test_it_asks_with_the_certificates_or_says_that_it_could_not(new_site: Calla
     site = new_site(tls=True)
     site.kill(3)
     blind = recover_last(site, "--dry-run")
-    assert (blind.code, blind.stdout) == (0, Facts("could not talk to", "a program listens", "-C")), blind
+    assert (blind.code, blind.stdout) == (0, Facts("gave no usable answer", "the program that listens", "-C")), blind
 
     config = tmp_path / "config.toml"
     config.write_text(f"[clusters.prod]\nservers = '{site.servers}'\ncert = '{site.cert}'\nkey = '{site.key}'\n")

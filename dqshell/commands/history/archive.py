@@ -458,7 +458,8 @@ def _verify_member(call: Call, path: str, problems: ArchiveProblems) -> Row | No
         return None
     lacks = lacking_files(application, saved)
     address = saved.address if saved else ""
-    why = f"the archive lacks {listed(lacks)}" if lacks else ""
+    is_flawed = saved is not None and not saved.flaws().keys().isdisjoint(lacks)
+    why = f"the archive {'has no usable copy of' if is_flawed else 'lacks'} {listed(lacks)}" if lacks else ""
     if not lacks and application is not PLAIN and address and problems.addresses and address not in problems.addresses:
         lacks = [f"the files of a present member, which {address} is not"]
         why = f"the saved certificates and settings belong to {address}, which is not a member of the cluster"

@@ -141,13 +141,23 @@ def _dump(shell: Shell, *words: str, **options: object) -> None:
 
 def _dump_from_node(shell: Shell, address: str, name: str | None = None, *, replace: bool) -> None:
     """Copy the files of a database from one node, as go-dqlite's shell does."""
+    from ...system.atomic_file import ALREADY_EXISTS
     from ...tools.backups.dump import CopyOptions
     from ..data.fetching import dump_files
 
     session, console = shell.session, shell.console
     database = _chosen_database(shell, name)
     options = CopyOptions(console, session.readonly, session.databases)
-    files = dump_files(console, Target.of(session), database, address, options, replace=replace)
+    try:
+        files = dump_files(console, Target.of(session), database, address, options, replace=replace)
+    except Refused as error:
+        if ALREADY_EXISTS not in error.message:
+            raise
+        advice = (
+            "With an address, .dump saves the database in the current directory, under the database's name. Move the "
+            "existing file aside, or use `.backup FILE`. For SQL text, use .dump without an address."
+        )
+        raise error.amended(advice=advice) from None
     if console.is_for_a_person:
         for path, size in files:
             console.line(f"{path} {size}")

@@ -324,6 +324,8 @@ def _describe_differences(inspections: Sequence[Inspection], newest: Inspection)
     sound = [inspection for inspection in inspections if not inspection.damage]
     if sound and any(inspection.newest and inspection.damage for inspection in inspections):
         yield f"newest without damage: {newest_of(sound).place.shown}"
+        if not any(inspection.newest for inspection in sound):
+            yield "The newest directory is damaged. Before you choose one, read about that damage above."
     yield from _own_parts(inspections, "the newest")
 
 
@@ -342,6 +344,7 @@ def _own_parts(inspections: Sequence[Inspection], newest: str) -> Iterator[str]:
         elif inspection.alone:
             first, last = inspection.alone
             which = f"entries {first} to {last}" if last > first else f"entry {first}"
-            yield f"{shown} has {which}, which {newest} lacks. A majority never confirmed those changes"
+            they_were = "Those entries were" if last > first else "That entry was"
+            yield f"{shown} has {which}, which {newest} lacks. {they_were} never committed, so this is no loss"
         elif not inspection.newest:
             yield f"{shown} has nothing that {newest} lacks"

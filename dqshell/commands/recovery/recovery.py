@@ -64,7 +64,7 @@ from ...tools.recovery.recovery import (
 )
 from ...tools.recovery.recovery_steps import next_steps
 from ...tools.recovery.unchanged import unchanged
-from ...wording import joined, on_one_line
+from ...wording import on_one_line
 from ..framework.call import Call, remembered_clusters
 from ..framework.options import data_options, dry_run_option, force_option, output_options, readonly_options, yes_option
 from ..framework.parsing import DIRECTORY, Command, ValueKind
@@ -165,7 +165,7 @@ def _end_dry_run(call: Call, recovery: Recovery, refusals: list[str]) -> None:
         ]
     result = _result(call, recovery, dry_run=True)
     if refusals:
-        call.console.caveat(f"a real run would be refused: {joined(*refusals)}")
+        call.console.caveat(f"a real run would be refused, because {'. Also, '.join(refusals)}")
         result = result.real_run_would("be refused")
     elif recovery.is_written:
         result = result.real_run_would("only repeat the next steps")
@@ -233,7 +233,7 @@ def _show_plan(call: Call, recovery: Recovery, dry_run: bool) -> None:
         elif dry_run and not call.has_format:
             console.paragraph(text if console.on_terminal else line)
         else:
-            is_caveat = not dry_run and (line in caveats or line.endswith(tuple(recovery.obstacles)))
+            is_caveat = not dry_run and (line in caveats or text in map(str, recovery.obstacles))
             tell = console.caveat if is_caveat else console.notice
             tell(text if call.environment.stderr_is_terminal else line)
 
@@ -249,7 +249,9 @@ def _check_dangers(console: Console, recovery: Recovery, dry_run: bool, force: b
     if dangers and not force:
         raise Refused(f"not done: {'. Also, '.join([*later, *dangers])}", advice=_remedy(recovery))
     for danger in dangers:
-        console.caveat(f"forced, although {danger}")
+        console.caveat(f"{'with --force, a real run would go ahead' if dry_run else 'forced'}, although {danger}")
+    if dry_run and force and recovery.running and not recovery.is_drill:
+        console.caveat("stop all nodes before the real run, because a node that runs during a recovery can lose data")
     return later
 
 
@@ -288,8 +290,8 @@ def _read_settled_home(console: Console, place: DataPlace, dry_run: bool) -> Nod
     interrupted = f"an earlier recovery of {place.shown} was interrupted after it had written the recovered data"
     if last != str(home.directory.last.index):  # the log has grown since that recovery
         console.notice(
-            f"{interrupted}. The node has run since then, so dqshell does not undo the earlier "
-            "recovery. This recovery uses the node's present data and list of members"
+            f"{interrupted}. The node has run since then, so dqshell simply continues "
+            "from the node's present data and list of members"
         )
     elif dry_run:
         console.notice(
@@ -397,9 +399,9 @@ def _undo(call: Call, directory: str, dry_run: bool) -> None:
     # This is no reason to refuse: that cluster may be the old one, to which the undo brings the node back.
     if not recovered and (sign := _ask(call, now, now.directory.members).sign_of_life):
         console.caveat(
-            f"the cluster is running: {sign}. The undo changes nothing on the other machines. If the recovery has "
-            "formed this running cluster, do not start this node after the undo. The node's old data must not get "
-            "into the recovered cluster"
+            f"the cluster is running: {sign}. The undo changes only this machine. If the other nodes already use the "
+            "recovered data, do not start this node after the undo, because its old data must not get into their "
+            "cluster"
         )
     loss = "the undo brings back the old data, which lacks all changes made since the recovery"
     result = partial(
@@ -521,8 +523,8 @@ def _remedy(recovery: Recovery) -> str:
     inspect = shell_command("dqshell", "inspect", recovery.source.shown)
     if any(finding.proper_name for finding in recovery.source.directory.damage):
         return (
-            "Some files have a wrong name or place, and --force would recover without their data. To see how to put "
-            f"them back, run:\n  {inspect}"
+            f"Some files have a wrong name or place. To see how to put them back, run:\n  {inspect}\n"
+            "Or add --force, which recovers without the data of those files."
         )
     if recovery.source.directory.damage:
         return f"--force recovers despite the damage. First see whether the damage has a better remedy:\n  {inspect}"
@@ -531,16 +533,17 @@ def _remedy(recovery: Recovery) -> str:
 
 def _how_to_find_out(answers: MemberAnswers) -> str:
     """The advice if members are running that cannot be asked."""
-    cause = "If the nodes need certificates, check that -C names a cluster with the right certificates."
+    cause, certificates = "", "If the nodes need certificates, check that -C names a cluster with the right ones. "
     if answers.rejecting:
+        certificates = ""
         cause = (
-            "The member that you are recovering may have been removed from the cluster, for example by an earlier "
-            "recovery, or its certificate may no longer be trusted."
+            ": this member may have been removed, for example by an earlier recovery, or its certificate may no longer "
+            "be trusted"
         )
     return (
-        f"A recovery could split the cluster in two. {cause} To see whether the cluster works, "
-        f"{run_health_on(answers.unusable)}. If the cluster does not work, stop the nodes on all machines, and run "
-        "this command again. --force recovers despite the risk."
+        f"To see whether the cluster works, {run_health_on(answers.unusable)}. If it works, do not recover{cause}. If "
+        f"it does not work, stop the nodes on all machines, and run this command again. {certificates}--force "
+        "recovers anyway, but could split the cluster in two."
     )
 
 

@@ -19,7 +19,7 @@ from itertools import pairwise
 
 from ...applications import PLAIN, Application
 from ...data_directory.damage import entries
-from ...data_directory.names import ClosedSegment
+from ...data_directory.names import METADATA, ClosedSegment
 from ...system.progress import ReportProgress
 from ..recovery.database_copies import DatabaseCopies
 from ..recovery.diagnosis import UNCHECKED
@@ -97,7 +97,8 @@ def _check_run(
         for finding in directory.damage:
             if finding.kind != "behind":  # "behind" only says that the metadata file has an older term than the log
                 verdict = " is damaged" if finding.kind in ("corrupt", "cut-off", "format") else ""
-                problems.texts.append(f"{_name_in_archive(files, finding.file)}{verdict}: {finding.what}")
+                effect = ". This file holds no rows, so no data is lost with it" if finding.file in METADATA else ""
+                problems.texts.append(f"{_name_in_archive(files, finding.file)}{verdict}: {finding.what}{effect}")
             if finding.kind == "unreadable":
                 problems.has_damaged_file = True
 

@@ -276,7 +276,7 @@ def extract(
         progress(f"reading {place.shown}")
         with explained("copy", place.shown):
             if isinstance(place.files, PackedFolder):
-                place.files.check_base()  # an archive needs a snapshot after its last gap
+                place.files.check_base(is_backup=True)  # an archive needs a snapshot after its last gap
             with stable_files(place.files) as (files, why_running):
                 directory = read_directory(files, pages)
             directory.files = place.files  # those of `stable_files` are closed now

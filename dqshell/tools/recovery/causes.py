@@ -173,10 +173,11 @@ def _refill_advice(inspection: Inspection, application: Application, view: View,
     if application is PLAIN and INFO not in inspection.directory.foreign and member.role != SPARE:
         # Without an application or go-dqlite's info.yaml, no program assigns roles. Only a running node gets one.
         assign = application.dqshell("assign", member.address, role_name(member.role))
-        promotion = f" Finally, give the node its role back with `{assign}`."
+        promotion = f" Finally, give the node its role back:\n  {assign}"
     return (
-        "With the node stopped, use the following command on this machine to move the damaged log aside, and to add "
-        f"the node to the cluster again. Run:\n  {commands}\nThen start the node.{promotion}"
+        "Stop the node if it runs. The following long command removes the node from the cluster, moves its damaged log "
+        f"into a new folder, and adds the node again. Run on this machine:\n  {commands}\n"
+        f"Then start the node.{promotion}"
     )
 
 
@@ -236,8 +237,11 @@ def _about_the_process(inspection: Inspection, application: Application, view: V
     absent = view.absent(view.nodes)
     if absent.rejecting:
         state = "running" if inspection.running else "stopped"
-        step = "First find out why the other nodes reject this machine."
-        return Finding(f"is {state}, and no fault was found in its log", step, fact=Fact.STOPPED)
+        step = (
+            f"Do not {'restart' if inspection.running else 'start'} this node until you know why the other nodes "
+            "reject this machine, because the node may have been removed from the cluster."
+        )
+        return Finding(f"is {state}, and no fault was found in its data directory", step, fact=Fact.STOPPED)
     running = f"is running ({inspection.reason})"
     if inspection.reason and address in absent.possible_nodes:
         return Finding(

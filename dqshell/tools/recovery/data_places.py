@@ -136,7 +136,7 @@ def _may_be_data(name: str) -> bool:
 
 def _no_data(shown: str) -> Error:
     return Error(
-        f"{shown} contains no dqlite data",
+        f"{'the directory ' if os.path.isdir(shown) else ''}{shown} contains no dqlite data",
         advice="Name a node's data directory, which has files such as metadata1 and open-1.",
     )
 

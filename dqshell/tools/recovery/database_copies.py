@@ -68,8 +68,8 @@ class DatabaseCopies(SizeCollector):
         copy.write(number, page)
         self.budget -= copy.end - before  # a page that replaces another one needs no space
         if self.budget < 0:
-            problem = f"{scratch_directory()} has too little free space to copy the databases"
-            raise MachineError(problem, advice="Set TMPDIR to a larger disk.")
+            problem = f"the temporary folder {scratch_directory()} has too little free space to copy the databases"
+            raise MachineError(problem, advice="Set TMPDIR to a folder with more free space, and try again.")
 
     def check(self, progress: ReportProgress) -> dict[str, IntegrityResult]:
         """The result of SQLite's check for each database, unless a `failure` prevents it. Raises Interrupted."""

@@ -42,10 +42,10 @@ UNCHECKED = "unchecked"
 ODD_ENTRY = "odd-entry"
 """The kind of finding for the first entry that differs from the one in most other directories."""
 
-_UNLESS_ALONE = (
-    "This node's damaged files list no other voter, so the node would lead alone. If the cluster does have other "
-    "voters, do not start this node. Instead, start those voters, remove this node from the "
-    "cluster, and add a new node."
+_VOTERS_UNKNOWN = "The damage may have erased the record of other voters."
+_IF_NOT_ALONE = (
+    "If the cluster has other voters, do not start this node, because it would lead alone, as a second cluster. Start "
+    "those voters, remove this node from the cluster, and add a new node."
 )
 
 
@@ -157,6 +157,7 @@ class Diagnostician:
         else:  # recover would refuse
             goal = "save the data that is still readable"
             command = shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", self._shown)
+        last_resort = f"{goal}.{condition} The command is:" if condition else f"{goal}:"
         if self._is_needed and self._knows_the_voters:
             remedy = (
                 "Do not start this node, and keep its data. The other nodes cannot repair this node, because they "
@@ -166,15 +167,15 @@ class Diagnostician:
             remedy = (
                 "Do not start this node, and keep its data. dqshell cannot tell from the files whether the cluster "
                 "works without this node. Start the other nodes, if there are any. Once they have a leader, remove "
-                "this node from the cluster, and add a new node. Use the command below only if no other node can "
-                f"become the leader.{condition} To {goal}:"
+                "this node from the cluster, and add a new node. Only if no other node can become the leader, "
+                f"{last_resort}"
             )
         else:
             release = " with dqlite 1.18.3 or later" if finding.kind == DELETED else ""
             remedy = (
-                "Do not start this node. Make sure that the other nodes run. Once they have a leader, remove this "
-                f"node from the cluster, move its data aside, and add it as a new node{release}. Use the command "
-                f"below only if the other nodes cannot elect a leader.{condition} To {goal}:"
+                "Do not start this node, but replace it. Make sure that the other nodes run. Once they have a leader, "
+                f"remove this node from the cluster, move its data aside, and add it as a new node{release}. Only if "
+                f"the other nodes cannot elect a leader, {last_resort}"
             )
         return Diagnosis(finding, means or self._prediction, remedy, [command], is_loss=True)
 
@@ -197,10 +198,10 @@ class Diagnostician:
         if start.fails_at:
             return "The node does not start."
         if start.wrong:
-            return f"The node starts, but with wrong data from entry {start.wrong} on, and may abort."
+            return f"If you start the node, it has wrong data from entry {start.wrong} on, and may abort."
         if start.last < self._directory.end:
-            return f"The node starts, but loses {entries(start.last + 1, self._directory.end)}."
-        return f"The node starts, with all entries up to {start.last}."
+            return f"If you start the node, it runs, but loses {entries(start.last + 1, self._directory.end)}."
+        return f"If you start the node, it has all entries up to {start.last}."
 
     def _diagnose(self, finding: FileFinding) -> Diagnosis:
         """Explain one finding, as if it were the only damage.
@@ -236,7 +237,7 @@ class Diagnostician:
     def _start_advice(self) -> str:
         """Advice to start a node that has lost something, and so should not decide an election."""
         if self._would_lead_alone:
-            return f"{_UNLESS_ALONE} If this node has always been the only voter, start it."
+            return f"{_VOTERS_UNKNOWN} If this node has always been the only voter, start it. {_IF_NOT_ALONE}"
         if self._is_needed:
             return "Start this node after the other members."
         return "Start this node when the other members have a leader."
@@ -333,8 +334,8 @@ class Diagnostician:
         return Diagnosis(
             finding,
             means,
-            "If the machine has lost power, just start the node. Do the same if you have already repaired this file "
-            "with truncate. Otherwise, check the disk first.",
+            "If the machine has lost power, just start the node. Do the same if an earlier report told you to extend "
+            "this file with truncate, and you have done so. Otherwise, check the disk first.",
         )
 
     def _diagnose_cut_off(self, finding: FileFinding) -> Diagnosis:
@@ -351,8 +352,8 @@ class Diagnostician:
         condition = "Otherwise,"
         if self._would_lead_alone:
             condition = (
-                f"Read on only if you cannot make a new copy. {_UNLESS_ALONE} If this node has always been the only "
-                "voter,"
+                "If you cannot, the next step depends on the voters, which the damaged files may not all list. "
+                f"{_IF_NOT_ALONE} If this node has always been the only voter,"
             )
         advice = (
             f"If this directory is a copy, make a new copy while the node is stopped. {condition} run this command in "

@@ -166,7 +166,10 @@ def check_format(snapshot: Snapshot, version: str, compresses: bool) -> Iterator
             "With dqlite 1.18.3 or later, nodes do not start from such a snapshot, unless their program turns "
             "compression off."
         )
-        advice = "Start the node with dqlite 1.18.2 or older, which writes a new snapshot after some 1,000 changes."
+        advice = (
+            "Use dqlite 1.18.2 or older until the node has written a new snapshot, which takes some 1,000 changes. "
+            "After that, you can upgrade again."
+        )
         yield Diagnosis(finding, means, advice), bool(version) and release.may(READS_ONE_COMPRESSION)
 
 
@@ -192,7 +195,7 @@ def read_and_check(
         else:
             directory.notes += [FileFinding(f"database {name}", UNCHECKED, reason) for reason in integrity.unchecked]
     if failure := copies.failure:
-        what = f"SQLite did not check all databases: {failure.message}. {failure.advice}"
+        what = f"SQLite did not check all databases for damage ({failure.message}). {failure.advice}"
         directory.notes.append(FileFinding("", UNCHECKED, what.rstrip(". ")))
     incomplete = {f"database {name}" for name in directory.incomplete} - {finding.file for finding in directory.damage}
     for file in sorted(incomplete):
@@ -315,7 +318,7 @@ def find_odd_entries(directories: Sequence[DataDirectory]) -> list[FileFinding |
         known = [content for content in contents if content]
         if len({term for term, _ in known}) == len(set(known)):  # each term has one content
             continue
-        problem = f"the directories disagree about the contents of entry {index}, which must be the same on all nodes"
+        problem = f"the file conflicts with another directory, which has different contents for entry {index}"
         findings: list[FileFinding | None] = []
         for directory, content in zip(directories, contents, strict=True):
             if content is not None and known.count(content) < majority(len(known)):

@@ -4,7 +4,7 @@ A recovery continues with the log of one directory, the "source". Before the use
 that costs. An entry is committed when a majority of the voters has it. So nothing committed is lost if the undamaged
 logs of a majority were read. With three voters:
 
-    two undamaged directories were read    lost: nothing that was committed, unless segments were deleted: ...
+    two undamaged directories were read    lost: nothing that was committed. ...
     only one was read                      perhaps lost: the last changes may be missing, because ...
 
 Each line begins with a label. "lost" is certain, "perhaps lost" cannot be decided from these files, and "dropped" is
@@ -24,9 +24,9 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 
 from ...cluster.status.quorum import majority
-from ...data_directory.damage import entries
+from ...data_directory.damage import DELETED, FileFinding, entries
 from ...data_directory.description import DataDirectory
-from ...data_directory.misplaced import ASIDE, NEWER
+from ...data_directory.misplaced import ASIDE, NEWER, SECOND_DIRECTORY
 from ...data_directory.names import METADATA
 from ...driver import SPARE, VOTER
 from ...shell_command import shell_command
@@ -38,6 +38,7 @@ from .parting import Parting, describe_own_part, find_parting
 
 _MAX_LINES_PER_KIND = 5
 NOTHING_LOST = "lost: nothing"
+_FIND_OUT = "Before you recover, find out whether you need these changes"
 
 
 def describe_losses(
@@ -55,7 +56,7 @@ def describe_losses(
     # An entry is committed when a majority has it. So any majority of whole logs has all committed entries.
     is_complete = len(whole) >= majority(len(voters))
 
-    lost = _lost_in_source(source, used)
+    lost = _lost_in_source(source, used) + _odd_entry(source, used, [other for _, other in directories.values()])
     dropped = []
     for shown, (_, other) in directories.items():
         if parting := find_parting(other, used):  # the logs have gone separate ways at a recovery
@@ -72,14 +73,14 @@ def describe_losses(
     ids = {id for id, _ in directories.values()}
     if is_complete and not lost and len(whole) > 1:
         lost.append(
-            f"{NOTHING_LOST} that was committed, because dqshell has read the data of a majority of the voters. This "
-            "assumes that nobody has deleted segments"
+            f"{NOTHING_LOST} that was committed. dqshell has read the data of a majority of the voters, which has "
+            "every committed change, unless somebody has deleted segments"
         )
     elif is_complete and not lost:  # the cluster has a single voter
-        lost.append(f"{NOTHING_LOST} that these files hold, because the recovery keeps all of their data")
+        lost.append(f"{NOTHING_LOST} that these files hold. The recovery keeps all of their data")
         lost.append(
-            f"unknown: the last changes may be missing if somebody has deleted files in {source}. dqshell cannot "
-            "detect the deletion of the newest segment file"
+            f"unknown: whether somebody has deleted the newest segment file in {source}, which dqshell cannot detect. "
+            "If so, the last changes are missing"
         )
         lost += _how_to_find_out(source, used, ids)
     elif left_behind and not is_complete:
@@ -99,6 +100,18 @@ def describe_losses(
     return _about_files(source, used) + lost + dropped
 
 
+def _odd_entry(source: str, used: DataDirectory, directories: Sequence[DataDirectory]) -> list[str]:
+    """The line for an entry that differs between the directories, unless `_lost_side` counts that entry."""
+    if not any(finding.kind == ODD_ENTRY for finding in used.damage):
+        return []
+    if len(directories) == 2 and find_parting(*directories):
+        return []
+    return [
+        "perhaps lost: one transaction, because the directories have different contents for the same entry. The "
+        f"recovery keeps only the version in {source}"
+    ]
+
+
 def _voters(directory: DataDirectory) -> set[int]:
     return {member.id for member in directory.members if member.role == VOTER}
 
@@ -108,27 +121,61 @@ def _about_files(source: str, used: DataDirectory) -> list[str]:
     damaged = []
     for finding in used.damage:
         place = f"{finding.file} in {source}" if finding.kind == WRONG_PAGES else f"{source}/{finding.file}"
-        effect = ". This file has no table data, and the recovery writes it anew" if finding.file in METADATA else ""
-        damaged.append(f"{place}: {finding.what}{effect}")
+        damaged.append(f"{place}: {finding.what}{_effect_of(finding, source)}")
     lines = _labelled_lines("damaged", damaged)
+    with_changes = {part.file for part in used.left_out}
     unknown = [
-        (f"{source}/{finding.file}, which dqlite does not read. The recovery does not use any data in it")
+        f"{source}/{finding.file}, which has changes that the log lacks. Nodes and the recovery ignore a file of this "
+        f"name. {_FIND_OUT}"
+        if finding.file in with_changes
+        else f"{source}/{finding.file}, which dqlite does not read. The recovery does not use any data in it"
         for finding in unknown_files(used)
     ]
     lines += _labelled_lines("unknown file", unknown)
-    unchecked = [note for note in used.notes if note.kind == UNCHECKED]
-    lines += _labelled_lines("not checked", [f"{note.file or source}: {note.what}" for note in unchecked])
+    unchecked = [
+        f"{note.file}: {note.what}" if note.file else f"whether all databases in {source} are intact. {note.what}"
+        for note in used.notes
+        if note.kind == UNCHECKED
+    ]
+    lines += _labelled_lines("not checked", unchecked)
     lines += _labelled_lines("not used", [f"{source}/{line}" for line in _notes(used, ASIDE)])
     return lines
 
 
+def _effect_of(finding: FileFinding, source: str) -> str:
+    """What a damaged file means for the recovery, as a sentence to append; "" if the losses say that."""
+    if finding.proper_name:
+        return f". To keep its data, move the file to {source}/{finding.proper_name} before you recover"
+    if finding.file in METADATA:
+        return ". This damage costs no data, because such a file never holds rows, and the recovery replaces it"
+    if finding.kind == DELETED:
+        return ". The recovery leaves this snapshot out, and uses the other files"
+    return ""
+
+
 def _lost_side(shown: str, other: DataDirectory, source: str, parting: Parting) -> str:
     """The line for the entries that only `other` has, from the point at which the two logs have parted."""
-    label = "lost" if parting.is_certain else "perhaps lost"
+    own = describe_own_part(other, parting)
+    loss = f"lost: {own}, which only {shown} has"
+    if not parting.is_certain:
+        loss = f"perhaps lost: changes that only {shown} has. They may amount to {own}"
     return (
-        f"{label}: {describe_own_part(other, parting)}, which only {shown} has. The recovery uses the log of "
-        f"{source} instead. The two logs {parting}"
+        f"{loss}. The recovery keeps only the log of {source}, and the two logs {parting}. {_FIND_OUT}:\n  "
+        + shell_command("dqshell", "history", "--directory", shown)
     )
+
+
+def _newer_files(shown: str, directory: DataDirectory) -> list[str]:
+    """A line for each unused file or subfolder that has more than the log."""
+    lines = []
+    for note in _uncounted(directory, NEWER):
+        path = f"{shown}/{note.file}"
+        line = f"perhaps lost: the changes in {path}, which the recovery does not use. "
+        line += f"{note.what[0].upper()}{note.what[1:]}. {_FIND_OUT}"
+        if note.what.startswith(SECOND_DIRECTORY):
+            line += f":\n  {shell_command('dqshell', 'inspect', shown, path)}"
+        lines.append(line)
+    return lines
 
 
 def _how_to_find_out(shown: str, source: DataDirectory, read: Collection[int]) -> list[str]:
@@ -143,10 +190,14 @@ def _how_to_find_out(shown: str, source: DataDirectory, read: Collection[int]) -
     return [f"{listed(unread)} may have newer data. If you can get such a node's data directory, run:\n  {compare}"]
 
 
-def _notes(directory: DataDirectory, kind: str) -> list[str]:
-    """A line for each note of one kind, except for the files in `left_out`, which get more exact lines elsewhere."""
+def _uncounted(directory: DataDirectory, kind: str) -> list[FileFinding]:
+    """The notes of one kind, except for the files in `left_out`, which get more exact lines elsewhere."""
     counted = {part.file for part in directory.left_out}
-    return [f"{note.file}: {note.what}" for note in directory.notes if note.kind == kind and note.file not in counted]
+    return [note for note in directory.notes if note.kind == kind and note.file not in counted]
+
+
+def _notes(directory: DataDirectory, kind: str) -> list[str]:
+    return [f"{note.file}: {note.what}" for note in _uncounted(directory, kind)]
 
 
 def _lost_in_source(shown: str, source: DataDirectory) -> list[str]:
@@ -158,17 +209,11 @@ def _lost_in_source(shown: str, source: DataDirectory) -> list[str]:
         # A segment in a subfolder may be another node's. If it continues this node's log, it is among the `dropped`.
         label = "perhaps lost" if "/" in part.file and part not in source.dropped else "lost"
         lost.append(f"{label}: {part.described()} in {shown}/{part.file}. The recovery leaves these changes out")
-    lost += [f"perhaps lost: the changes in {shown}/{line}" for line in _notes(source, NEWER)]
-    kinds = {finding.kind for finding in source.damage}
-    if WRONG_PAGES in kinds:
+    lost += _newer_files(shown, source)
+    if any(finding.kind == WRONG_PAGES for finding in source.damage):
         lost.append(
             "perhaps lost: the damaged databases may already lack rows. A recovery does not repair databases, so it "
             "will not bring those rows back"
-        )
-    if ODD_ENTRY in kinds:
-        lost.append(
-            "perhaps lost: one transaction may be lost, because the directories have different contents for the same "
-            f"entry. The recovery keeps only the version in {shown}"
         )
     return lost
 
@@ -178,7 +223,7 @@ def _perhaps_lost_in(shown: str, other: DataDirectory, source: DataDirectory) ->
     lost = []
     if other.lost and other.lost.last > source.end:
         lost.append(f"perhaps lost: {entries(source.end + 1, other.lost.last)}, which are damaged in {shown}")
-    lost += [f"perhaps lost: the changes in {shown}/{line}" for line in _notes(other, NEWER)]
+    lost += _newer_files(shown, other)
     return lost + [f"perhaps lost: {dropped.described()} in {shown}/{dropped.file}" for dropped in other.dropped]
 
 
@@ -204,6 +249,11 @@ def unused_files(directory: DataDirectory, database: str) -> list[str]:
     others = {part.file: part for part in put_aside if database in part.transactions}
     lines = [f"{name}, which has {part.described(database)} that the log lacks" for name, part in others.items()]
     lines += [finding.file for finding in unknown_files(directory) if finding.file not in others]
+    lines += [
+        f"{finding.file}. To use this file, move it into the data directory as {finding.proper_name}, and try again"
+        for finding in directory.damage
+        if finding.proper_name and "/" in finding.file
+    ]
     return _labelled_lines("not used", [*_notes(directory, NEWER), *lines, *_notes(directory, ASIDE)])
 
 

@@ -153,10 +153,13 @@ class NewMachine:
         if self.files:
             unpack = placing.unpack_files(os.path.join(place, MEMBER), root, replaced)
             yield NextStep(
-                f"Restore the member's files ({listed(list(self.files), 6)}). They are unpacked from the data "
-                f"directory's copy of {MEMBER}, which is then deleted. Existing files with the same names are first "
-                f"moved to {replaced}. Paste this long command as it is",
+                f"Restore the member's files ({listed(list(self.files), 6)}). The command moves any existing files of "
+                f"these names to {replaced}, unpacks the saved files from {MEMBER}, and then deletes that tar file. "
+                "Paste this long command as it is",
                 unpack,
             )
         if not is_in_place and placing.is_inside(shown, place):
-            yield NextStep(f"Move {shown} out of the data directory, because its files have now been copied into place")
+            yield NextStep(
+                f"Move the folder {shown} out of the data directory, to any other place. The node does not need that "
+                "folder, because you have copied its files"
+            )

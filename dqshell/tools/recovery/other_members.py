@@ -37,6 +37,7 @@ from ...wire.framing import PeerSpeaksTls
 from ...wording import listed, plural
 
 _HANDSHAKE_SECONDS = 2.0
+_CANNOT_TELL = "dqshell cannot tell whether the cluster is still running"
 
 
 @dataclass
@@ -82,20 +83,20 @@ class MemberAnswers:
         """Why the data of one of these members must not be changed beside the others; "" if nothing shows that."""
         if self.sign_of_life:
             return f"the cluster is still running: {self.sign_of_life}"
-        reason = self._why_it_may_work(members)
-        return f"the cluster may still be running, because {reason}" if reason else ""
-
-    def _why_it_may_work(self, members: Iterable[StoredMember]) -> str:
         if self.rejecting:
-            verbs = plural(len(self.rejecting), "is running, but rejects", "are running, but reject")
+            count = len(self.rejecting)
             reasons = "; ".join(dict.fromkeys(self.listening[address] for address in self.rejecting))
-            return f"{listed(self.rejecting)} {verbs} this machine ({reasons})"
+            return (
+                f"{listed(self.rejecting)} {plural(count, 'is', 'are')} running, so the cluster may still be in use. "
+                f"dqshell cannot check the cluster, because {plural(count, 'that node rejects', 'those nodes reject')} "
+                f"this machine ({reasons})"
+            )
         voters = {member.address for member in members if member.role == VOTER}
         running = sorted(voters.intersection([*self.answering, *self.unusable]))
         if voters.intersection(self.unusable) and len(running) >= majority(len(voters)):
             return (
-                f"a majority of its voters accepts connections ({listed(running)}). dqshell could not ask all of "
-                "these voters whether they have a leader"
+                f"a majority of the voters accepts connections ({listed(running)}), so the cluster may still be in "
+                "use. dqshell could not ask all of these voters whether they have a leader"
             )
         return ""
 
@@ -115,17 +116,18 @@ class MemberAnswers:
             yield f"another cluster, with other members, now uses {listed(self.foreign)}"
         if listening := {address: why for address, why in self.listening.items() if address not in self.rejecting}:
             yield (
-                f"the cluster may still work, because a program listens at {_with_reasons(listening)}. dqshell could "
-                "not talk to that program. Check on the other machines whether the cluster works. If the nodes need "
-                "certificates, use -C to name a configured cluster that has those certificates"
+                f"{_CANNOT_TELL}, because the program that listens at {_with_reasons(listening)} gave no usable "
+                "answer. Check on the other machines, because a recovery splits a running cluster in two. If the nodes "
+                "need certificates, make sure that -C names a cluster with the right certificates"
             )
         if unreached := {address: why for address, why in self.unreached.items() if address not in read}:
             they_are = plural(len(unreached), "this node is", "these nodes are")
+            nodes, errors = _with_reasons(unreached), ""
+            if len(set(unreached.values())) > 1:  # several reasons would hide the advice
+                nodes, errors = listed(list(unreached)), f". The errors were: {nodes}"
             yield (
-                f"the cluster may still work, because dqshell could not reach {_with_reasons(unreached)}. Make sure "
-                "that "
-                f"{they_are} really down, and not just cut off from this machine. Otherwise, a recovery splits the "
-                "cluster in two"
+                f"{_CANNOT_TELL}, because it could not reach {nodes}. Make sure that {they_are} really down, and not "
+                f"just cut off from this machine. Otherwise, a recovery splits the cluster in two{errors}"
             )
 
 

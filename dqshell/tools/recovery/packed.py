@@ -75,19 +75,22 @@ class PackedFolder(Folder):
             return None
         return runs[position - 1][-1].last + 1, runs[position][0].first - 1
 
-    def check_base(self) -> None:
-        """Raise Error if these entries follow a gap, and have no snapshot."""
+    def check_base(self, is_backup: bool = False) -> None:
+        """Raise Error if these entries follow a gap, and have no snapshot. `is_backup` chooses the advised command."""
         runs = self.runs()
         run = runs[self._choose_run(runs)]
         if run[0].first > 1 and not self.bases(run):
             first, last = self.missing() or (1, run[0].first - 1)
             again = shell_command("dqshell", "archive", "DIR", self.path)
-            advice = f"Run `{again}` again, to copy the entries that the node still has."
+            advice = f"To copy the entries that the node still has, run this with its data directory as DIR:\n  {again}"
             if first > 1:
-                opening = shell_command("dqshell", "sql", "DATABASE", "--directory", self.path, "--at", str(first - 1))
-                advice += f" `{opening}` opens the data as it was before the gap."
+                before = ("--directory", self.path, "--at", str(first - 1))
+                verb, command = "open", shell_command("dqshell", "sql", "DATABASE", *before)
+                if is_backup:
+                    verb, command = "back up", shell_command("dqshell", "backup", "DATABASE", "FILE", *before)
+                advice += f"\nOr {verb} the data as it was before the gap:\n  {command}"
             raise Error(
-                f"{self.path} has a gap: without {entries(first, last)}, no later point in time can be restored",
+                f"{self.path} has a gap: it lacks {entries(first, last)}, so the data after the gap cannot be restored",
                 advice=advice,
             )
 

@@ -177,13 +177,12 @@ def undo(directory: str, before: str, restore_others: Callable[[], None] = lambd
                 _remove_marker(directory, marker)
                 raise error.amended(detail=_describe_unchanged(directory, before)) from None
             state = (
-                f"the undo has already put the old data back into {directory}. The recovered data is now in {recovered}"
+                f"the undo has already put the old data back into {directory}, and moved the recovered data to "
+                f"{recovered}"
             )
-            advice = (
-                ""
-                if recovered == undone
-                else "Run this command again to finish the undo. That will not undo anything more."
-            )
+            advice = ""
+            if recovered != undone:
+                advice = "Run this command again. It only finishes this undo, and leaves the old data in place."
             raise error.amended(Effect.APPLIED, detail=state, advice=advice) from None
     _remove_marker(undone, marker)
     _log.info("undid the recovery of %s; the recovered directory is now %s", directory, undone)

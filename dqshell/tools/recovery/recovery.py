@@ -105,6 +105,19 @@ class NodeDirectory:
         return f"entry {last.index} of term {last.term}"
 
 
+@dataclass(frozen=True)
+class Obstacle:
+    """A fault that a recovery does not mend, and that may make the node abort afterwards."""
+
+    cause: str  # it follows "because"
+    advice: str = ""  # sentences, without the last full stop
+    is_avoidable: bool = False  # the advice can still be followed between the recovery and the node's start
+    is_of_the_move: bool = False  # it comes only from the new addresses
+
+    def __str__(self) -> str:
+        return ". ".join(filter(None, (f"the recovered node may abort, because {self.cause}", self.advice)))
+
+
 @dataclass
 class Recovery:
     """The plan of a recovery: the newest log is put into the directory of a remaining node, with new members.
@@ -121,7 +134,7 @@ class Recovery:
     after: tuple[StoredMember, ...]  # those of the new cluster, the voter first
     losses: list[str] = field(default_factory=list)  # data that is or may be lost
     answers: MemberAnswers = field(default_factory=MemberAnswers)  # the old members' answers, once they were asked
-    obstacles: list[str] = field(default_factory=list)  # reasons why the node may abort even afterwards
+    obstacles: list[Obstacle] = field(default_factory=list)
     corrected: list[str] | None = None  # the application's files that `carry_out` has changed; None until it has
     machine: NewMachine | None = None  # if the target is a folder of `dqshell archive`
     outdated_servers: list[str] = field(default_factory=list)  # the places of settings that name no remaining node
@@ -249,7 +262,7 @@ class Recovery:
 
     @property
     def _running_nodes(self) -> list[str]:
-        return [f"a node is running: {reason}" for reason in self.running]
+        return [f"a node is running ({reason})" for reason in self.running]
 
     @property
     def doubts(self) -> list[str]:
@@ -314,15 +327,13 @@ class Recovery:
         if self.lost:
             left_out = ", ".join(member.address for member in self.lost)
             if self.application.keeps_lost:
-                left_out += f" (kept as spares until {self.application.title} removes them)"
+                left_out += f" (each stays listed as a spare until you remove it from {self.application.title})"
             lines.append(f"left out: {left_out}")
         stopped = [address for address in self.answers.stopped if address not in self._read_addresses]
         if stopped and with_minor:
             lines.append(f"no node seems to run at {', '.join(stopped)} (the connection is refused)")
         lines += self._about_the_target(with_minor) + self.losses
-        return lines + [
-            f"the node may abort even after the recovery, because {obstacle}" for obstacle in self.obstacles
-        ]
+        return lines + [str(obstacle) for obstacle in self.obstacles]
 
     def _about_the_target(self, with_minor: bool) -> list[str]:
         lines = []
@@ -332,12 +343,15 @@ class Recovery:
         if self.is_written:
             lines.append(f"already recovered with these members: {written}. The directory is not changed again")
         elif with_minor or self.source is not self.target:
-            lines.append(f"to be written: {written}; the old directory is kept beside it")
+            old = "its present contents"
+            if self.source is not self.target:
+                old = f"the present contents of {self.target.shown}"
+            lines.append(f"to be written: {written}; {old} will be kept in a folder beside it")
         if not (self.machine or self._is_in_place) and (needed := self._not_beside):
             lines.append(
-                f"not checked: whether the member's machine still has {listed(needed)}. The member does not work "
-                f"if any is missing. Look on that machine, in the directory in which {self.application.title} "
-                "keeps its settings"
+                "not checked: whether the member's machine still has the settings and certificates of "
+                f"{self.application.title} ({listed(needed)}). The member does not work without these files, so make "
+                f"sure that {self.application.title} has them before you start the node"
             )
         if INFO in (texts := {} if self.is_written else self.texts()):
             lines.append(f"{INFO} gets: ID {self.after[0].id}, address {self.after[0].address}")
@@ -566,33 +580,39 @@ def _choose_target(
     )
 
 
-def _obstacles(recovery: Recovery, library: Callable[[], str]) -> list[str]:
-    """The faults of the source that a recovery does not mend, and that may make the node abort afterwards."""
+def _obstacles(recovery: Recovery, library: Callable[[], str]) -> list[Obstacle]:
+    """The obstacles that the source and the new addresses bring."""
     directory = recovery.source.directory
-    obstacles = [f"the {finding.file} is damaged" for finding in directory.damage if finding.kind == WRONG_PAGES]
+    obstacles = [
+        Obstacle(
+            f"the database {finding.file.removeprefix('database ')!r} is damaged",
+            "If you can, use an undamaged directory of another node, or a backup",
+        )
+        for finding in directory.damage
+        if finding.kind == WRONG_PAGES
+    ]
     snapshot = directory.snapshot
     if snapshot and (snapshot.wal or not snapshot.compressed):  # only these formats make it worth loading the library
         for diagnosis, is_fatal in check_format(snapshot, library(), recovery.application.compresses):
             if is_fatal:
-                obstacles.append(
-                    f"libdqlite on this machine cannot load {snapshot.file} ({diagnosis.finding.what}). "
-                    f"{diagnosis.remedy.rstrip('.')}"
+                cause = (
+                    f"{diagnosis.finding.what} ({snapshot.file}), and libdqlite on this machine cannot load such a "
+                    "snapshot"
                 )
+                obstacles.append(Obstacle(cause, diagnosis.remedy.rstrip("."), is_avoidable=True))
     if recovery.machine and recovery.moved:
         objection, _ = recovery.machine.application.move_objection(recovery.source.tables)
         if objection:
-            obstacles.append(
-                f"{objection}. Use --move only for practice, and keep the old addresses in a real recovery"
-            )
+            advice = "Unless you are only practising, recover without --move, so that the nodes keep their addresses"
+            obstacles.append(Obstacle(objection, advice, is_of_the_move=True))
     for diagnosis, _ in check_deletions(directory, library):
         finding = diagnosis.finding
         if finding.file:
-            obstacles.append(f"{finding.what} (in {finding.file}). {diagnosis.means.rstrip('.')}")
+            obstacles.append(Obstacle(f"{finding.what} (in {finding.file}). {diagnosis.means.rstrip('.')}"))
         else:
-            obstacles.append(
-                f"{finding.what}. With dqlite before 1.18.3, the node may crash at its next snapshot. If the "
-                "node uses such a release, upgrade dqlite before you start the node"
-            )
+            cause = f"{finding.what}, on which dqlite before 1.18.3 can fail at its next snapshot"
+            advice = "If the node has dqlite before 1.18.3, upgrade dqlite before you start the node"
+            obstacles.append(Obstacle(cause, advice, is_avoidable=True))
     return obstacles
 
 

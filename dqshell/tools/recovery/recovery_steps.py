@@ -46,6 +46,12 @@ def next_steps(recovery: Recovery) -> Iterator[NextStep]:
     if recovery.is_drill:
         yield from _steps_of_a_drill(recovery)
         return
+    if any(obstacle.is_of_the_move for obstacle in recovery.obstacles):
+        yield NextStep(
+            "If you are only practising, skip this step. In a real recovery, stop here, because the node may abort at "
+            "a new address. Undo this recovery with the following command, and then recover without --move",
+            shell_command("dqshell", "recover", "--undo", recovery.target.shown),
+        )
     yield from _before_the_start(recovery)
     root = recovery.machine.root if recovery.machine else ""
     yield from _starting(recovery, recovery.application.service(root or recovery.target.path))
@@ -94,8 +100,8 @@ def _before_the_start(recovery: Recovery) -> Iterator[NextStep]:
         )
     if recovery.is_apart and application is not PLAIN:
         yield NextStep(
-            f"If you are only practising a recovery, do the next steps on a machine from which {application.title} "
-            "cannot reach the original cluster"
+            "In a real recovery, skip this step. If you are only practising, do the next steps on a machine that is "
+            f"cut off from the original cluster, so that {application.title} cannot contact that cluster"
         )
     yield from _about_the_lost(recovery)  # before anything is copied, because it may lead to another recovery
     machine = recovery.machine
@@ -145,13 +151,7 @@ def _starting(recovery: Recovery, service: Service) -> Iterator[NextStep]:
     command = service.start if recovery.obstacles or recovery.lacks else service.with_quorum().start
     start = partial(NextStep, f"Start {named(first)}", command)
     if recovery.obstacles:
-        yield start(after=f"The node may abort, at once or later, because {recovery.obstacles[0]}.")
-        save = shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", target.shown)
-        yield NextStep(
-            "If the node aborts, keep the data of all nodes. Back up the data that is still readable, so that you can "
-            "restore it into a new cluster",
-            save,
-        )
+        yield from _starting_despite_obstacles(recovery, start())
     elif recovery.lacks:
         yield start(after=f"The node works only with its former {listed(recovery.lacks, 6)}.")
     elif recovery.machine and not recovery.machine.application.files.is_tested:
@@ -173,6 +173,21 @@ def _starting(recovery: Recovery, service: Service) -> Iterator[NextStep]:
         yield NextStep(f"Start {named(*others)} as usual. Do not run a second recovery, and do not change the data")
 
 
+def _starting_despite_obstacles(recovery: Recovery, start: NextStep) -> Iterator[NextStep]:
+    """The step `start`, with the precautions before it, and what to do if the node aborts."""
+    risk = "may abort, at once or later, because"
+    for obstacle in recovery.obstacles:
+        if obstacle.is_avoidable:
+            yield NextStep(f"{obstacle.advice}. Without this step, the node {risk} {obstacle.cause}")
+    remaining = [obstacle.cause for obstacle in recovery.obstacles if not obstacle.is_avoidable]
+    yield start._replace(after=f"The node {risk} {remaining[0]}." if remaining else "")
+    yield NextStep(
+        "If the node aborts, keep the data of all nodes. Back up the data that is still readable, so that you can "
+        "restore it into a new cluster",
+        shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", recovery.target.shown),
+    )
+
+
 def _about_the_lost(recovery: Recovery) -> Iterator[NextStep]:
     """The step that keeps the lost members from starting with their old data.
 
@@ -191,19 +206,26 @@ def _about_the_lost(recovery: Recovery) -> Iterator[NextStep]:
             "practising on a copy, leave that data untouched"
         )
         return
-    step = NextStep(f"{names} must never start with the old data. Move that data aside, and keep it")
+    machines = plural(len(lost), "its machine", "their machines")
+    step = NextStep(f"{names} must never start with the old data. On {machines}, move that data aside, and keep it")
     if _is_protected_by_a_move(recovery):
         undo = shell_command("dqshell", "recover", "--undo", recovery.target.shown)
         old = {member.id: member.address for member in recovery.before}
         exposed = [old[member.id] for member in recovery.kept if member.address in old.values()]
-        moves = " ".join(f"--move {quote(f'{address}=NEW_ADDRESS')}" for address in exposed)
+        numbers = range(1, len(exposed) + 1) if len(exposed) > 1 else [""]
+        moves = " ".join(
+            f"--move {quote(f'{address}=NEW_ADDRESS{number}')}"
+            for address, number in zip(exposed, numbers, strict=False)
+        )
         # Applications dial the port of their own settings, so no new member could join at another one.
         is_plain = recovery.application is PLAIN and recovery.source.by_tables is PLAIN
-        new = "new address or port" if is_plain else "NEW_ADDRESS is a new IP address with the same port"
+        new = "new address or port" if is_plain else "new IP address, same port"
+        they = plural(len(lost), "it", "them")
         step = step._replace(
             after=(
-                f"If you cannot, hide the new cluster from the old nodes: run `{undo}`, and recover again, adding "
-                f"`{moves}` ({new})."
+                f"If you cannot reach {plural(len(lost), 'that machine', 'those machines')}, use "
+                f"{plural(len(exposed), 'an address', 'addresses')} unknown to {they}: run `{undo}`, and recover again "
+                f"with `{moves}` ({new})."
             )
         )
     yield step
@@ -242,8 +264,8 @@ def _growing(recovery: Recovery) -> Iterator[NextStep]:
         if not has_only_moved:
             add = shell_command(*here, "add", "ADDRESS", "--id", "ID", "--role", "voter")
             yield NextStep(
-                "Add new nodes. Start each node with an empty data directory. Then run this command with the node's "
-                "address, and the id from its configuration",
+                "Add new nodes. Start each with an empty data directory. Then run this with its address, and the id "
+                "from its configuration",
                 add,
             )
     elif not has_only_moved:

@@ -44,7 +44,11 @@ def two_clusters(inspection: Inspection, service: Service, view: View, ask: Ask 
         if keys([own]) <= keys(leader.members):
             return _beside_a_leader(own.address, members, leader, service)
         if not keys(members).isdisjoint(keys(leader.members)):
-            text = f"{own.address} is not a member any more: {leader.address} leads a cluster without that node"
+            found = ", which dqshell found in that node's files," if leader.address in unasked else ""
+            text = (
+                f"{own.address} is not a member any more: {leader.address}{found} answers, and leads a cluster "
+                f"without {own.address}"
+            )
             step = (
                 "Do not start any former member with its old data. Move the old data aside, and let the node join as a "
                 "new member."

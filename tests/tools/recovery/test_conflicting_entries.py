@@ -59,7 +59,7 @@ def test_inspect_names_the_odd_one(homes: list[str]) -> None:
     assert not any(one.damage for one in inspections)
     compare(inspections)
     assert [[each.finding.what for each in one.damage] for one in inspections] == [
-        [Facts("disagree about the contents of entry 3")],
+        [Facts("has different contents for entry 3")],
         [],
         [],
     ]

@@ -86,7 +86,7 @@ def test_damage_that_hides_the_other_voters_makes_a_recovery_the_last_resort(fre
     [segment] = Path(cluster.nodes[0].home).glob("0000000000000002-*")
     flip(segment, 60)
     said = " ".join(within("inspect", str(segment.parent)).stdout.split())
-    assert said == Facts("Once they have a leader", "remove this node", "only if", "dqshell recover")
+    assert said == Facts("Once they have a leader", "remove this node", "Only if", "dqshell recover")
     assert "no majority" not in said
 
 

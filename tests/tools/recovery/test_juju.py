@@ -34,7 +34,7 @@ def test_members_are_matched_by_id(tmp_path, host):
 @pytest.mark.parametrize("options", [("-C", "juju"), ()])
 def test_no_other_port_is_offered(tmp_path, options):
     done = within(*options, "recover", controller(tmp_path, "NULL"), "--keep", "1", "--yes")
-    assert done.stdout == Facts("with the same port", "--move"), done
+    assert done.stdout == Facts("same port", "--move"), done
 
 
 def test_a_plain_program_is_offered_another_port(tmp_path):

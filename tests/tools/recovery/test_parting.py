@@ -59,7 +59,7 @@ def test_both_sides_are_counted_and_neither_is_the_newest(tmp_path, new_term, ol
         assert done.stdout == Facts(
             "diverged at an earlier recovery", "2 transactions in library", f"{old_writes} transactions in"
         )
-        assert not any(words in done.stdout for words in ("newest:", "never confirmed", "is in the majority"))
+        assert not any(words in done.stdout for words in ("newest:", "never committed", "is in the majority"))
     rows = json.loads(within("inspect", new, old, "-f", "json").stdout)
     assert [(row["newest"], row["only_here"]) for row in rows] == [(True, "4-6"), (True, f"4-{3 + old_writes}")]
     compared = within("compare", "--directory", new, "--directory", old)
@@ -134,7 +134,7 @@ def test_a_log_that_ends_before_the_recovery_has_nothing_of_its_own(tmp_path):
 
 def test_an_election_is_no_recovery(tmp_path):
     done = within("inspect", side(tmp_path / "new", 2, 2), side(tmp_path / "old", 1, 1))
-    assert done.stdout == Facts("newest:", "never confirmed")
+    assert done.stdout == Facts("newest:", "never committed")
 
 
 @pytest.mark.parametrize("term", [2, 1_000_001])

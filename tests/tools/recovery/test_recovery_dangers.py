@@ -61,7 +61,7 @@ def test_a_cluster_that_may_work_allows_only_a_copy_at_other_addresses(answers, 
         (leading, "of another machine", address(3), ["cluster is still running", "a node is running"]),
         (leading, "archived", address(3), ["cluster is still running", "a node is running"]),
         (leading, "of another machine", "/dir1", ["cluster is still running"]),
-        (rejecting, "of this machine", address(3), ["may still be running"]),
+        (rejecting, "of this machine", address(3), ["may still be in use"]),
     ],
 )
 def test_a_rehearsal_with_a_copy_passes_beside_the_cluster(listening, monkeypatch, answers, data, running, excused):

@@ -183,7 +183,7 @@ def test_a_new_address_is_a_danger_if_the_application_keeps_the_old_one():
 @pytest.mark.parametrize(
     ("flaw", "library", "obstacles"),
     [
-        (BAD_PAGES, "1.18.7", ["database library"]),
+        (BAD_PAGES, "1.18.7", ["database 'library'"]),
         (snapshot(), "1.18.7", []),
         (snapshot(compressed=False), "1.18.7", ["snapshot-1-2-3"]),
         (snapshot(compressed=False), "1.16.0", []),
@@ -193,9 +193,9 @@ def test_a_new_address_is_a_danger_if_the_application_keeps_the_old_one():
 )
 def test_the_plan_and_the_next_steps_say_if_the_node_may_abort(flaw, library, obstacles):
     found = plan(home(1, log(10, flaw)), application="microk8s", library=library)
-    assert found.obstacles == list(map(Facts, obstacles))
+    assert list(map(str, found.obstacles)) == list(map(Facts, obstacles))
     for text in "\n".join(found.lines()), "\n".join(steps_of(found)):
-        assert all(obstacle in text for obstacle in found.obstacles)
+        assert all(obstacle.cause in text for obstacle in found.obstacles)
     assert (Facts("dqshell backup", "--directory dir1") in steps_of(found)) == bool(obstacles)
 
 
@@ -263,10 +263,10 @@ def test_the_library_is_not_loaded_for_an_ordinary_snapshot():
     assert recovery.plan([home(1, log(10, snapshot()))], ["1"], {}, None, pytest.fail).obstacles == []
 
 
-@pytest.mark.parametrize(("library", "obstacles"), [("1.18.0", [Facts("old", "crash")]), ("1.18.7", [])])
+@pytest.mark.parametrize(("library", "obstacles"), [("1.18.0", [Facts("old", "may abort", "1.18.3")]), ("1.18.7", [])])
 def test_a_deleted_database_is_an_obstacle_for_an_older_release(library, obstacles):
     directory = log(10, lambda directory: directory.deleted.append("old"))
-    assert plan(home(1, directory), library=library).obstacles == obstacles
+    assert list(map(str, plan(home(1, directory), library=library).obstacles)) == obstacles
 
 
 def test_no_node_is_to_start_from_a_snapshot_with_the_pages_of_a_deleted_database(tmp_path):
