@@ -524,7 +524,7 @@ def _remedy(recovery: Recovery) -> str:
     if any(finding.proper_name for finding in recovery.source.directory.damage):
         return (
             f"Some files have a wrong name or place. To see how to put them back, run:\n  {inspect}\n"
-            "Or add --force, which recovers without the data of those files."
+            "Or use --force, which recovers without the data of those files."
         )
     if recovery.source.directory.damage:
         return f"--force recovers despite the damage. First see whether the damage has a better remedy:\n  {inspect}"

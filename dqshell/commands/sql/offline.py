@@ -227,7 +227,7 @@ def _ask_the_others(console: Console, cluster: str | None, unsafe: bool, home: N
             raise Refused(
                 f"not done: {problem}",
                 advice="Run the SQL on the cluster, or stop the nodes on all machines. If this directory is only a "
-                "copy, which no node uses, add --unsafe.",
+                "copy, from which no node runs, use --unsafe.",
             )
         console.warning(
             f"{problem}. Never start a node with this data where it can reach that cluster. Follow the steps below "

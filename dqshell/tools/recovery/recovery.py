@@ -327,7 +327,7 @@ class Recovery:
         if self.lost:
             left_out = ", ".join(member.address for member in self.lost)
             if self.application.keeps_lost:
-                left_out += f" (each stays listed as a spare until you remove it from {self.application.title})"
+                left_out += f" (still listed as spares, until you remove them from {self.application.title})"
             lines.append(f"left out: {left_out}")
         stopped = [address for address in self.answers.stopped if address not in self._read_addresses]
         if stopped and with_minor:

@@ -67,7 +67,9 @@ def test_the_entries_of_a_returning_majority_are_not_appended_to_the_recovered_l
         stopped.kill(node.number)
     # No term keeps a majority from replacing the log as a whole, but the two must never be mixed.
     assert stored(survivor) in (["base", "new", "ok"], ["base", "old", "ok"])
-    assert "has different contents for entry" not in " ".join(within("inspect", survivor.home, lost[0].home).stdout.split())
+    assert "has different contents for entry" not in " ".join(
+        within("inspect", survivor.home, lost[0].home).stdout.split()
+    )
 
 
 @pytest.mark.slow
