@@ -226,7 +226,8 @@ def _ask_the_others(console: Console, cluster: str | None, unsafe: bool, home: N
         if not (is_copy or unsafe):
             raise Refused(
                 f"not done: {problem}",
-                advice="Run the SQL on the cluster, or stop the nodes on all machines. To change a copy, use --unsafe.",
+                advice="Run the SQL on the cluster, or stop the nodes on all machines. If this directory is only a "
+                "copy, from which no node runs, use --unsafe.",
             )
         console.warning(
             f"{problem}. The SQL changes only this directory, and not that cluster. Never start a node with this data "
