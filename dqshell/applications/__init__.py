@@ -113,7 +113,7 @@ def data_directories(variables: Mapping[str, str], name: str | None) -> list[str
     profile = next((profile for profile in PROFILES if profile.name == name), None)
     if profile is None:
         raise ConfigurationError(
-            f"dqshell does not know the data directory of the cluster {name!r}, so you must name the directory",
+            f"dqshell does not know the data directory of the cluster {name!r}",
             advice=_NAME_IT,
         )
     try:

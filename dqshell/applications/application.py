@@ -66,7 +66,7 @@ class Application:
         public=app_files(),
         secret=("*.key",),
         lasting=lasting_app_files(),
-        elsewhere="its settings, its other files, and certificates outside its data directory",
+        elsewhere="its settings, any files that it keeps besides dqlite's, and certificates outside its data directory",
         is_tested=True,
     )
 
@@ -366,10 +366,13 @@ class Application:
         commands = dict.fromkeys(filter(None, (self.service(place).with_quorum().restart for place in places)))
         if not commands:
             return f"restart {self.title} {order}"
-        choice = f". Run only the one line that suits how {self.title} is installed" if len(commands) > 1 else ""
-        if choice and any(command.split()[0] == "snap" for command in commands):
-            choice += " (as a snap, or not)"
-        return "\n  ".join([f"restart {self.title} {order}{choice}:", *commands])
+        if len(commands) == 1:
+            return "\n  ".join([f"restart {self.title} {order}:", *commands])
+        choices = [
+            f"If {self.title} is {'' if 'snap' in command.split() else 'not '}installed as a snap, run:\n  {command}"
+            for command in commands
+        ]
+        return f"restart {self.title} {order}. " + "\n".join(choices)
 
     def about_roles(self) -> str:
         """How to influence who votes, if it `manages` the members."""
@@ -382,11 +385,13 @@ class Application:
     def cure_for_missing(self, member: ListedMember, nodes: int) -> str:
         """What to do about a member that only the application lists. `nodes`: the number of dqlite's members."""
         remove = self.how_to_remove_missing(member, nodes)
-        return f"{self.removal_effect} If the member is gone for good, {remove}".lstrip()
+        when = f"Remove {member.name} from {self.title} only if it is gone for good, and is not to join again."
+        return " ".join(filter(None, [when, self.removal_effect, f"To remove it, {remove}"]))
 
     def how_to_remove_missing(self, member: ListedMember, nodes: int) -> str:
         """Like `how_to_remove`, for a member that only the application lists."""
-        return self.how_to_remove(member.name, member.address, is_lost=True)
+        remove = self.remove_command(member.name, member.address, is_lost=True)
+        return self.how_to_run(remove, f"any member other than {member.name}")
 
     def how_to_forget(self, member: ListedMember, is_lost: bool) -> str:
         """Like `how_to_remove`, for a member that has not finished joining."""
@@ -440,7 +445,10 @@ class Application:
         """What to do when the cluster runs again, so that the application forgets the lost members."""
         for member in recovery.lost:
             if command := self.remove_command(recovery.names.get(member.id, ""), member.address, is_lost=True):
-                yield NextStep(f"To remove the lost member {recovery.named(member)} from {self.title}, run", command)
+                text = f"To remove the lost member {recovery.named(member)} from {self.title}, run"
+                if "NAME" in command.split():
+                    text += " this with the member's name (usually its host name) in place of NAME"
+                yield NextStep(text, command)
 
 
 PLAIN = Application("", "the program")

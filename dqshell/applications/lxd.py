@@ -121,8 +121,8 @@ class _Family(Application):
     re_adds_members = True
     removal_effect = "Removing a member deletes the records of its instances and volumes."
     in_memory = (
-        "keeps its present settings and trusted clients in memory, and may overwrite the changed settings in the "
-        "database"
+        "goes on using the settings and trusted clients that it has in memory, and may write those old settings back "
+        "to the database"
     )
     has_one_time_patches = True
     cached_tables = ("config", "certificates*", "identities*", "identity_*", "auth_groups*", "secrets")
@@ -330,16 +330,19 @@ class _Family(Application):
     def steps_for_lost(self, recovery: RecoveryFacts) -> Iterator[NextStep]:
         for member in recovery.lost:
             remove = self.remove_command(recovery.name(member), member.address, is_lost=True)
+            run = "Run"
+            if not recovery.names.get(member.id):
+                run = f"Look up its NAME with `{tool_command(self.tool, 'cluster', 'list')}`, and run"
             yield NextStep(
                 f"Remove the lost member {recovery.named(member)} at once, before {self.title} adds it again. "
-                f"{self.removal_effect} Run",
+                f"{self.removal_effect} {run}",
                 remove,
             )
         if recovery.lost and recovery.former_directory:
             read = exact_command("dqshell", "--directory", recovery.former_directory, self.database, _INSTANCES_SQL)
             yield NextStep(
-                "The records that a removal deletes are still in the files from before the recovery. To list the "
-                "instances in those files, run",
+                "Optional: to see which instances were on the removed members, query the files from before the "
+                "recovery, which still have those records",
                 read,
             )
 
@@ -384,8 +387,8 @@ class _Lxd(_Family):
         if len(voting) < _MIN_CONTROL_PLANE_MEMBERS or not losing:
             return ""
         return (
-            f"{' and '.join(losing)} cannot vote without the role 'control-plane'. Only these members have that role: "
-            f"{', '.join(voting)}"
+            f"{' and '.join(losing)} cannot vote, because {self.title} lets only its 'control-plane' members vote. "
+            f"Those are {', '.join(voting)}"
         )
 
 
@@ -400,7 +403,7 @@ class _Incus(_Family):
         losing = [member.address for member in members if _SPECIAL_ROLE in member.roles and member.address in addresses]
         if not losing:
             return ""
-        return f"{' and '.join(losing)} cannot vote with the role database-client"
+        return f"{' and '.join(losing)} cannot vote, because {self.title} gives no vote to a 'database-client' member"
 
 
 def _is_unclustered(recovery: RecoveryFacts) -> bool:

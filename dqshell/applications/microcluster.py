@@ -69,9 +69,7 @@ class Microcluster(Application):
     keeps_lost = True  # it can remove only members that dqlite lists, so a recovery keeps lost ones as spares
     missing_effect = "may refuse new members for as long as it lists that member"
     # A removal ends with calls to all members in the truststore. If a call fails, the next heartbeat cleans up.
-    about_several_removals = (
-        "Each of the following removals works, even though it may end with an error about another lost member."
-    )
+    about_several_removals = "Each removal works even if it ends with an error about another lost member."
 
     @property
     def transport(self) -> str:
@@ -155,12 +153,13 @@ class Microcluster(Application):
         remove = self.remove_command(member.name, member.address, is_lost=True)
         if nodes == 1:  # it would answer "Cannot leave a cluster with 1 members"
             spare = self.dqshell("add", "--id", "2", "--force", "--yes", member.address)
-            why = (
-                f"The command below first adds {member.name} to dqlite as a spare, because {self.title} refuses any "
-                f"removal from a cluster of one node. The command then removes {member.name}"
+            tool = "" if self.name else ", with your application's command in place of APPLICATION"
+            return (
+                f"go to the machine of the cluster's only node, and run the line below{tool}. Because "
+                f"{self.title} refuses any removal from a cluster of one node, the line first adds "
+                f"{member.name} as a spare:\n  {spare} && {remove}"
             )
-            return f"go to the cluster's only node. {why}. Run:\n  {spare} && {remove}"
-        return self.how_to_run(remove, "another member")
+        return super().how_to_remove_missing(member, nodes)
 
     def upgrade_sql(self, tables: Tables, member: ListedMember, newest: ListedMember) -> str:
         """The SQL that gives a lost `member` the versions of `newest`, so that the others stop waiting for it."""
@@ -231,13 +230,16 @@ class Microcluster(Application):
                 yield NextStep(f"Write '{_address_line(member.address)}' into {file} {where}")
             yield NextStep(f"Write this into {_PATCH} {where}", _moving_sql(recovery))
         if self.directories and f"{self.directories[0]}/" not in os.path.realpath(recovery.directory):
-            copied = "the folder 'database'"
-            if recovery.moved and is_corrected:
-                copied = f"the folders 'database' and '{_TRUSTSTORE}' and the files {_DAEMON} and {_PATCH}"
-            yield NextStep(
-                f"If you have recovered a copy of the data, put {copied} from that copy back into "
-                f"{self.directories[0]} on the machine of {recovery.named(first)}"
+            text = (
+                f"If {recovery.directory} is only a copy, go to the machine of {recovery.named(first)}, move "
+                f"{self.data_directory(self.directories[0])} aside, and put the copy in its place"
             )
+            if recovery.moved and is_corrected:
+                text += (
+                    f". Also put the copy's folder '{_TRUSTSTORE}' and its files {_DAEMON} and {_PATCH} into "
+                    f"{self.directories[0]}"
+                )
+            yield NextStep(text)
 
     def steps_for_others(self, recovery: RecoveryFacts) -> Iterator[NextStep]:
         first, *others = recovery.kept
@@ -253,11 +255,12 @@ class Microcluster(Application):
     def steps_for_lost(self, recovery: RecoveryFacts) -> Iterator[NextStep]:
         steps = list(super().steps_for_lost(recovery))
         if len(steps) > 1:
-            steps[0] = NextStep(f"{self.about_several_removals} {steps[0].text}", steps[0].command)
+            lead = f"Remove the lost members one by one. {self.about_several_removals}"
+            steps[0] = NextStep(f"{lead} {steps[0].text}", steps[0].command)
             steps.append(
                 NextStep(
-                    "Wait 20 seconds, until the removed members are also gone from the application's folder "
-                    f"'{_TRUSTSTORE}'"
+                    f"Wait 20 seconds, so that {self.title} has time to clear the removed members from its "
+                    f"{_TRUSTSTORE}"
                 )
             )
         yield from steps

@@ -98,7 +98,8 @@ def _lxd_unit(name: str) -> Service:
         stop=shell_command("sh", "-c", stop),
         restart=shell_command("sh", "-c", f"{stop}; {shlex.join(start)}"),
         stop_effect=effect,
-        restart_effect=effect,
+        restart_effect="Instances keep running. The command below kills the daemon if it needs more than "
+        f"{STOP_GRACE_SECONDS} s to stop.",
         waiting_start=shell_command(*restart),
         waiting_restart=shell_command(*restart),
     )

@@ -121,8 +121,8 @@ def why_not_open(
     if is_needed:
         return f"there is no database {database!r}"
     return (
-        f"dqshell could not confirm that {database!r} exists, and opening a missing database would create it. "
-        f"To look for the database more thoroughly, without creating it, run:\n  {command}"
+        f"the configured database {database!r} may not exist in this cluster, and opening it would then create it. "
+        f"To look for it without creating it, name it in the command:\n  {command}"
     )
 
 

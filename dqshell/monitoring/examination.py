@@ -20,7 +20,7 @@ from ..cluster.status.application_members import Membership, add_states, names_i
 from ..cluster.status.health import Health, first_of
 from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.node import View
-from ..cluster.status.quorum_check_result import QuorumCheckResult
+from ..cluster.status.quorum_check_result import QuorumCheckResult, WithheldCheck
 from ..driver import Network
 from ..wording import on_one_line
 from .context import CommandContext
@@ -143,7 +143,11 @@ def _tests_not_made(view: View, scope: CheckScope, proof: QuorumCheckResult | No
     if proof is not None:
         tried = [*proof.heard, *proof.failed]  # the voters that have led in the check, or have failed to
         for address in (node.address for node in view.voters if node.address not in tried):
-            why = "its handover was too slow" if address in proof.leaders else "the quorum check never made it leader"
+            why = "the quorum check has ended without making it leader"
+            if address in proof.leaders:
+                why = "its handover was too slow"
+            elif not isinstance(proof, WithheldCheck):  # which has given advice of its own
+                why += ". To test that voter, repeat this command while the voter is online"
             yield f"whether {address} can commit, because {why}"
     elif len(view.voters) > 1:
         yield _NOT_PROVEN

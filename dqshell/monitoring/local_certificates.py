@@ -115,15 +115,15 @@ def _by_fingerprint(members: Sequence[ListedMember]) -> dict[str, str]:
 
 
 def _how_to_get_trusted(view: View, application: Application, name: str, address: str) -> str:
-    cure = f"Put the listed certificate and its key back from a backup, and restart {application.title}"
-    if restart := application.service(application.home).restart_advice("For the restart, on this machine run"):
+    cure = f"Put the listed certificate and its key back from a backup. Then restart {application.title}"
+    if restart := application.service(application.home).restart_advice("To restart, run on this machine"):
         cure += f". {restart}"
     node = next((node for node in view.nodes if address in (node.address, node.listed_as)), None)
     if node is not None and view.leader_is_confirmed:  # otherwise, this machine cannot tell what a restart costs
         cure = advise_restart(view, node, cure, is_fault_seen=True)
     remove = application.how_to_remove(name, address, is_lost=True)
     return (
-        f"The other members refuse a member with an unlisted certificate. {cure}\nIf the old key is lost, the last "
-        f"resort is to remove this member and let it join again. Do that in no other case, because {application.title} "
-        f"then forgets what runs on the member. To remove the member, {remove}"
+        f"The other members refuse a member with an unlisted certificate. {cure}\nOnly if the old key is lost, "
+        f"remove this member and let it join again. That is the last resort, because {application.title} then forgets "
+        f"what runs on the member. To remove the member, {remove}"
     )

@@ -198,7 +198,8 @@ def _last_election(context: CommandContext, directory: str | None) -> Samples:
         with find_data(directories) as places:
             terms_and_times = [election for place in places for election in elections(place.files).items()]
     except Error as error:
-        context.console.notice(f"the metrics leave out the time of the last election: {error.message}")
+        step = ". To include that time, name the node's data directory with --directory" if directory is None else ""
+        context.console.notice(f"the metrics leave out the time of the last election: {error.message}{step}")
         return []
     if not terms_and_times:
         return []

@@ -208,7 +208,8 @@ class Report:
         if application := findings.application:
             yield f"- the members that {application.title} lists in its own database, with their names and addresses:"
         for member in findings.members:
-            facts = [member.address, *(f"{name} {number}" for name, number in member.version.items())]
+            facts = [f"address {member.address or 'unknown'}"]
+            facts += [f"{name} {number}" for name, number in member.version.items()]
             if member.is_pending:
                 facts.append("pending")
             if member in findings.offline:
@@ -217,7 +218,7 @@ class Report:
                 facts.append(member.state.absence.removeprefix("is "))
             if member.name in findings.days:
                 facts.append(f"certificate expires in {findings.days[member.name]:.0f} days")
-            yield f"  - {_escaped(member.name)}: {_escaped(', '.join(facts))}"
+            yield f"  - member {_escaped(member.name)}: {_escaped(', '.join(facts))}"
 
     def _databases(self) -> Lines:
         view = self._view

@@ -164,7 +164,7 @@ def test_a_recovery_of_microcluster_lists_each_file_that_needs_a_new_address(tmp
         Facts(f"address: {first.address}", "truststore/m1.yaml"),
         Facts(f"address: {second.address}", "truststore/m2.yaml"),
         Facts("patch.global.sql", "UPDATE", first.address, second.address),
-        Facts("If you have recovered a copy", "/var/snap/microovn/common/state"),
+        Facts("is only a copy", "/var/snap/microovn/common/state"),
     ]
     assert list(map(str, application.steps_for_others(recovery))) == [
         Facts(tmp_path / "truststore", "m2"),

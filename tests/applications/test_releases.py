@@ -65,7 +65,7 @@ def test_incus_has_three_states_of_evacuation(state, words):
 def test_an_unknown_state_is_not_checked_and_stops_only_a_strict_drain(application, state):
     found, view = examined(application, f"{NODES} UPDATE nodes SET state = {state} WHERE id = 2")
     assert (found.problems, found.warnings) == ([], [])
-    assert Facts("m2", "does not know", state) in found.unchecked
+    assert Facts("m2", state, "does not know") in found.unchecked
     assert Policy().members(view)[1].avoided == ""
     with pytest.raises(Refused, match="does not know"):
         strict_drain_of_the_last(view)

@@ -106,7 +106,7 @@ def test_a_database_that_is_missing_only_at_that_entry_is_not_offered_as_known(t
 
 def test_the_past_cannot_be_changed(home: str) -> None:
     done = within("--directory", home, "--at", "3", "library", "DELETE FROM books")
-    assert (done.code, done.stderr) == (7, Facts("earlier state", "cannot change this database"))
+    assert (done.code, done.stderr) == (7, Facts("earlier state", "read-only, because"))
 
 
 def test_what_the_log_does_not_have_is_said(home: str) -> None:

@@ -73,4 +73,4 @@ def test_every_command_says_what_it_could_not_check(fresh_cluster: ClusterFactor
     for path in (home, backup):
         says(["shop", "--directory", path, "SELECT * FROM item"], "2.675", *unchecked)
     done = within("--yes", "shop", "--directory", home, "DELETE FROM item")
-    assert (done.code, done.stderr) == (7, Facts("cannot change this database", "index cheap"))
+    assert (done.code, done.stderr) == (7, Facts("read-only, because", "index cheap"))

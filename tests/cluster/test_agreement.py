@@ -36,7 +36,7 @@ def test_a_member_that_was_recovered_alone_is_a_second_cluster() -> None:
     assert disagreements(cluster.view) == [
         Facts("n1.invalid:1 and n3.invalid:1 each lead a separate cluster", "Start nothing"),
         Facts(
-            "n3.invalid:1 has another list",
+            "n3.invalid:1 disagrees with",
             "n1.invalid:1 as no member instead of a voter",
             "n2.invalid:1 as no member instead of a voter",
         ),
@@ -55,7 +55,7 @@ def test_an_older_list_of_members() -> None:
     cluster.nodes[1].members = [*cluster.members[:3], ServerInfo(5, "n5.invalid:1", SPARE)]
     assert disagreements(cluster.view) == [
         Facts(
-            "n2.invalid:1 has another list",
+            "n2.invalid:1 disagrees with",
             "n4.invalid:1 as no member instead of a stand-by",
             "n5.invalid:1 as a spare instead of no member",
         )
@@ -101,7 +101,7 @@ def test_a_standby_knows_the_members_and_not_who_leads() -> None:
     assert disagreements(cluster.view) == []
     cluster.nodes[1].members = cluster.members[:1]
     assert disagreements(cluster.view) == [
-        Facts("n2.invalid:1 has another list", "n2.invalid:1 as no member instead of a stand-by")
+        Facts("n2.invalid:1 disagrees with", "itself as no member instead of a stand-by")
     ]
 
 

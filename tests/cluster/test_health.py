@@ -228,7 +228,7 @@ def test_disagreements_are_warnings() -> None:
     cluster = voters(3)
     cluster.nodes[1].members = cluster.members[:2]
     assert judge(cluster).warnings == [
-        Facts("n2.invalid:1 has another list", "n3.invalid:1 as no member instead of a voter")
+        Facts("n2.invalid:1 disagrees with", "n3.invalid:1 as no member instead of a voter")
     ]
 
 
@@ -257,7 +257,8 @@ def test_a_marked_node_is_to_be_restarted_and_only_a_lost_commit_casts_doubt_on_
     cluster = voters(3)
     cluster.nodes[number - 1].restart_mark = mark
     [problem] = judge(cluster).problems
-    assert problem == Facts("must be restarted", f"Restart n{number}.invalid:1")
+    restart = "Then restart" if number == 1 and mark is RestartMark.CUT_RESULT else "Restart"
+    assert problem == Facts("must be restarted", f"{restart} n{number}.invalid:1")
     assert ("dqshell transfer" in problem) == (number == 1)
     assert ("dqshell compare" in problem) == (mark is RestartMark.LOST_COMMIT)
     assert ("integrity_check" in problem) == (number == 1 and mark is RestartMark.LOST_COMMIT)

@@ -107,11 +107,11 @@ def test_a_voter_with_a_new_address_is_removed_and_added(
             f"dqshell remove {old} -s {servers}",
             f"dqshell add {new} --id {node.id} --role voter -s {servers}",
         )
-        assert told == Facts(f"warning: {new}", "is not in the cluster's list", f"`{remove}`, then `{add}`")
+        assert told == Facts(f"warning: {new}", "is not in the cluster's list", f"{remove}\n  {add}")
         assert within("-s", servers, "remove", "--yes", old).code == 0
-        assert (
-            f"{old}, started with a new address. If you are sure of that, run `{add}`\n"
-            in within("-s", servers, "health").stdout
+        told = within("-s", servers, "health").stdout
+        assert told == Facts(
+            f"{old}, started with a new address", f"{node.id:x}", "If you are sure", f"new address: {add}"
         )
         done = within("-s", servers, "add", "--yes", "--role", "voter", "--id", str(node.id), new)
         assert (done.code, "3 voters, 3 online" in done.stdout) == (0, True), done

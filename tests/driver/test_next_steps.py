@@ -48,7 +48,7 @@ FULL = found(Fact.FAULT, "Make room")
 DAMAGED = found(Fact.DATA_LOST, "Recover")
 RENAMED = found(Fact.FILE_HIDDEN, "Rename")
 NO_SIDE = Facts("Start nothing", "copy the data directory of every node", "dqshell inspect")
-LOST = Facts("Keep the node stopped", "count the node as lost")
+LOST = Facts("Keep the node stopped", "must come back without this node")
 
 CHOICES = {
     "a node is down": ([ABSENT], None, ["Remove"]),

@@ -176,7 +176,9 @@ class Operator:
         for old, new in (new_addresses or {}).items():
             prose = prose.replace(old, new)
             command = re.sub(rf"{old}=NEW_ADDRESS\d", f"{old}={new}", command)
-        self.app.hosts = [host for host in self.app.hosts if "count the node as lost" not in said.get(host, "")]
+        self.app.hosts = [
+            host for host in self.app.hosts if "must come back without this node" not in said.get(host, "")
+        ]
         stopped = self.hosts_in(prose.partition(", and ")[0])
         for host in stopped:
             self.stop(host, told=said[host])
@@ -203,7 +205,7 @@ class Operator:
             self.type(hosts[0], f"sudo sed -i 's/^Address:.*/{found[1]}/' {self.directories[hosts[0]]}/info.yaml")
         elif step.startswith("Start "):
             self.start(*hosts, told=step if "sudo" in step else "")
-        elif step.startswith(("Run", "Remove the lost member", "To remove the lost", "The records that")):
+        elif step.startswith(("Run", "Remove the lost member", "To remove the lost", "Optional: to see")):
             self.type(here, command_in(step))
         elif found := re.match("Add (.*) to the servers of the cluster prod", step):
             self._servers = ",".join([self._servers, *re.findall(_ADDRESS, found[1])])

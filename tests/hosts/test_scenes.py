@@ -144,7 +144,7 @@ def test_after_a_power_cut_one_host_is_damaged_and_another_does_not_boot(incus: 
     power_on(sound)
 
     said = operator.health_everywhere("lost for good")
-    assert "count the node as lost" in said[damaged]
+    assert "must come back without this node" in said[damaged]
     command_in(said[damaged], "dqshell recover")  # there is no second one
     operator.recover(said)
     incus.check(sound)

@@ -79,7 +79,7 @@ def forgotten_drain(machine):
 SCENES = {
     "voter": (stopped_voter, "problems", "does not answer"),
     "configured database": (lambda machine: machine.sql(RESTORE), "problems", "unfinished restore"),
-    "missing database": (lambda machine: None, "unchecked", "could not confirm"),
+    "missing database": (lambda machine: None, "unchecked", "may not exist"),
     "kubernetes": (overdue_compaction, "problems", "compaction"),
     "local node": (failed_join, "problems", "cannot join"),
     "files of the local node": (emptied_file, "warnings", "cluster.yaml is empty"),

@@ -91,7 +91,7 @@ class Cluster(LxdMembers):
     def can_lose_a_member(self):
         """Green is not enough: beside two members, LXD keeps one voter, and promotes the others only later."""
         done = self.dqshell("health")
-        return done.code == 0 and "3 voters" in done.stdout and "another list of members" not in done.stdout
+        return done.code == 0 and "3 voters" in done.stdout and "about the members: it lists" not in done.stdout
 
 
 @pytest.fixture

@@ -66,7 +66,7 @@ def remove_all(machine: Machine, advice: str) -> None:
     for command in commands_in(advice):
         if "cluster remove" in command:
             done = machine.run(command)
-            assert done.code == 0 or ("may end with an error" in advice and "post-remove" in done.stderr), done
+            assert done.code == 0 or ("even if it ends with an error" in advice and "post-remove" in done.stderr), done
 
 
 def recover(machine: Machine, command: str) -> None:

@@ -25,7 +25,7 @@ from ...driver.quirks.releases import (
 from ...driver.routing.advice.absent import run_health_on
 from ...driver.routing.cluster_cache import Databases
 from ...driver.routing.database_names import which_databases
-from ...errors import Abandoned, Busy, DatabaseError, Interrupted, NoLeader, Refused
+from ...errors import Abandoned, Busy, DatabaseError, Interrupted, NoLeader, OutcomeUnknown, Refused
 from ...errors.classes import NOT_WHILE_IT_RUNS
 from ...shell_command import shell_command
 from ...system import clock
@@ -67,7 +67,7 @@ def prove_write(
             others = which_databases(known.names(view.leader.members), database)
             advice = f"On the leader {leader}, the database is missing or empty. {others}"
             if caveat := next(about_lone_first_node(view), None):
-                advice = str(caveat)
+                advice = f"The database may exist only on other nodes. {caveat}"
             raise Refused(f"there is no database {database!r}", advice=advice)
         to_check = None if view.leader else known  # the session checks the name when it has found a leader
         with target.session(database, listener, readonly=readonly, create=False, databases=to_check) as session:
@@ -83,6 +83,11 @@ def prove_write(
     except DatabaseError as error:
         _log.info("the test write to %r has failed: %s, code %s", database, type(error).__name__, error.code)
         problem = f"a write to {database!r} failed: {error.message}"
+        if isinstance(error, OutcomeUnknown):  # but its outcome does not matter
+            problem = (
+                f"a write to {database!r} failed: {'; '.join([error.reason, *error.details])}. This was dqshell's test "
+                "write, which changes no data. Other writes may fail, too, so check the voters and their disks"
+            )
     return (clock.monotonic() - begun) * 1000, problem
 
 

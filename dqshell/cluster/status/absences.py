@@ -35,7 +35,7 @@ from .node import ALONE, Node, View
 def about_absence(node: Node, view: View) -> Finding:
     """The finding for a member that is not online. It offers the removal, unless the node shows signs of running."""
     absent = view.absent([node])
-    step = briefly_about(absent, view) or f"Run `{health_elsewhere()}` on that machine to see why."
+    step = briefly_about(absent, view) or f"Run `{health_elsewhere()}` on that node's machine to see why."
     if not (absent.unusable or absent.accepting):
         step += f" {if_gone_for_good(node, view)}"
     return about(node, f"{node.absence}: {node.error}", step, Fact.ABSENT)
@@ -61,9 +61,10 @@ def step_for_absences(nodes: Sequence[Node], view: View) -> str:
     return f"{step}{_effect_of_removal(view)} Remove a node only if it is gone for good. {example}"
 
 
-def if_gone_for_good(node: Node, view: View, called: str = "it") -> str:
+def if_gone_for_good(node: Node, view: View, called: str = "the node") -> str:
     """The advice to remove a member, with what else its application then deletes."""
-    return f"{_effect_of_removal(view)} If {called} is gone for good, {_how_to_remove(node, view)}".lstrip()
+    how = _how_to_remove(node, view)
+    return f"Remove {called} only if it is gone for good.{_effect_of_removal(view)} To remove it, {how}"
 
 
 def about_lone_voter(node: Node, view: View) -> Finding:

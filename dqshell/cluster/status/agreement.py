@@ -5,7 +5,7 @@ module compares them with those of the View's `authority`, which is the leader i
 difference as a Finding, with a next step where one is known:
 
     10.0.0.3:9001 knows no leader
-    10.0.0.3:9001 has another list of members than 10.0.0.1:9001: it lists 10.0.0.4:9001 as a spare instead of a voter
+    10.0.0.3:9001 disagrees with 10.0.0.1:9001 about the members: it lists 10.0.0.4:9001 as a spare instead of a voter
     10.0.0.5:9001 thinks it is a member, but was removed: stop it, and move its data aside
 
 `health` reports these findings, and `nodes` prints them below its table.
@@ -190,13 +190,14 @@ def _is_not_listed(node: Node, view: View) -> Finding | None:
     if len(missing) > 1:
         return about(node, text)
     [old] = missing
-    steps = f"`{_add_command(node, str(old.id), old.role, view)}`"
+    steps = _add_command(node, str(old.id), old.role, view)
     if any(member.id == old.id for member in view.members()):
-        steps = f"`{shell_command('dqshell', 'remove', old.address)}`, then {steps}"
+        steps = f"{shell_command('dqshell', 'remove', old.address)}\n  {steps}"
     return about(
         node,
         text,
-        f"It may be the member {old.address}, started with a new address. If you are sure of that, run {steps}",
+        f"It may be the member {old.address}, started with a new address. That member's id is {old.id:x}, or {old.id} "
+        f"in a file info.yaml. If you are sure that it is the same node, register it under the new address:\n  {steps}",
         Fact.WRONGLY_LISTED,
     )
 
@@ -205,7 +206,8 @@ def _has_other_members(node: Node, authority: Node) -> Finding | None:
     own = {member.address: f"a {role_name(member.role)}" for member in node.members}
     listed = {member.address: f"a {role_name(member.role)}" for member in authority.members}
     differing = [
-        f"{address} as {own.get(address, 'no member')} instead of {listed.get(address, 'no member')}"
+        f"{'itself' if address == node.address else address} as {own.get(address, 'no member')} instead of "
+        f"{listed.get(address, 'no member')}"
         for address in {**listed, **own}
         if own.get(address) != listed.get(address)
     ]
@@ -213,6 +215,6 @@ def _has_other_members(node: Node, authority: Node) -> Finding | None:
         return None
     return about(
         node,
-        f"has another list of members than {authority.address}: it lists {', '.join(differing)}. That is normal for a "
+        f"disagrees with {authority.address} about the members: it lists {', '.join(differing)}. That is normal for a "
         "moment after a change. If the difference lasts, one of the two nodes is not receiving changes",
     )

@@ -343,7 +343,7 @@ def _numbers(view: View, quorum_state: QuorumState) -> str:
     if view.leader is None and view.majority_answers:
         return (
             f"{quorum_state.counts}: a majority answers, but there is no leader, so the cluster serves no requests. "
-            "Without a leader, no voter counts as online"
+            "The voters that answer are not counted as online until they have a leader"
         )
     if view.authority is None:
         return view.no_members
@@ -460,7 +460,8 @@ def _before_a_restart(node: Node, view: View) -> Iterator[str]:
             "The quorum needs this node, so first bring the other voters back, and only then take the following steps."
         )
     if node.is_leader and len(view.voters) > 1 and not crashes_in_handover:
-        yield f"Before the restart, run `{shell_command('dqshell', 'transfer', '--away-from', node.address)}`."
+        transfer = shell_command("dqshell", "transfer", "--away-from", node.address)
+        yield f"To move the leadership away first, run `{transfer}`."
 
 
 def _how_to_restart(node: Node, view: View) -> str:
@@ -474,7 +475,8 @@ def _how_to_restart(node: Node, view: View) -> str:
     steps += _before_a_restart(node, view)
     if sum(bool(other.restart_reason) for other in view.nodes) > 1:
         steps.append("Take only one node down at a time.")
-    steps.append(how_to_mend(node.address) if may_be_damaged else f"Restart {node.address}")
+    restart = "Then restart" if steps and steps[-1].endswith("`.") else "Restart"  # "Then" follows a command
+    steps.append(how_to_mend(node.address) if may_be_damaged else f"{restart} {node.address}")
     advice, application = " ".join(steps), view.application
     if application is None or not application.home:  # `home` tells how the application is installed
         return advice

@@ -226,7 +226,9 @@ class InteractiveAdmin(ClusterAdmin):
                 f"{member.address} answers, but does not follow the leader, so it does not count for the quorum"
             )
         if member.drained_by_others:
-            self.console.notice(member.maintenance)
+            self.console.notice(
+                f"{member.maintenance}. Somebody may be working on that node, so it may be down during this change"
+            )
         gets_unknown_vote = member.keeps_role and member.role != VOTER and (member.address, VOTER) in plan.new_roles
         if gets_unknown_vote and plan.leaves is not None:
             self.console.warning(
@@ -526,7 +528,7 @@ class InteractiveAdmin(ClusterAdmin):
             return
         found = self._membership()
         if found.application and (why := found.application.demotes(found.members, new)):
-            self.console.notice(f"{found.application.title} will take the new role back within seconds: {why}")
+            self.console.notice(f"{found.application.title} will override this change within seconds: {why}")
 
     def _membership(self) -> Membership:
         from ...cluster.status import application_members  # slow to import, which would delay Tab completion

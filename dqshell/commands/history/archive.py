@@ -479,8 +479,10 @@ def _verify_member(call: Call, path: str, problems: ArchiveProblems) -> Row | No
                 f"{application.title} back",
                 wraps=True,
             )
+        whose = "the program that runs the node" if application is PLAIN else application.title
         call.tell(
-            f"{path}: the archive does not include these parts of {application.title}: {application.files.elsewhere}",
+            f"{path}: the archive does not include these parts of {whose}: {application.files.elsewhere}. Back them "
+            "up separately",
             wraps=True,
         )
     return {"name": application.name or None, "member": address or None, "lacks": lacks}

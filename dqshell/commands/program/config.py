@@ -177,7 +177,7 @@ def profiles(call: Call) -> None:
         elif state == "not found" and not _has_data(call, profile):
             absent.append(profile.name)
         else:
-            lines.append((profile.name, reason))
+            lines.append((profile.name, f"cannot be used: {reason}"))
     if absent:
         lines.append(("not found:", ", ".join(absent)))
     text = list(aligned(lines, call.environment.width)) if call.console.fits_tables else None

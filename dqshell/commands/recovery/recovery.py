@@ -552,7 +552,10 @@ def _check_application(homes: Sequence[NodeDirectory], cluster: str | None, forc
     """
     newest = max(homes, key=lambda home: election_rank(home.directory))
     application = application_of(newest.owner, newest.directory, newest.shown, cluster)
-    problem = f"{newest.shown} belongs to an application that keeps its own list of members besides dqlite's list"
+    problem = (
+        f"not done: {newest.shown} belongs to an application that keeps its own list of members. A recovery by "
+        "dqshell would leave the lost members in that list"
+    )
     if not newest.archived and (command := application.recover_command(newest.path)):
         raise Refused(
             problem,

@@ -163,7 +163,7 @@ def _why_unchangeable(log: Log, node: FileNode) -> str:
     if reason := why_running(log.place.path, addresses=()):  # `OfflineTransaction.write` also checks the addresses
         return f"the node runs: {reason}"
     if node.unknown:  # a change would skip these triggers and indexes
-        return cannot_read(node.unknown)
+        return f"{cannot_read(node.unknown)}. To change the data, try a machine with a newer SQLite"
     return ""
 
 

@@ -289,7 +289,7 @@ def _run_offline(call: Call, words: Sequence[str]) -> int:
         if code == ExitCode.OK:
             data.write_changes(output, values["cluster"], unsafe=values["unsafe"])
         elif code == ExitCode.REFUSED and data.readonly:
-            output.notice(f"dqshell cannot change this database, because {data.readonly}")
+            output.notice(f"the session is read-only, because {data.readonly}")
         elif data.node.has_changed():
             output.caveat(f"nothing was written to {path}")
     return code

@@ -47,7 +47,7 @@ class RestartMark(Enum):
 
 
 # The reason for CUT_RESULT on a release that keeps no transactions.
-KEEPS_A_QUERY = "it keeps a query whose result was cut off, and may crash after some 30 MB of writes"
+KEEPS_A_QUERY = "an unfinished query is stuck open on it, so it may crash after about 30 MB of further writes"
 
 
 def how_to_mend(node: str, after_transfer: bool = False) -> str:

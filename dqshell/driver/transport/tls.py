@@ -446,7 +446,7 @@ class Client:
             )
         if _is_mismatch(error):
             reason = f"it is not for {name!r}"
-            remedy = "If this is the right node, use --server-name with a name in its certificate, or --pin."
+            remedy = "If this is the right node, set --server-name to a name that its certificate has, or use --pin."
         elif "expired" in reason:
             remedy = (
                 f"{HOW_TO_RENEW} Until then, if this is the right node, give its certificate to --pin, "

@@ -189,8 +189,8 @@ class MemberCheck:
             remove = application.how_to_remove_missing(member, len(self._nodes))
             warning = (
                 f"{self._source.name} has the member {_named([member])}, which is not in this cluster. After the "
-                f"restore, {application.title} {application.missing_effect}. You can remove {member.name} after the "
-                f"restore, which also deletes all its objects. To do that, {remove}"
+                f"restore, {application.title} {application.missing_effect}. You can then remove {member.name}. The "
+                f"removal also deletes the records of everything on {member.name}. To remove it, {remove}"
             )
             if len(members) > 1 and member is members[-1]:
                 warning += f"\n{application.about_several_removals}"

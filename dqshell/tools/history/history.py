@@ -101,7 +101,8 @@ def history(
             first = reader.index
             later = [snapshot.index for snapshot in log.snapshots if snapshot.index >= max(error.last, first)]
             end = min([last, *later])
-            why = f"{entries(first, end)} {plural(end - first + 1, 'needs', 'need')} {error.message}"
+            why = f"{entries(first, end)} {plural(end - first + 1, 'depends', 'depend')} on the segment {error.message}"
+            why += f". {' '.join((error.advice or '').split())}"  # on one line, as it is also a value of a row
             change = Change("", UNREADABLE, None, None, None, why=why)
             yield HistoryEntry(LogEvent(first, log.term), log.bounds(first)[1], database or "", [change])
             first = end + 1

@@ -78,8 +78,8 @@ def describe_losses(
     elif is_complete and not lost:  # the cluster has a single voter
         lost.append(f"{NOTHING_LOST} that these files hold, because the recovery keeps all of their data")
         lost.append(
-            f"unknown: the last changes may be missing if somebody has deleted files in {source}. dqshell cannot "
-            "detect the deletion of the newest segment file"
+            f"unknown: whether somebody has deleted the newest segment file in {source}, which dqshell can never "
+            "detect. If somebody has, the last changes may be missing"
         )
         lost += _how_to_find_out(source, used, ids)
     elif left_behind and not is_complete:

@@ -22,8 +22,8 @@ from .outage import Outage
 
 _NEED_A_LEADER = (Fact.WRONGLY_LISTED, Fact.DRAINED, Fact.IN_MAINTENANCE, Fact.ABSENT)
 _COUNT_AS_LOST = (
-    "Keep the node stopped, and keep its data, but count the node as lost. When the other members have a leader, "
-    "run this check here again."
+    "Keep the node stopped, and do not delete its files. The cluster must come back without this node. When the other "
+    "members have a leader, run this check here again."
 )
 
 

@@ -179,7 +179,7 @@ class Outage:
         """
         runs = f"{listed(ready)} {plural(len(ready), 'runs', 'run')}"
         if self.is_majority(len(self.present) + len(ready)):
-            return f"the quorum can return as soon as {runs}. Then check again"
+            return f"get {listed(ready)} running, which gives the cluster enough voters. Then check again"
         others = self.absent(address for address in self.voters if address not in {*ready, *lost})
         return f"{others.how_to_get_back(faulty)}. Before any recovery, check again when {runs}"
 
@@ -209,10 +209,13 @@ class Outage:
     def _beside_empty_nodes(self, absent: Absent, faulty: Collection[str]) -> str:
         """The step if no voter is known, because the nodes that answer have no data."""
         empty = sorted(self.lists)
-        cure = absent.how_to_get_back(faulty) if absent else "start its voters, and add them to your list of servers"
+        cure = "add its voters to your list of servers, and start them if they are down"
+        if absent:
+            cure = absent.how_to_get_back(faulty)
         return (
-            f"{listed(empty)} {plural(len(empty), 'has', 'have')} no data, like any spare or new node, and cannot take "
-            f"over. To reach the cluster, {cure}. If all voters are lost for good, you need a backup or an archive."
+            f"{listed(empty)} {plural(len(empty), 'has', 'have')} no data, like any spare or new node, and cannot "
+            f"replace the voters. To reach the cluster, {cure}. If all voters are lost for good, you need a backup "
+            "or an archive."
         )
 
     def _why_nobody_is_elected(self, absent: Absent, faulty: Collection[str]) -> str:
