@@ -350,7 +350,7 @@ class _Lxd(_Family):
         Patch(
             "storage_set_volume_uuid_v2",
             since_schema=73,  # LXD 5.21
-            needed_to="make snapshots",
+            needed_to="make snapshots of instances",
             tables=("storage_volumes", "storage_volumes_config"),
             is_missing_sql="SELECT EXISTS (SELECT id FROM storage_volumes "
             "EXCEPT SELECT storage_volume_id FROM storage_volumes_config WHERE key = 'volatile.uuid')",

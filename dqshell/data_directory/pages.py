@@ -245,7 +245,7 @@ def _checked_wal_pages(stream: _Stream, main_size: int, wal_size: int, size: int
             raise Damaged(f"the WAL has pages of {len(page)} bytes, and its database pages of {size}", offset)
         # Each page beyond the main file is in the WAL, except for the one that SQLite reserves for locks.
         if not 1 <= number <= (main_size + wal_size) // len(page) + 1:
-            raise Damaged(f"the WAL has a page with the impossible number {number}", offset)
+            raise Damaged(f"a stored page has the invalid page number {number}", offset)
         if number == 1 and not page.startswith(MAGIC):
             raise Damaged("the WAL has a first page that is not SQLite's", offset)
         yield number, page

@@ -146,7 +146,7 @@ def test_each_refusal_leads_on(sql, load):
     sql(load("a,b 1,2").stderr.splitlines()[-1].replace("COLUMN", "a"))
     for lines in "b 2", '{"b":2}':
         done = load(lines)
-        assert (done.code, done.stderr) == (2, Facts("lacks the columns of such a key", "the column 'a'"))
+        assert (done.code, done.stderr) == (2, Facts("the key column 'a'", "add the column 'a'"))
     assert "--on-conflict update" in load("a,b 2,2 1,3", "").stderr
     assert (load("a,b 2,2 1,3", "update", "--skip", "1").code, sql()) == (0, ["1|3", "2|2"])
     sql("CREATE TRIGGER broken AFTER UPDATE ON t BEGIN DELETE FROM gone; END")

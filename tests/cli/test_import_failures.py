@@ -88,9 +88,7 @@ def test_a_rejected_record_is_not_said_to_be_imported(on_sim: Program, sim, opti
     sim.sqlite.execute("CREATE TABLE p (id INTEGER PRIMARY KEY, name TEXT, n INT)")
     Path("p.csv").write_text(f"id,name,n\n1,a,1\n2,b,2\n3,c,3\nTotal,,{10**20}\n")
     done = on_sim("import", "db", "p.csv", "--table", "p", "-H", *options.split())
-    assert done.stderr == Facts(
-        "3 rows imported", "1 rejected", "'Total'", "except in the records that it has left out"
-    )
+    assert done.stderr == Facts("3 rows imported", "1 rejected", "'Total'", "stored as text if its record was imported")
     assert not re.search("line 5 was imported|has rounded", done.stderr)
 
 

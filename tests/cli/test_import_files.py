@@ -104,7 +104,7 @@ def test_what_was_found_out_is_said(into: Into) -> None:
     ("data", "name", "cause", "hint"),
     [
         ("a,b\nGenève,1\n".encode("cp1252"), "a.csv", "is not UTF-8 (line 2, byte 0xe8)", "would read 'Genève,1'"),
-        ("a,b\nПривет,1\n".encode("cp1251"), "a.csv", "is not UTF-8 (line 2, byte 0xcf)", "--encoding. With cp1252"),
+        ("a,b\nПривет,1\n".encode("cp1251"), "a.csv", "is not UTF-8 (line 2, byte 0xcf)", "add `--encoding cp1252`"),
         (b"Report\n\na,b\n1,2\n3,4\n", "a.csv", "names for the file's 2 columns", "--skip-lines 2"),
         (b"Report,,\n,,\na,b,c\n1,2,3\n3,4,5\n", "a.csv", "names for the file's 3 columns", "--skip-lines 2"),
         (b"a;b|c;d\n1;2|3;4\n", "a.csv", "separated by semicolons or vertical bars", "--delimiter"),
@@ -171,7 +171,7 @@ def test_values_go_into_typed_columns_as_they_are_meant(into: Into) -> None:
     into.sql("CREATE TABLE t (id INTEGER, price REAL, born DATE, active BOOLEAN, note TEXT NOT NULL, any)")
     done = into.run('id,price,born,active,note,any\n1,,31.12.2024,yes,,\n,"1.234,50",,f,x,y\n3,2.5,,,z,""\n', "-H")
     assert done.code == 0
-    assert done.stderr == Facts("1 text", "expects a number", "The first is '1.234,50' in the column 'price'")
+    assert done.stderr == Facts("1 value in a numeric column is not a number", "'1.234,50' in the column 'price'")
     assert into.sql("SELECT * FROM t") == (
         "1,NULL,'31.12.2024',1,'',NULL\nNULL,'1.234,50',NULL,0,'x','y'\n3,2.5,NULL,NULL,'z',''\n"
     )

@@ -82,7 +82,7 @@ def test_a_rebuilt_cluster_gets_its_objects_back(rack: Rack, kind: type[Incus], 
     make_pool(new)
     if not is_alike:  # so that it is restored in batches
         edit_backup(new, one, "CREATE TABLE large (b);" + "INSERT INTO large VALUES (zeroblob(100000));" * 175)
-    assert "keeps their present" in restore(new, one).err
+    assert "keeps the present ones" in restore(new, one).err
     for host in new.hosts:
         host.run(example(new, "sudo systemctl restart incus"))
     time.sleep(LATER if is_alike else 0)
@@ -116,7 +116,7 @@ def test_a_member_that_joined_later_is_removed_and_joins_again(rack: Rack, kind:
     application.hosts.append(three)
     application.wait_for_voters(3)
     one.run(command_in(restore(application, one, code=7).err, "cluster remove"))
-    assert "keeps their present" not in restore(application, one).err
+    assert "keeps the present ones" not in restore(application, one).err
     application.join(three, one)
     check_after_reboot(application)
 
@@ -130,7 +130,7 @@ def test_members_that_were_renamed_or_have_left(rack: Rack, kind: type[Incus]) -
     one.as_root(f"{kind.client} cluster rename former n2; {kind.client} cluster remove n3")
     application.hosts.pop().cut_power()
     said = restore(application, one).err
-    assert "former will belong to n2" in said
+    assert "n2 gets the instances and settings that former has" in said
     one.run(command_in(said, "cluster remove"))
     check_after_reboot(application)
 
@@ -144,7 +144,7 @@ def test_a_member_with_another_name_and_address_is_renamed(rack: Rack, kind: typ
     new = kind([one])
     new.continue_from(old)
     one.as_root(f"{kind.client} cluster rename n1 other")
-    assert "The backup's members are named n1" in restore(new, one, code=7).err
+    assert "needs members named n1" in restore(new, one, code=7).err
     one.as_root(f"{kind.client} cluster rename other n1")
     restore(new, one)
     check_after_reboot(new)

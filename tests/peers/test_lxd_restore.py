@@ -115,7 +115,7 @@ def test_the_advised_command_brings_back_the_devices_of_a_profile_at_the_stated_
     lxc(first, "profile", "delete", "web")
     done = members.dqshell("restore", "--timeout=30", "--force", "--yes", "--table=profiles", file, "db.bin")
     assert done.code == 0, done
-    assert done.stderr == Facts("cascaded", "profiles_config", "1 newer row of 'profiles_devices'")
+    assert done.stderr == Facts("cascaded", "profiles_config", "1 row of 'profiles_devices'")
     assert first.lxc("profile", "device", "list", "default").split() == ["newer"]
 
     [command] = commands_in(done.stderr)
@@ -152,7 +152,7 @@ def test_the_members_of_a_rebuilt_cluster_still_trust_each_other(members, tmp_pa
     members.home = tmp_path / "new"
     members.home.mkdir()
     members.form(2)
-    assert "keeps their present certificates" in restore(members, tmp_path / "old.db")
+    assert "present certificates of the members of LXD differ" in restore(members, tmp_path / "old.db")
     members.kill_all()
     members.start(1)
     second = members.start(2)

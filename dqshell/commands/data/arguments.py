@@ -73,9 +73,9 @@ def are_swapped(file: str, database: str) -> bool:
     return file != "-" and os.path.isfile(database) and not os.path.exists(file)
 
 
-def wrong_order(file: str, database: str, *meant: str) -> ConfigurationError:
-    """The error for arguments that `are_swapped`. It suggests the command that was `meant`."""
-    advice = f"Type:\n  {shell_command('dqshell', *meant)}"
+def wrong_order(file: str, database: str, *meant: str, lead: str = "Type") -> ConfigurationError:
+    """The error for arguments that `are_swapped`. It suggests the command that was `meant`, after `lead`."""
+    advice = f"{lead}:\n  {shell_command('dqshell', *meant)}"
     return ConfigurationError(
         f"the arguments seem to be in the wrong order: there is no file {file!r}, and {database!r} is in the place of "
         "the database",

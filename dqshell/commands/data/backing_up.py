@@ -42,7 +42,7 @@ from ...tools.backups.backup import (
 )
 from ...tools.backups.compressed import unpacked
 from ...tools.backups.dump import CopyOptions
-from ...tools.backups.obstacles import ONLY_A_PART, Obstacle, find_obstacle, tables_in
+from ...tools.backups.obstacles import ONLY_A_PART, Obstacle, advice_after_backup, find_obstacle, tables_in
 from ...tools.backups.piping import scratch_path, send
 from ...tools.backups.sqlite_file import SqliteFile
 from ...tools.backups.unfinished import is_incomplete, staged_among
@@ -106,11 +106,12 @@ class _Content:
         obstacle = self._obstacle
         if obstacle is None:
             return
+        advice = advice_after_backup(obstacle)
         if obstacle.is_certain:
-            console.warning(f"{name} was made, but dqshell on this machine cannot restore it: {obstacle.reason}")
-            console.tell("hint", obstacle.advice, shown=True)
+            console.warning(f"{name} was made, but dqshell cannot restore it: {obstacle.reason}")
+            console.tell("hint", advice, shown=True)
         else:
-            console.caveat(f"dqshell cannot tell whether {name} can be restored. {obstacle.reason}.\n{obstacle.advice}")
+            console.caveat(f"dqshell cannot tell whether {name} can be restored. {obstacle.reason}. {advice}")
 
 
 def make(
@@ -323,7 +324,7 @@ def _extract_past(console: Console, directory: str, database: str, path: str, mo
         console.progress(f"reading {directory}")
         write_moment(log, database, index, main.file)
         check = partial(check_file, main.partial, console.progress)
-        check_copy(main, database, check, console.notice, "Try an earlier entry or time with --at.")
+        check_copy(main, database, directory, check, console.notice, "Try an earlier entry or time with --at.")
         written = log.bounds(index)[1]  # the latest time at which that entry can have been written
         manifest = publish(
             main, note, console.progress, database, log.place.shown, role=f"entry {index}", at=written, examine=examine

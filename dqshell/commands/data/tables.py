@@ -349,7 +349,9 @@ def _database_and_file(call: Call, words: Sequence[str], table: str | None, opti
         raise _two_files(call, named, table, options)
     if named is not None and (are_swapped(file, named) or (named == "-" and not _is_readable(file))):
         if table is None and not is_database(call, file):  # FILE TABLE, as for .import
-            raise wrong_order(file, named, *command, "--table", file, "--", call.database or "DATABASE", named)
+            source = "standard input (-)" if named == "-" else named
+            meant = *command, "--table", file, "--", call.database or "DATABASE", named
+            raise wrong_order(file, named, *meant, lead=f"To import {source} into the table {file!r}, type")
         raise wrong_order(file, named, *command, "--", file, named)
     return chosen_database(call, named, *command, "--", "DATABASE", file), file
 

@@ -182,5 +182,5 @@ def _failure(cause: Error | Cancelled, loading: FileLoader, is_atomic: bool) -> 
     """The error of a failed load, with the line of the record at which it stopped, and with what was copied."""
     error = cause if isinstance(cause, Error) else Interrupted("interrupted")
     if loading.bulk is not None and loading.bulk.stopped_at is not None:
-        error = error.amended(context=f"line {loading.bulk.stopped_at.line} of the data file")
+        error = error.amended(context=f"the import stopped at line {loading.bulk.stopped_at.line} of the data file")
     return error.amended(detail="no row was copied") if is_atomic else loading.with_progress(error)

@@ -209,8 +209,8 @@ def _create_statements(table: GuardedTable) -> list[str]:
             is_harmful = f"(typeof({new}) = 'real' OR typeof({new}) = 'blob')"  # IN would take five times as long
             takes = "text, an integer or NULL"
         message = (
-            f"{table.name}.{column} is {kind} and takes {takes}. The statement, or a trigger that it sets off, would "
-            "store something else. Reading that value could crash the node"
+            f"{table.name}.{column} is {kind} and takes {takes}. This write, or a trigger that it sets off, would "
+            "store something else. It was refused, because reading such a value could crash the node"
         )
         refuse = f"THEN RAISE(ABORT, {text_literal(message)})"
         on_insert.append(f"WHEN {is_harmful} {refuse}")

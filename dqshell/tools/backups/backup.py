@@ -113,7 +113,7 @@ def publish(
 
 
 def check_copy(
-    main: AtomicFile, database: str, check: Callable[[], IntegrityResult], notice: Notice, advice: str
+    main: AtomicFile, database: str, source: str, check: Callable[[], IntegrityResult], notice: Notice, advice: str
 ) -> None:
     """Check a whole copy, which is kept whatever the result.
 
@@ -130,8 +130,9 @@ def check_copy(
         main.publish()  # what is left of the database may be all that the user has
         salvage = shell_command("sqlite3", "--", main.path, ".recover")
         raise Error(
-            f"{main.path} has a damaged copy of {database}: {'; '.join(integrity.flaws)}",
-            advice=f"{advice} To print the readable rows of the damaged copy as SQL, run:\n  {salvage}",
+            f"the copy of {database} from {source} is damaged: {'; '.join(integrity.flaws)}",
+            advice=f"{advice} The damaged copy was kept as {main.path}. To print its readable rows as SQL, "
+            f"run:\n  {salvage}",
         )
     for line in integrity.notices(main.path):
         notice(line)
@@ -180,7 +181,7 @@ def back_up(
         check = partial(check_file, main.partial, progress, options="mode=rw")
         elsewhere = shell_command("dqshell", "backup", database, "FILE", "--node", "NODE")
         with _syncing(main):
-            check_copy(main, database, check, notice, f"Try another node: `{elsewhere}`.")
+            check_copy(main, database, connection.address, check, notice, f"Try another node: `{elsewhere}`.")
         return publish(main, manifest_file, progress, database, connection.address, role, begun, examine)
 
 
@@ -291,7 +292,7 @@ def extract(
                 raise ProgrammingError(f"{place.shown} has no database {database!r}", advice=f"Its databases: {names}.")
             pages.copy.finish()
         check = partial(check_file, main.partial, progress, written_by=pages.copy.written_by)
-        check_copy(main, database, check, notice, "Try another member's directory.")
+        check_copy(main, database, place.shown, check, notice, "Try another member's directory.")
         member = own_member(directory, owner_of(place.files))
         node = member.address if member else place.shown
         state = "running" if why_running else "stopped"
@@ -347,9 +348,10 @@ def compare_with_manifest(path: str, progress: ReportProgress) -> Manifest:
         )
     for log in logs_of(path):
         if log.endswith("-wal") and os.path.isfile(log) and os.path.getsize(log):
-            advice = f"Move {log} away to get the backup as it was made."
             raise Error(
-                f"{path} is not the original backup: SQLite would apply the changes in {log} to it", advice=advice
+                f"{path} cannot be verified while {log} lies beside it, because SQLite would apply the changes in "
+                "that file to the backup",
+                advice=f"Move {log} away, and run the command again.",
             )
     return manifest
 

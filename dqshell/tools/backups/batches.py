@@ -146,7 +146,9 @@ class BatchedRestore:
         detail = f"nothing was restored, and {database} has its old content"
         again = f"To start again, run:\n  {self._loading.command()}"
         if self._empties:
-            detail = f"nothing was restored, and {database} may be empty"
+            detail = (
+                f"{database} may be empty, because the old content is dropped first, and the new one is not in place"
+            )
             advice = [again]  # the new restore also drops any staged tables that are left
         if isinstance(cause, LoadStopped):  # a node has failed under the load (see large_loads.py)
             advice = [f"{cause.advice} {again}"]

@@ -161,10 +161,10 @@ def fetch(
         copy = _Copy(connection, database, (main, wal), progress, begun, options or CopyOptions())
         sizes = copy.run(must_lead=leader_of is not None, unsafe=unsafe, rows_to=rows_to, has_it=has_it)
     except OutcomeUnknown as error:
-        incomplete = error.amended(detail="the copy was incomplete, and was deleted")
         if not may_ask_another(error):
-            crash = suspected("the request for the copy", incomplete)
-            raise crash.amended(advice=f"{crash.advice} {_NEEDS_MEMORY}") from None
+            crash = suspected("the request for the copy", error)
+            raise crash.amended(advice=f"The incomplete copy was deleted. {crash.advice} {_NEEDS_MEMORY}") from None
+        incomplete = error.amended(detail="the copy was incomplete, and was deleted")
         raise ReadCutOff(incomplete.message, node=connection.address, advice="Run the command again.") from error
     except ProgrammingError as error:
         if error.code != _NO_DATABASE_CODE:
@@ -338,10 +338,14 @@ class _Copy:
     def _refusal(self, reason: str, advice: str, kind: type[DumpUnsafe] = DumpUnsafe) -> DumpUnsafe:
         sentence = reason if reason.startswith("dqshell") else reason[0].upper() + reason[1:]
         return kind(
-            f"{self._connection.address} was not asked for a copy of {self._database!r}, because that could crash the "
-            f"node. Its release of dqlite crashes when it copies a database that has just shrunk. {sentence}",
+            f"{self._not_asked()}. Its release of dqlite crashes when it copies a database that has just shrunk. "
+            f"{sentence}",
             advice=advice,
         )
+
+    def _not_asked(self) -> str:
+        address = self._connection.address
+        return f"{address} was not asked for a copy of {self._database!r}, because that could crash the node"
 
     def _check_follower(self) -> None:
         """Refuse a DUMP from a follower, unless its leader shows that it is safe.
@@ -351,11 +355,11 @@ class _Copy:
         follower = self._connection
         _, mark = split_weight(follower.describe().weight)
         if mark in (RestartMark.COMMITTING, RestartMark.LOST_COMMIT):  # the lost commit may have been a VACUUM
-            reason = (
-                "this node may have kept a commit that the other nodes lack, and that commit may have shrunk the "
-                "database"
+            raise DumpUnsafeNow(
+                f"{self._not_asked()}. The node must be restarted first, since it may have kept a commit that the "
+                "other nodes lack",
+                advice="Restart the node, and then run the command again.",
             )
-            raise self._refusal(reason, "Restart the node, and then run the command again.", DumpUnsafeNow)
         reason = "dqshell could not ask this node's leader whether the database has shrunk"
         try:
             if address := leader_for(follower):

@@ -45,7 +45,7 @@ def edit_and_check(
     try:
         source.amend(edits)
     except EditRejected as error:
-        return f"A constraint or trigger in the backup rejects that change, with the error {error.message!r}"
+        return f"A constraint or trigger in the backup rejects their present details, with the error {error.message!r}"
     restored = read_roster(source.query, application)
     if restored is None:
         return (
@@ -55,7 +55,7 @@ def edit_and_check(
     if fault := _lacking_identity(restored, saved, live):
         return fault
     if tables := [repr(name) for name, before in dangled.items() if _dangling_rows(source, name) - before]:
-        return f"That change would break foreign keys in the {plural(len(tables), 'table')} {listed(tables)}"
+        return f"Adapting the backup would break foreign keys in the {plural(len(tables), 'table')} {listed(tables)}"
     return ""
 
 
@@ -77,8 +77,8 @@ def _uncopyable_certificates(source: SqliteFile, saved: Roster, live: Roster) ->
     without_pem = [str(entry.name) for entry in missing.values() if not entry.pem]
     if without_pem and not all(member.certificate for member in live.members):
         return (
-            f"The backup lacks the present certificate of {listed(without_pem)}, and dqshell did not find it in the "
-            "running database either"
+            f"The present certificate of {_the_members(without_pem)} is not in the backup, and dqshell did not find "
+            "it in the running database either"
         )
     if live.has_certificates and not missing:
         return ""
@@ -89,7 +89,7 @@ def _uncopyable_certificates(source: SqliteFile, saved: Roster, live: Roster) ->
     }
     if tables:
         return (
-            "dqshell cannot do that, because it does not know how the certificates are stored in the "
+            "dqshell does not know how their certificates are stored in the "
             f"{plural(len(tables), 'table')} {listed(sorted(tables))}"
         )
     return ""
@@ -102,10 +102,7 @@ def _lacking_identity(restored: Roster, saved: Roster, live: Roster) -> str:
     """
     found = {(member.row, member.name, member.address) for member in restored.members}
     if names := [member.name for member in live.members if (member.row, member.name, member.address) not in found]:
-        return (
-            "dqshell wrote them into a trial copy of the backup, but the copy still lacked the present id, name and "
-            f"address of {listed(names)}"
-        )
+        return f"An attempt on a copy of the backup failed to set the id, name and address of {_the_members(names)}"
     # The application finds a certificate by its fingerprint. If the backup has a certificate for it, we expect that
     # text, because the live text may be the very damage that the restore is to undo.
     locked_out = [
@@ -114,11 +111,12 @@ def _lacking_identity(restored: Roster, saved: Roster, live: Roster) -> str:
         if entry.pem and restored.pem(key) != (saved.pem(key) or entry.pem)
     ]
     if locked_out:
-        return (
-            "dqshell wrote them into a trial copy of the backup, but the copy still lacked the present certificate of "
-            f"{listed(locked_out)}"
-        )
+        return f"An attempt on a copy of the backup failed to set the certificate of {_the_members(locked_out)}"
     return ""
+
+
+def _the_members(names: Sequence[str]) -> str:
+    return f"the {plural(len(names), 'member')} {listed(names)}"
 
 
 def _dangling_rows(source: SqliteFile, table: str) -> Counter[tuple[Value, Value]]:

@@ -173,7 +173,7 @@ class MemberCheck:
                 shared = "name" if any(member.name == one.name for one in taken) else "address"
                 raise refusal(
                     f"{file} lists a former member {_named([member])}, whose {shared} now belongs to {_named(taken)}. "
-                    f"The restore would bring {member.name} back, but two members cannot share a name or an address",
+                    f"The restored data would have two members with the same {shared}",
                     self._how_to_rebuild(saved),
                 )
         if application.identities:
@@ -238,8 +238,8 @@ class MemberCheck:
             raise refusal(
                 f"{file} lacks the members' present certificates. dqshell cannot add them, because the backup is from "
                 f"a release of {title} that stores certificates differently",
-                "Build the cluster with the release that made the backup, restore the backup there, and upgrade "
-                "afterwards.",
+                f"Set up a new cluster with the release of {title} that made the backup. Restore the backup there, and "
+                "then upgrade that cluster.",
             )
         all_edits = [edit for statements in edits.values() for edit in statements]
         if fault := edit_and_check(self._source, all_edits, self._application, saved, live):
@@ -257,14 +257,13 @@ class MemberCheck:
             return
         text = (
             f"the present {listed(kept)} of the members of {title} differ from those in {file}. The restore keeps "
-            "their present "
-            f"{listed(kept)}, so that the members can go on working together"
+            "the present ones, so that the members can go on working together"
         )
         for old, new in pairs:
             if old.name != new.name:
-                text += f". The instances and settings that the backup has for {old.name} will belong to {new.name}"
+                text += f". The member {new.name} gets the instances and settings that {old.name} has in the backup"
         if any(old.name != new.name for old, new in pairs):
-            text += ". To avoid that, rename the members to their names in the backup before you restore"
+            text += ". If that is wrong, rename the members to their names in the backup, and run the restore again"
         self._warn(text)
 
     def _cannot_keep(self, fault: str, saved: Roster, pairs: Sequence[Pair]) -> Refused:
@@ -274,19 +273,23 @@ class MemberCheck:
         )
         if any(old.name != new.name for old, new in pairs):  # LXD refuses a member with the name of a client
             names = listed([member.name for member in saved.members if not member.is_pending])
-            advice += (
-                " The restore may have been refused because the members have other names than in the backup. In that "
-                f"case, build the cluster again with the backup's member names: {names}."
+            advice = (
+                "The members have other names than in the backup, which may be the cause. If so, build the cluster "
+                f"again with the backup's member names: {names}.\nOtherwise, {advice[0].lower()}{advice[1:]}"
             )
-        what = f"{self._source.name} does not fit the present members of {self._application.title}"
-        why = "A restore must carry their present names, addresses and certificates over into the restored data"
-        return refusal(f"{what}. {why}. {fault}", advice + self._how_to_look())
+        what = f"dqshell cannot adapt {self._source.name} to the present members of {self._application.title}"
+        return refusal(f"{what}. {fault}", advice + self._how_to_look())
 
     def _refuse_changed(self, pairs: Sequence[Pair]) -> None:
         if changed := [new for old, new in pairs if identity(old) != identity(new)]:
+            parts = [
+                part
+                for part in ("name", "address", "id", "certificate")
+                if any(getattr(old, part) != getattr(new, part) for old, new in pairs)
+            ]
             raise refusal(
-                f"{self._source.name} has another name, address, id or certificate for {_named(changed)}, so the "
-                f"members of {self._application.title} may refuse each other",
+                f"{self._source.name} does not have the present {listed(parts)} of {_named(changed)}. After a "
+                f"restore, the members of {self._application.title} may refuse each other",
                 self._without_identities(),
             )
 
@@ -303,16 +306,17 @@ class MemberCheck:
         what += ". After the restore, a member that is not listed would never start again"
         if unpaired == saved.members:  # no member of the file is in the cluster
             return refusal(what, self._how_to_rebuild(saved))
-        advice = (
-            "Use a newer backup. Or remove each unlisted member, run the restore, and let the member join again. To "
-            "remove a member, first export and delete its instances. Then run this on another member:"
-        )
-        advice += "".join(f"\n  {application.remove_command(one.name, one.address, is_lost=False)}" for one in joined)
+        advice = "Use a newer backup if you have one."
         if gone := [member.name for member in unpaired if not member.is_pending]:
             advice += (
-                f"\nThe backup also lists {listed(gone)}, which the cluster no longer has. If a new member has "
-                "replaced an old one, just rename the new member to the old name instead."
+                f" The backup lists {listed(gone)}, which the cluster no longer has. If a new member has replaced an "
+                "old one, rename the new member to the old name, and run the restore again."
             )
+        advice += (
+            "\nOtherwise, remove each unlisted member, run the restore, and let the member join again. To remove a "
+            "member, first export and delete its instances. Then run this on another member:"
+        )
+        advice += "".join(f"\n  {application.remove_command(one.name, one.address, is_lost=False)}" for one in joined)
         return refusal(what, advice)
 
     def _how_to_rebuild(self, saved: Roster) -> str:
@@ -320,8 +324,8 @@ class MemberCheck:
             return self._without_identities()
         names = listed([member.name for member in saved.members if not member.is_pending])
         return (
-            f"Check that this is the right backup. The backup's members are named {names}. A restore matches members "
-            "by name, so first rename or add members until the cluster has a member with each of these names."
+            "Check that this is the right backup. A restore matches members by name, so the cluster needs members "
+            f"named {names}. Rename or add members until it has them, and run the restore again."
         )
 
     def _without_identities(self) -> str:

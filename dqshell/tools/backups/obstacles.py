@@ -95,19 +95,19 @@ def _obstacles(schema: SchemaReader) -> Iterator[Obstacle]:
         if table is None:
             advice = (
                 "The SQLite on this machine, which comes with Python, is probably too old, or else the file is "
-                "damaged. To restore the file, run dqshell on a machine whose SQLite is as new as the "
-                f"server's.\n{_from_archive()}"
+                "damaged. To restore the file, run dqshell on a machine whose SQLite is as new as the server's."
             )
             yield Obstacle(f"{THIS_SQLITE} cannot read the SQL of the table {name!r}", advice)
         elif not _is_utf8(name + "".join(column.name for column in table.writable_columns)):
             yield Obstacle(
                 f"the name of the table {name!r}, or of one of its columns, is not UTF-8",
-                _after_change("give the table or column a name in UTF-8"),
+                _after_change("rename the table or column"),
             )
         elif table.hidden_rowid and len(table.writable_columns) >= _SQLITE_MAX_COLUMNS:
             yield Obstacle(
-                f"the table {name!r} has too many columns to be copied with its rowids",
-                _after_change("give the table fewer columns"),
+                f"the table {name!r} has too many columns ({len(table.writable_columns):,}). For this table, a restore "
+                f"can copy at most {_SQLITE_MAX_COLUMNS - 1:,}",
+                _after_change("split the table into two"),
             )
     for name in (definition.name for definition in definitions if definition.is_virtual):
         try:
@@ -117,7 +117,9 @@ def _obstacles(schema: SchemaReader) -> Iterator[Obstacle]:
                 f"{THIS_SQLITE} cannot open the virtual table {name!r} ({error}). A restore works only if the server "
                 "can create that table"
             )
-            yield Obstacle(reason, _from_archive(), is_certain=False)
+            yield Obstacle(
+                reason, "To find out, try the restore on a test cluster with the same software.", is_certain=False
+            )
 
 
 def _is_utf8(text: str) -> bool:
@@ -125,14 +127,17 @@ def _is_utf8(text: str) -> bool:
 
 
 def _after_change(change: str) -> str:
-    return f"To restore the data, {change} in a copy of the file, and restore that copy.\n{_from_archive()}"
+    return f"To restore the data, copy the file, {change} in the copy, and restore that copy."
 
 
-def _from_archive() -> str:
+def advice_after_backup(obstacle: Obstacle) -> str:
+    """The obstacle's advice. If later backups would have the same obstacle, it also names another protection."""
+    if obstacle is ONLY_A_PART:
+        return obstacle.advice
     archive = remote_command("dqshell", "archive", "DIR", "ARCHIVE")
     recover = remote_command("dqshell", "recover", "COPY", "--keep", "ADDRESS")
     return (
-        "To protect this database without relying on backups, keep an archive of a node's data directory. Run this "
-        f"on the machine of a node:\n  {archive}\nIf the cluster is ever lost, this command rebuilds the node "
-        f"from a copy of the archive:\n  {recover}"
+        f"{obstacle.advice}\nFor the future, you can protect this database with an archive instead. On a node's "
+        f"machine, archive its data directory DIR into a new folder ARCHIVE:\n  {archive}\nIf the cluster is ever "
+        f"lost, make a COPY of that folder, and rebuild the node from it, giving the node's ADDRESS:\n  {recover}"
     )

@@ -56,9 +56,10 @@ class Reloading:
             abilities = " or ".join(patch.needed_to for patch in self.patches)
             yield (
                 f"{file} lacks data fixes (patches) that newer releases of {title} need in order to {abilities}. "
-                f"dqshell has not checked for other patches. The command below makes {title} apply the missing "
-                "patches again. Run it on each member after the restore and before the restart, even if you plan to "
-                f"downgrade {title}:\n  {application.repeat_patches_command(self.patches)}"
+                f"dqshell has not checked for other patches. Each member has the missing patches on record as done. "
+                f"The command below deletes that record, so that {title} applies them at its next start. Run it on "
+                f"each member after the restore and before the restart, even if you plan to downgrade {title}:\n"
+                f"  {application.repeat_patches_command(self.patches)}"
             )
         if self.is_half_upgraded:
             yield f"an upgrade of {title} is half done, so give all members the same release before you restart them"

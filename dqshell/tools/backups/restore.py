@@ -183,15 +183,12 @@ class Restore:
         if not self.in_batches or not self.replaces or self._replaced_size() <= MAX_ONE_TRANSACTION_BYTES:
             return ""
         if self._auto_vacuum == _AUTO_VACUUM_FULL:
-            return (
-                f"{self.database} has auto_vacuum, so replacing the old content at the end would need a commit that "
-                "is too large"
-            )
+            return f"{self.database} has auto_vacuum, and cannot replace so much data in one commit"
         both = self._old_size + self.source.size
         if both > max(MAX_OLD_AND_NEW_BYTES, self._size):  # if both fit into its present size, it does not grow
             return (
-                f"the old and the new content together would make {self.database} grow too large "
-                f"({readable_size(both)}, and dqshell's fixed limit is {readable_size(MAX_OLD_AND_NEW_BYTES)})"
+                f"{self.database} would grow to {readable_size(both)} with both the old and the new content, which is "
+                f"above dqshell's fixed limit of {readable_size(MAX_OLD_AND_NEW_BYTES)}"
             )
         return ""
 
@@ -229,9 +226,9 @@ class Restore:
 
     def _smaller_way(self, size: int) -> Iterator[str]:
         yield (
-            f"with --save-first, {self.database} would have only about {readable_size(size)} after the restore. That "
-            "option saves the old content to a file and drops it first, so programs find no tables until the restore "
-            "has finished"
+            f"to limit {self.database} to about {readable_size(size)}, use --save-first. That option saves the old "
+            "tables to a file, and drops them before it loads the new ones. Programs then find no tables until the "
+            "restore has finished"
         )
 
     def summary(self, will: str = "will") -> str:
@@ -270,15 +267,15 @@ class Restore:
             )
         if self.source.may_miss_its_wal:
             yield (
-                f"{self.source.name} is in WAL mode, and no WAL came with it. If a program has the original file "
-                "open, the latest changes are in the WAL, and are not restored. In that case, close the program, and "
-                "copy the file again"
+                f"{self.source.name} may lack the latest changes, because it is in WAL mode but came without a -wal "
+                "file. If it was taken from a database that a program has open, close that program, and copy the "
+                "database again"
             )
         if self.no_swap:
             fate = "saved to a file, and dropped first" if self.must_save else "dropped first"
             yield (
-                f"{self.no_swap}. So the old content {will} be {fate}. Programs {will} find no tables until the "
-                "restore has finished"
+                f"programs {will} find no tables until the restore has finished. The old content {will} be {fate}, "
+                f"because {self.no_swap}"
             )
         if warning := self._plain.load.take_warning(self.source.size):
             yield warning

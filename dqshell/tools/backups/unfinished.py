@@ -66,11 +66,11 @@ def describe(query: Query, tables: Collection[str], database: str) -> str:
     # UNFINISHED sorts after the markers, so it is read if it exists. dqshell 0.2.0 gave it only its first column.
     file, *rest = next(iter(query(f"SELECT * FROM {notes[-1]}", [])), ["FILE"])
     text = f"{database} has an unfinished restore"
-    check = "Look on the machine where the restore was started to see whether it is still running"
+    check = "Check whether the restore is still running on the machine where it was started"
     if not is_incomplete(tables):
         return (
-            f"{text}, but its old content is whole. {check}. If it has stopped, it has left temporary tables behind. "
-            f"{how_to_clean_up(database)}"
+            f"{text}, but still has all its old data. {check}. If the restore has stopped, drop its temporary tables "
+            f"with this command, or let the next restore drop them:\n  {_clean_up_command(database)}"
         )
     again = restore_command(str(file), database)
     text += f", so its content is incomplete. {check}. If it has stopped, start it again on that machine:\n  {again}"
@@ -86,5 +86,8 @@ def restore_command(file: str, database: str, tables: Sequence[str] = ()) -> str
 
 
 def how_to_clean_up(database: str) -> str:
-    command = shell_command("dqshell", "restore", "--clean-up", "--", database)
-    return f"The next restore will drop those tables. To drop them now, run:\n  {command}"
+    return f"The next restore will drop those tables. To drop them now, run:\n  {_clean_up_command(database)}"
+
+
+def _clean_up_command(database: str) -> str:
+    return shell_command("dqshell", "restore", "--clean-up", "--", database)

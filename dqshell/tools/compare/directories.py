@@ -72,9 +72,10 @@ def _compare_logs(log: Log, newest: Log, database: str) -> ComparisonResult:
             )
             for one in (log, newest):
                 if damaged := next((finding.file for finding in one.damage if finding.file.startswith("snapshot")), ""):
+                    owner = "it" if one is log else f"the other directory, {one.place.shown},"
                     result.problem = (
-                        f"the comparison needs the data of both directories, but {damaged} in {one.place.shown} is "
-                        f"damaged. Use an undamaged copy in place of {one.place.shown}"
+                        f"{owner} has a damaged snapshot ({damaged}). Use an undamaged copy in place of "
+                        f"{one.place.shown}"
                     )
             return result
         own, other = own_moment.of(database), other_moment.of(database)

@@ -25,7 +25,17 @@ from ...driver import Result, Session
 from ...driver.node.crashes import died_in_routine, may_ask_another
 from ...driver.quirks.releases import DIES_OF_READERS
 from ...driver.sessions.retry_rule import Attempts
-from ...errors import Effect, Error, Interrupted, NodeUnreachable, NotApplied, ReadCutOff, TimedOut, TransactionLost
+from ...errors import (
+    Effect,
+    Error,
+    Interrupted,
+    LeadershipLost,
+    NodeUnreachable,
+    NotApplied,
+    ReadCutOff,
+    TimedOut,
+    TransactionLost,
+)
 from ...output.console import Console
 from ...render.renderer import Write
 from ...sqltext.chains import joined
@@ -93,9 +103,11 @@ def _read_until_done(
             if not (may_begin_again and is_harmless) or hard_limit.has_passed:
                 raise
             attempts.failed(error)
-            console.notice(
-                f"{error.node or 'the leader'}: {error.reason}. dqshell reads the data again from the beginning"
-            )
+            node = error.node or "the leader"
+            what = f"{node}: {error.reason}"
+            if error.reason == LeadershipLost.meaning:  # its words are meant for a write
+                what = f"{node} lost the leadership"
+            console.notice(f"{what}. dqshell reads the data again from the beginning")
 
 
 def _read(
@@ -194,8 +206,9 @@ def _open_copy(stack: ExitStack, session: Session, console: Console, plan: Plan)
     except (DumpUnsafe, UnreadableCopy, MachineError) as error:
         stack.close()
         console.warning(
-            f"{error.message}. So dqshell reads the rows directly from {leader.address}. That node may crash if other "
-            "clients write 33 MB before the reading has ended"
+            f"{leader.address} may crash if other clients write 33 MB while dqshell reads the rows directly from it, "
+            "so avoid large writes until this command has ended. dqshell cannot read from a copy instead: "
+            f"{error.message}"
         )
         return None
     except ReadCutOff:

@@ -156,12 +156,12 @@ class SqlDump:
             return
         saved = [f"{counted(count, 'row')} of {name!r}" for name, count in self._saved.items()]
         advice = (
-            f"From the damaged {plural(len(saved), 'table')}, the dump has what could be read: {listed(saved)}. "
-            "No damage was found in the other tables. A row next to the damage may have wrong values. If a row "
-            "violates a constraint when you load the dump, delete its line from the dump."
+            f"Damage was found only in the {plural(len(saved), 'table')} {listed(list(map(repr, self._saved)))}. The "
+            f"dump has the {listed(saved)} that could be read. A row next to the damage may have wrong values."
         )
         if not self._data_only:
-            advice += " To load the dump, change the ROLLBACK in its last line to COMMIT."
+            advice += " To load the dump, first change the ROLLBACK in its last line to COMMIT."
+        advice += " If a row violates a constraint during the load, delete its line from the dump."
         raise Error(self._damage, advice=advice)
 
     def _check(self) -> None:

@@ -102,15 +102,16 @@ def report(whole: WholeTexts, settings: Settings, console: Console) -> None:
             names[one].append(name)
     effects = {
         ColumnFindings.BLOB: "turn the blobs in the {} into texts",
-        ColumnFindings.NUMBER: "not keep the type of numbers in the {}",
+        ColumnFindings.NUMBER: "read some numbers in the {} as texts, or reject them",
         ColumnFindings.TEXT: "read some texts in the {} as NULL, numbers or blobs",
     }
-    if settings.mode in _JSON:  # the other formats cut such texts off, which has a message of its own
+    if settings.mode == "xlsx":
+        effects[ColumnFindings.NUMBER] = "read some numbers in the {} as texts or integers, or reject them"
+    if settings.mode in _JSON:
+        effects[ColumnFindings.NUMBER] = "reject some numbers in the {}"
+        # The other formats cut such texts off, which has a message of its own.
         effects[ColumnFindings.NUL] = "refuse the texts that have a NUL character in the {}"
     if parts := [effect.format(named_columns(names[found])) for found, effect in effects.items() if names[found]]:
         tell = console.warning if names[ColumnFindings.BLOB] else console.notice
-        all_effects = ". The import would also ".join(parts)
-        tell(
-            f"if you later import this export to add its rows to a table, the import would {all_effects}. For an "
-            "exact copy, export to .sql"
-        )
+        all_effects = ". It could also ".join(parts)
+        tell(f"a later import of this data could {all_effects}. For an exact copy, export to .sql")

@@ -292,7 +292,7 @@ class Diagnostician:
         if directory.last.index < newest.index:  # only the damaged snapshot has the last entries
             return self._give_up(finding)
         others = "the log has" if directory.is_whole else "an older snapshot and the log have"
-        means = f"{self._prediction} But {others} the same data as this snapshot."
+        means = f"{self._prediction} This snapshot is not needed, because {others} the same data."
         return Diagnosis(finding, means, f"Move {file} and {file}{META} away.", moves=[file, file + META])
 
     def _diagnose_deleted(self, finding: FileFinding) -> Diagnosis:

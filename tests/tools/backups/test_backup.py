@@ -363,7 +363,7 @@ def test_a_copy_that_is_damaged_is_kept_without_a_manifest(cluster: Sandbox, dat
                     "CREATE TABLE lost(a); PRAGMA writable_schema=ON; DELETE FROM sqlite_master WHERE name = 'lost'"
                 )
 
-    with leader(cluster) as connection, pytest.raises(Error, match=f"has a damaged copy of {database}"):
+    with leader(cluster) as connection, pytest.raises(Error, match=f"the copy of {database} from .* is damaged"):
         back_up(connection, database, str(path), role="leader", progress=spoil)
     assert os.listdir(tmp_path) == ["copy.db"]
     assert len(rows_of(path)) == 100

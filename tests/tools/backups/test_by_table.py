@@ -208,7 +208,7 @@ def test_what_cannot_be_right_is_refused_with_its_reason(live):
         "nodes": "lock members out",
         "certificates": "lock members out",
         "schema": "cannot be restored alone",
-        "instances": "the id of m1 is not the same",
+        "instances": "the id of m1 has changed",
         "sqlite_sequence": "internal",
     }
     for table, reason in reasons.items():

@@ -39,7 +39,7 @@ def test_newer_rows_hide_no_cascade(live):
     done = live.restore("profiles")
     assert done.code == 0
     assert done.stderr == Facts(
-        "cascaded", "'devices' and 'options' may have lost", "1 newer row of 'devices'", "2 newer rows of 'options'"
+        "cascaded to the tables 'devices' and 'options'", "1 row of 'devices'", "2 rows of 'options'"
     )
     follow(live, done)
 
@@ -49,7 +49,7 @@ def test_a_new_row_with_the_id_of_a_deleted_one_hides_nothing(live):
     live.change("""DELETE FROM profiles WHERE name = 'db'; INSERT INTO profiles (name) VALUES ('test');
         INSERT INTO devices (profile, name) VALUES (1, 'net')""")
     done = live.restore("profiles")
-    assert done.stderr == Facts("cascaded", "'devices' and 'options' may have lost", "1 newer row of 'devices'")
+    assert done.stderr == Facts("cascaded to the tables 'devices' and 'options'", "1 row of 'devices'")
     follow(live, done)
 
 
@@ -71,7 +71,7 @@ def test_nothing_is_said_if_nothing_has_cascaded(live, sql):
 
 
 @pytest.mark.parametrize("encoding", ["UTF-8", "UTF-16le"])
-@pytest.mark.parametrize(("action", "cost"), [("CASCADE", "loses no rows"), ("SET NULL", "1 newer row of 'rooms'")])
+@pytest.mark.parametrize(("action", "cost"), [("CASCADE", "loses no rows"), ("SET NULL", "1 row of 'rooms'")])
 def test_a_key_may_have_several_columns_of_any_type(live, encoding, action, cost):
     live.begin(f"""PRAGMA encoding='{encoding}';
         CREATE TABLE floors (house COLLATE NOCASE, height, PRIMARY KEY (house, height)) WITHOUT ROWID;
@@ -81,7 +81,7 @@ def test_a_key_may_have_several_columns_of_any_type(live, encoding, action, cost
         INSERT INTO rooms VALUES (1, 'A', 0.1 + 0.2, 5), (2, 'a', x'', ''),
             ('ż' || char(0) || 'b', 'b', 0.1 + 0.2, 0)""")
     live.change("DELETE FROM floors WHERE house = 'a' AND height < 1; INSERT INTO floors VALUES ('c', 1)")
-    assert live.restore("floors").stderr == Facts("cascaded", "'rooms' may have lost", cost)
+    assert live.restore("floors").stderr == Facts("cascaded to the table 'rooms'", cost)
 
 
 def test_the_command_has_the_tables_that_the_lost_rows_need(live):
@@ -90,9 +90,7 @@ def test_the_command_has_the_tables_that_the_lost_rows_need(live):
         INSERT INTO uses VALUES (1, 2)""")
     live.change("DELETE FROM profiles WHERE id = 2; UPDATE instances SET id = 2")
     done = live.restore("profiles")
-    assert done.stderr == Facts(
-        "cascaded", "'devices', 'uses' and 'options' may have lost", "1 newer row of 'instances'"
-    )
+    assert done.stderr == Facts("cascaded to the tables 'devices', 'uses' and 'options'", "1 row of 'instances'")
     follow(live, done)
 
 
@@ -100,7 +98,7 @@ def test_a_drop_cascades_to_all_levels(live):
     live.begin(PROFILES)
     live.change("DROP TABLE profiles")
     done = live.restore("profiles")
-    assert done.stderr == Facts("cascaded", "'devices' and 'options' may have lost", "loses no rows")
+    assert done.stderr == Facts("cascaded to the tables 'devices' and 'options'", "loses no rows")
     follow(live, done)
 
 
@@ -110,7 +108,7 @@ def test_no_command_is_suggested_that_would_be_refused(live):
     done = live.restore("profiles")
     assert (done.code, done.stderr) == (
         0,
-        Facts("cascaded", "'devices' and 'options' may have lost", "columns of the table 'devices' differ"),
+        Facts("cascaded to the tables 'devices' and 'options'", "columns of the table 'devices' differ"),
     )
     assert not commands_in(done.stderr)
 
@@ -120,7 +118,7 @@ def test_a_refusal_counts_the_rows_that_were_added_or_changed(live):
     live.change("""INSERT INTO profiles VALUES (4, 'test'); INSERT INTO devices VALUES (4, 4, 'root');
         UPDATE devices SET name = 'boot' WHERE id = 1; INSERT INTO options VALUES (4, '/')""")
     done = live.restore("profiles")
-    assert (done.code, done.stderr) == (7, Facts("2 newer rows of 'devices'", "1 newer row of 'options'"))
+    assert (done.code, done.stderr) == (7, Facts("2 rows of 'devices'", "1 row of 'options'"))
     follow(live, done)
 
 
@@ -134,5 +132,5 @@ def test_long_and_wide_tables_are_compared_to_their_end(live):
         UPDATE devices SET name = 'new' WHERE id > 2300; UPDATE wide SET c599 = 1 WHERE rowid = 1""")
     done = live.restore("profiles")
     assert done.stderr == Facts(
-        "cascaded", "'devices' and 'wide' may have lost", "1,200 newer rows of 'devices'", "1 newer row of 'wide'"
+        "cascaded to the tables 'devices' and 'wide'", "1,200 rows of 'devices'", "1 row of 'wide'"
     )

@@ -90,7 +90,7 @@ def test_a_backup_is_examined_without_being_unpacked(node, monkeypatch):
     done = dqshell(node, "backup", "library", "a.db.gz")
     assert (done.code, done.stderr) == (
         0,
-        Facts("a.db.gz was made, but dqshell on this machine cannot restore it", "too many columns"),
+        Facts("a.db.gz was made, but dqshell cannot restore it", "too many columns"),
     )
 
 

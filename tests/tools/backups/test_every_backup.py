@@ -203,7 +203,7 @@ def test_what_cannot_be_restored_is_said_at_once_and_comes_back_from_an_archive(
     assert (done.code, done.first) == (0, Facts("warning: a.db was made", "table 't'", reason)), done
     refused = dqshell(node, "restore", "--force", "--yes", "a.db", "library")
     assert (refused.code, refused.first) == (1, Facts("a.db cannot be restored", reason)), refused
-    assert commands_in(refused.stderr) == commands_in(done.stderr)
+    assert refused.stderr == Facts("Nothing was restored", "restore that copy")
 
     data = Path(node.directory, "node1")
     filled_in = {"DIR": str(data), "ARCHIVE": "archive", "COPY": "copy", "ADDRESS": node.addresses[0]}

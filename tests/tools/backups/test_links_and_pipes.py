@@ -38,7 +38,9 @@ def test_the_wal_is_found_through_links_or_its_absence_is_said(node):
             assert within("--directory", path, "SELECT count(*) FROM t").stdout == f"{count}\n"
 
         Path("hard.db").hardlink_to("data/app.db")
-        assert dqshell(node, "-q", *FORCE, "--dry-run", "hard.db", "library").stderr == Facts("warning", "no WAL")
+        assert dqshell(node, "-q", *FORCE, "--dry-run", "hard.db", "library").stderr == Facts(
+            "warning", "without a -wal file"
+        )
         Path("stored.db").symlink_to("hard.db")
         Path("stored.db-wal").symlink_to("data/app.db-wal")
         done = dqshell(node, *FORCE, "stored.db", "library")

@@ -36,7 +36,7 @@ def refusal(scene, backup):
     scene.restore(backup, "--dry-run", code=7)
     said = scene.restore(backup, code=7)
     assert scene.dump() == before
-    assert "keeps their present" not in said
+    assert "keeps the present ones" not in said
     return said
 
 
@@ -95,7 +95,7 @@ def test_a_restore_undoes_damage_to_the_certificates(scene, accident):
 def test_another_form_of_certificates_suits_only_the_same_members(scene, old, new):
     backup = cluster(scene, RELEASES[old], "old")
     scene.has(cluster(scene, RELEASES[new], "new"))
-    assert "the release that made the backup" in refusal(scene, backup)
+    assert "release of LXD that made the backup" in refusal(scene, backup)
     scene.has(cluster(scene, RELEASES[new], "old"))
     wanted = [row[1:] for row in accepted(scene, RELEASES[new])]
     assert "older release" in scene.restore(backup)
@@ -229,7 +229,7 @@ def test_an_unknown_schema_suits_only_the_same_members(scene, reason):
 
 @pytest.mark.parametrize(
     ("event", "reason"),
-    [("INSERT ON identities_certificates", "present certificate"), ("UPDATE OF id ON nodes", "present id")],
+    [("INSERT ON identities_certificates", "set the certificate"), ("UPDATE OF id ON nodes", "set the id")],
 )
 def test_a_trigger_that_swallows_an_edit_is_noticed(scene, event, reason):
     scene.has(cluster(scene, LXD_6_9, "new"))

@@ -128,13 +128,15 @@ def test_a_rebuilt_cluster_keeps_its_identities(scene, addresses, monkeypatch, w
 
 def test_a_dry_run_says_what_is_kept(scene, addresses):
     before = scene.dump()
-    assert "keeps their present certificates" in scene.restore(lxd("abc", addresses, "old"), "--dry-run")
+    assert "present certificates of the members of LXD differ" in scene.restore(
+        lxd("abc", addresses, "old"), "--dry-run"
+    )
     assert scene.dump() == before
 
 
 def test_members_that_swapped_their_names_keep_their_instances(scene, addresses):
     members = scene.rows(MEMBERS)
-    assert "b will belong to a" in scene.restore(lxd("bac", addresses))
+    assert "a gets the instances and settings that b has" in scene.restore(lxd("bac", addresses))
     assert scene.rows(MEMBERS) == members
     assert scene.rows(INSTANCES) == [("live of a", "b"), ("live of b", "a"), ("live of c", "c")]
 
@@ -152,11 +154,11 @@ def test_a_member_that_has_left_gives_way_and_is_named(scene, addresses):
         ("ab", "", "lxc cluster remove c"),
         ("abc", "UPDATE nodes SET state = 1 WHERE id = 3;", "lxc cluster remove c"),
         ("xyz", "UPDATE nodes SET address = name || '.invalid:1';", "x, y and z"),
-        ("abz", "UPDATE nodes SET address = 'z.invalid:1' WHERE id = 3;", "also lists z"),
+        ("abz", "UPDATE nodes SET address = 'z.invalid:1' WHERE id = 3;", "backup lists z"),
         ("abd", "INSERT INTO nodes (name, address) VALUES ('c', 'c.invalid:1');", "a, b, d and c"),
         ("abc", "INSERT INTO schema VALUES (61);", "Upgrade LXD"),
         ("abc", "UPDATE nodes SET schema = 61;", "Upgrade LXD"),
-        ("abc", AS_IDENTITIES, "the release that made the backup"),
+        ("abc", AS_IDENTITIES, "release of LXD that made the backup"),
         ("abc", "DROP TABLE nodes;", "Name a backup of db.bin"),
     ],
 )
@@ -175,7 +177,7 @@ def test_another_version_of_the_api(scene, addresses, saved, restored, said):
 
 def test_a_newer_lxd_keeps_its_identities_but_was_not_tested(scene, addresses):
     scene.has(lxd("abc", addresses) + AS_IDENTITIES)
-    assert "keeps their present" in scene.restore(lxd("abc", addresses, "old") + AS_IDENTITIES)
+    assert "keeps the present ones" in scene.restore(lxd("abc", addresses, "old") + AS_IDENTITIES)
     assert scene.rows("SELECT identifier FROM identities WHERE type = 3") == [(f"live {id}",) for id in (1, 2, 3)]
 
 

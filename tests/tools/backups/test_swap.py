@@ -118,7 +118,10 @@ def test_a_schema_that_the_server_cannot_read_is_never_committed(node, monkeypat
 def test_what_a_killed_restore_leaves_is_named_and_cleaned_up(node):
     [clean_up] = commands_in(stop(node, cleans_up=False).stderr)
     health = dqshell(node, "health", "library")
-    assert (health.code, health.stdout + health.stderr) == (0, Facts("unfinished restore", "old content is whole"))
+    assert (health.code, health.stdout + health.stderr) == (
+        0,
+        Facts("unfinished restore", "still has all its old data"),
+    )
     assert commands_in(health.stdout + health.stderr) == [clean_up]
     assert "unfinished restore" in dqshell(node, "backup", "library", "nightly.db").stderr
     verified = within("backup", "--verify", "nightly.db")

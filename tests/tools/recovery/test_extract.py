@@ -64,7 +64,7 @@ def test_parts_of_a_damaged_snapshot_are_kept_without_a_manifest(home: Home, tmp
     data = compress(snapshot_data(library=(database.path.read_bytes(), b"")))
     home.snapshot(4).write_bytes(data[:100_000])
     copy = tmp_path / "copy.db"
-    with pytest.raises(Error, match="a damaged copy of library"):
+    with pytest.raises(Error, match=r"the copy of library from .* is damaged"):
         take(home, copy)
     assert copy.read_bytes().startswith(b"SQLite")
     assert not copy.with_name("copy.db.json").exists()

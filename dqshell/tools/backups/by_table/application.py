@@ -69,9 +69,9 @@ class ApplicationCheck:
         renumbered = self._renumbered_members()
         if renumbered and self._member_columns(self._source.query, table):
             return (
-                f"{alone}, because its rows refer to members by id. In {self._source.name}, the id of {renumbered} is "
-                "not the same as in the cluster",
-                whole,
+                f"{alone}, because its rows refer to the members of {title} by id, and the id of {renumbered} has "
+                f"changed since {self._source.name} was made",
+                f"{WHOLE_INSTEAD} A whole restore adapts the ids to the present members.",
             )
         if losing := [member.name for member in self._new_members() if self._has_rows(table, member)]:
             return (

@@ -155,18 +155,28 @@ class TableComparison:
         This happens if the table was renamed after the backup, because its indexes and triggers keep their names.
         """
         needed = {(item.kind == "trigger", fold(item.name)) for item in saved}  # triggers have a separate namespace
-        taken = [
+        taken = [item for item in self._live_objects if (item.kind == "trigger", fold(item.name)) in needed]
+        if not taken:
+            return
+        names = listed([repr(item.name) for item in taken])
+        users = [
             f"the {item.kind} {item.name!r}" + (f" on {the_table(item.table)}" if item.table != item.name else "")
-            for item in self._live_objects
-            if (item.kind == "trigger", fold(item.name)) in needed
+            for item in taken
         ]
-        if taken:
-            raise refusal(
-                f"{the_table(table)} cannot be created, because {self._database} already has {listed(taken)}. The "
-                f"restore needs {plural(len(taken), 'that name', 'those names')} for what it creates",
-                f"If {table!r} was renamed after the backup, rename it back. Otherwise, rename the existing "
-                f"{plural(len(taken), 'object')} that the error names. Then run the restore again.",
-            )
+        clashes = {(item.kind == "trigger", fold(item.name)) for item in taken}
+        created = [
+            f"its {item.kind} {item.name!r}" if item.kind != "table" else "a table of that name"
+            for item in saved
+            if (item.kind == "trigger", fold(item.name)) in clashes
+        ]
+        owners = {item.table for item in taken if item.table != item.name}
+        renamed = f" to {owners.pop()!r}" if len(owners) == 1 else ""
+        raise refusal(
+            f"{the_table(table)} cannot be restored, because the restore must create {listed(created)}, but "
+            f"{self._database} already has {listed(users)}",
+            f"If {table!r} was renamed{renamed} after the backup, rename it back. Otherwise, rename {names} in "
+            f"{self._database}. Then run the restore again.",
+        )
 
     def _columns(self, table: FileTable) -> list[str]:
         """The columns to copy into an existing table. Raises Refused if they differ in more than their order."""

@@ -22,7 +22,7 @@ from ....sqltext.quoting import fold
 from ....sqltext.schema import Query, SchemaReader
 from ....sqltext.virtual_tables import trigger_targets
 from ....system.progress import ReportProgress
-from ....wording import counted, listed
+from ....wording import counted, listed, plural
 from .. import restore
 from ..contents import UTF8, FileValues
 from ..obstacles import refusal
@@ -84,8 +84,8 @@ class TableRestore(restore.Restore):
         super().__init__(source, contents, session, [table.name for table in existing], force=False)
         if self.no_swap:  # the old rows would have to be dropped first, and this says why
             raise refusal(
-                f"{the_table(*self.replaces)} cannot be replaced, because --table must keep the old rows until the "
-                f"new ones are loaded, and {self.no_swap}",
+                f"{the_table(*self.replaces)} cannot be replaced, because {self.no_swap}. With --table, the old "
+                "rows must stay until the new ones are loaded",
                 WHOLE_INSTEAD,
             )
         if not self.in_batches:
@@ -148,10 +148,12 @@ class TableRestore(restore.Restore):
         try:
             others = self._with_needed([], dangling)
         except Refused as error:
-            return (
-                f"{error.message}. First change the rows whose foreign keys would break, and then run the restore "
-                f"again. {WHOLE_INSTEAD}"
-            )
+            rows = "the rows whose foreign keys would break"
+            children = {key.child for key in dangling}
+            if children.isdisjoint(map(fold, self._names)):
+                tables = the_table(*sorted(map(self._spelled, children)))
+                rows = f"the rows of {tables} that refer to rows which {self.source.name} lacks"
+            return f"Change {rows}, and run the restore again. {error.message}. {WHOLE_INSTEAD}"
         return self._how_to_add(others)
 
     def _with_needed(self, wanted: Sequence[str], dangling: Sequence[FoldedReference] = ()) -> list[str]:
@@ -170,8 +172,9 @@ class TableRestore(restore.Restore):
             if not further:
                 raise Refused(f"A foreign key was added after {self.source.name} was made")
             others += further
-            if obstacle := next(filter(None, map(self._obstacle_to, further)), ""):
-                raise Refused(f"dqshell cannot add {the_table(*others)} to this restore, because {obstacle}")
+            for name in further:
+                if obstacle := self._obstacle_to(name):
+                    raise Refused(f"You cannot restore {the_table(name)} as well, because {obstacle}")
             references = ReferenceCheck(self.source.query, self._live, self._names + others, self._is_all_utf8)
             dangling = references.would_dangle()
             wanted = []
@@ -182,13 +185,13 @@ class TableRestore(restore.Restore):
         command = restore_command(self.source.origin, self.database, self._names + others)
         differences = Differences(self.source.query, self._live, self._is_all_utf8)
         newer = {name: differences.count_newer_rows(name) for name in others}
-        losses = [f"{counted(rows, 'newer row')} of {name!r}" for name, rows in newer.items() if rows]
-        cost = (
-            f"but deletes or overwrites {listed(losses)}"
-            if losses
-            else "and loses no rows that were written after the backup"
-        )
-        return f"The following command restores {the_table(*others)} too, {cost}:\n  {command}"
+        if losses := [f"{counted(rows, 'row')} of {name!r}" for name, rows in newer.items() if rows]:
+            were = plural(sum(newer.values()), "was", "were")
+            cost = f"You would then lose {listed(losses)} that {were} added or changed after the backup"
+        else:
+            it = plural(len(others), "it has", "they have")
+            cost = f"That loses no rows, because {it} none that are newer than the backup"
+        return f"You can restore {the_table(*others)} too. {cost}. To do so, run:\n  {command}"
 
     def _spelled(self, folded: str) -> str:
         """The name of a table as the file spells it, for its name in lower case."""
@@ -234,8 +237,8 @@ class TableRestore(restore.Restore):
             lacking = [f"the {item.kind} {item.name!r}" for item in table.saved if fold(item.name) not in kept]
             if lacking:
                 yield (
-                    f"only the rows of {the_table(table.name)} are restored. The restore does not bring back "
-                    f"{listed(lacking)}, which you can create yourself if needed"
+                    f"{self.source.name} has {listed(lacking)} on {the_table(table.name)}, but {self.database} does "
+                    "not. This restore copies only rows, so create what you need afterwards"
                 )
             if absent := sorted(map(self._spelled, trigger_targets(table.objects("trigger")) - present)):
                 yield (
@@ -247,8 +250,8 @@ class TableRestore(restore.Restore):
 
     def _describe_cascade(self, others: list[str]) -> str:
         text = (
-            f"{the_table(*others)} may have lost data since the backup, through deletions that cascaded along foreign "
-            "keys. This restore does not bring that data back"
+            f"earlier deletions from {the_table(*self._names)} may have cascaded to {the_table(*others)}. This restore "
+            "does not bring back the data that was lost there"
         )
         try:
             needed = self._with_needed(others)

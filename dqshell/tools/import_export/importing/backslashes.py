@@ -22,7 +22,7 @@ from ....driver import Listener
 from ....errors import InterfaceError
 from .delimited import DelimitedRecords, Separators
 from .dialect import FileForm
-from .escaped import EscapedRecords
+from .escaped import WITHOUT_ESCAPES, EscapedRecords
 from .records import Readable
 from .text import DecodedText
 
@@ -73,8 +73,8 @@ def open_delimited(
             return EscapedRecords(text, separators.column, is_mysql=True)
         if signs.escapes_its_quotes():
             listener.caveat(
-                "\\\" inside a field is read as a quote. To keep the backslash, use `--quote '\"'`, which turns "
-                "escapes off"
+                'each \\" in a field is imported as ", without the backslash. To keep the backslashes, remove the '
+                f"imported rows, and import again with {WITHOUT_ESCAPES}"
             )
             file = _Requoted(text, signs.escape_pattern(form.has_nulls))
     records = DelimitedRecords(file, separators)
@@ -105,8 +105,7 @@ class _Signs:
             raise InterfaceError(
                 "dqshell cannot tell whether \\N means NULL in this file, or is ordinary text like the file's other "
                 "backslashes",
-                advice="To read \\N as NULL, use `--null '\\N'`. "
-                "To read \\N as text, use `--quote '\"'`. With that option, a backslash has no special meaning.",
+                advice=f"If \\N means NULL, add `--null '\\N'`. If it is ordinary text, add {WITHOUT_ESCAPES}.",
             )
         if not self._is_quoted and self._column == b"\t" and self._are_uncertain:
             raise _uncertain()
@@ -138,8 +137,8 @@ class _Signs:
 def _uncertain() -> InterfaceError:
     return InterfaceError(
         "dqshell cannot tell whether the backslashes in this file are data, or escapes such as \\n for a line end",
-        advice="To read them as data, use `--quote '\"'`, which turns escapes off. To read them as escapes, use "
-        "`-f tsv`.",
+        advice="If they are escapes, as in exports of psql or mysql, confirm that with `-f tsv`. If they are ordinary "
+        f"characters, as in C:\\new, add {WITHOUT_ESCAPES}.",
     )
 
 

@@ -157,19 +157,21 @@ class ColumnChoice:
         other = unnamed[0] if len(unnamed) == 1 and len(fields) == len(known) else "COLUMN"
         names = ",".join(like[0] if len(like) == 1 else other for like in meant)
         problem = f"line {line} looks like a header, but does not match the columns of {self._table.shown}"
-        way_on = (
-            "To skip the header, and to name the columns yourself, use:\n  "
+        if unknown := [field for field, like in zip(fields, meant, strict=True) if not like]:
+            problem += f" (there is no column {reprlib.repr(unknown[0])})"
+        options = (
+            "these options, which skip the header and name the column for each field:\n  "
             f"{shell_command('--skip', '1', '--columns', names)}"
         )
         if self._plan.updates:  # it would overwrite rows from the wrong fields
-            advice = f"If line {line} is a row of data, name the columns with `--columns NAME,...`. {way_on}"
+            advice = f"If line {line} is a header, add {options}\nIf line {line} is data, add only --columns."
             raise InterfaceError(f"{problem}, so nothing was imported", advice=advice)
-        warning = f"{problem}. The line is read as a row, and all fields go into the columns by position"
+        warning = f"{problem}. dqshell treats the line as data, and fills the columns by position"
         self._console.tell("warning", warning, shown=True)
         self._console.tell(
             "hint",
-            f"If line {line} is a header, check the rows that this import writes, and remove wrong rows before you "
-            f"import again. {way_on}",
+            f"If line {line} is a header, check the rows that this import writes, and remove the wrong ones. Then "
+            f"import again with {options}",
             shown=True,
         )
 
@@ -232,14 +234,16 @@ class ColumnChoice:
         notice = f"the column {'. The column '.join(sentences)}"
         if len(obstacles) > _MAX_EXPLAINED_COLUMNS:
             notice += f". {len(obstacles)} columns in all are TEXT for such reasons"
-        if not all(is_number(value) or is_number_with_comma(value) for value in obstacles.values()):
+        words = [value for value in obstacles.values() if not (is_number(value) or is_number_with_comma(value))]
+        has_commas = any(map(is_number_with_comma, obstacles.values()))
+        if has_commas:
             notice += (
-                ". If a value that is not a number stands for NULL, drop the table and import again with `--null VALUE`"
+                ". To get numbers, write them in the file like 1234.5, without a comma. Then drop the table and "
+                "import again"
             )
-        if any(map(is_number_with_comma, obstacles.values())):
-            notice += (
-                ". To get numbers, write such values like 1234.5, without a comma. Then drop the table and import again"
-            )
+        if words:
+            step = "also add" if has_commas else "drop the table and import again with"
+            notice += f". If a value such as {reprlib.repr(words[0])} stands for NULL, {step} `--null VALUE`"
         if numeric := {name: "numeric" for name, value in obstacles.items() if is_quantity(value)}:
             types = ",".join(f"{name}={kind}" for name, kind in (self._plan.named_types | numeric).items())
             again = "import again" if self._loader.resuming else "use the import subcommand"

@@ -59,7 +59,8 @@ def _same_id(column: str, value: str, key: UniqueKey) -> str:
     something else, which merely shares a value such as 'n/a' with the row, and must not replace it.
     """
     reason = text_literal(
-        f"a row with another {column!r} already has the same value in {' and '.join(map(repr, key.columns))}"
+        f"an existing row has the same value in {' and '.join(map(repr, key.columns))}, which must be unique. That row "
+        f"cannot be updated, because its {column!r} differs from the one in the file"
     )
     old = quoted(column)
     return f"CASE WHEN {old} <> {value} THEN RAISE(ABORT, {reason}) ELSE ifnull({value}, {old}) END"
@@ -134,7 +135,10 @@ class Conflicts:
             if self._has_key(record):
                 return sample
         if sample:
-            raise self._no_key("If only later records have a key, name all columns with `--columns NAME,...`.")
+            raise self._no_key(
+                "the first records of the file lack",
+                "If later records have the key, you can instead list all columns with `--columns NAME,...`.",
+            )
         return sample
 
     def _has_key(self, record: Record) -> bool:
@@ -148,12 +152,12 @@ class Conflicts:
         given = set(map(fold, columns))
         return [key for key in self._keys.keys if given.issuperset(map(fold, key.columns))]
 
-    def _no_key(self, advice: str = "") -> InterfaceError:
-        keys = dict.fromkeys(f"the {named_columns(key.columns)}" for key in self._keys.keys)
+    def _no_key(self, lacking: str = "the file lacks", advice: str = "") -> InterfaceError:
+        keys = list(dict.fromkeys(named_columns(key.columns) for key in self._keys.keys))
+        needed = f"the key {keys[0]}" if len(keys) == 1 else "a primary or unique key"
         return InterfaceError(
-            f"--on-conflict needs a primary or unique key of the table {self._target.shown}, but the file lacks the "
-            "columns of such a key, so nothing was imported",
-            advice=f"To give each record a key, add {', or '.join(keys)}. {advice}".rstrip(),
+            f"{lacking} {needed} of the table {self._target.shown}, which --on-conflict needs, so nothing was imported",
+            advice=f"In the file, add the {', or the '.join(keys)}. {advice}".rstrip(),
         )
 
     def merge(self, columns: Sequence[str], number_places: Collection[int]) -> Merge:

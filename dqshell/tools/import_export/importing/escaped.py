@@ -21,6 +21,8 @@ Record = tuple[int, str]  # the line in which it begins, and its text
 _END = b"\\."  # a line that PostgreSQL writes behind the last record
 _ESCAPE = re.compile(r"\\([0-7]{1,3}|.)", re.DOTALL)
 _MYSQL_ESCAPE = re.compile(r"\\(0|[0-7]{1,3}|.)", re.DOTALL)
+WITHOUT_ESCAPES = "`--quote '\"'`, which applies the rules of standard CSV, where a backslash is no escape"
+
 _ESCAPED = {"b": "\b", "f": "\f", "n": "\n", "r": "\r", "t": "\t", "v": "\v"}
 
 
@@ -111,7 +113,7 @@ def _unescape(escape: re.Match[str]) -> str:
     code = escape[1]
     if code in "89" or (code.isalpha() and code not in _ESCAPED):
         raise DataError(
-            f"\\{code} is not a valid escape (if the file's backslashes are data, turn escapes off with `--quote '\"'`)"
+            f"\\{code} is not a valid escape (if the file's backslashes are ordinary text, use {WITHOUT_ESCAPES})"
         )
     if code[0] in "01234567":
         return chr(int(code, 8) & 0xFF)

@@ -26,7 +26,7 @@ from ....driver.bulk.pack import Pack
 from ....driver.bulk.self_references import SelfReference
 from ....driver.sessions.large_loads import LoadStopped
 from ....driver.sessions.schema_changes import change_schema
-from ....errors import DataError, Error, IntegrityError, LocalProtocolError, Outcome, Partial
+from ....errors import DataError, Error, ExitCode, IntegrityError, LocalProtocolError, Outcome, Partial
 from ....manual import man_command
 from ....output.console import Console
 from ....output.progress import ProgressLine
@@ -74,6 +74,7 @@ class FileLoader:
     def __init__(self, table: TargetTable, skipped: int, reject: Callable[[RejectedRow], object] | None) -> None:
         self._table = table
         self.skipped = skipped  # records before the first row: left out, or used as names of columns
+        self._is_from_start = not skipped  # then a skipped record can only be the header
         self.read = 0  # records so far
         self.last_line = 0  # the line of the last of them
         self.stray_records = StrayRecords()
@@ -281,12 +282,15 @@ class FileLoader:
             position = bad
         return position + settled
 
-    def with_progress(self, error: AnyError) -> AnyError:
-        """A copy of the error that says how far the loading came, and how to resume it."""
+    def with_progress(self, error: AnyError, adding: str = "") -> AnyError:
+        """A copy of the error that says how far the loading came, and how to resume it.
+
+        `adding` is the SQL that adds the columns which the bad record needs, if it needs any.
+        """
         applied = settled = doubtful = 0
         if self.bulk is not None:
             applied, settled, doubtful = self.imported, self.bulk.settled, self.bulk.doubtful
-        advice = self._how_to_resume(error, settled, doubtful)
+        advice = self._how_to_resume(error, settled, doubtful, adding)
         imported = f"{counted(applied, 'row')} {plural(applied, 'was', 'were')} imported into {self._table.shown}"
         # Records that were skipped count as progress, too: the first one may have created the table.
         if self.done(settled) + doubtful == 0:
@@ -296,7 +300,7 @@ class FileLoader:
             unknown = f"the next {counted(doubtful, 'row')}"
         return error.amended(partial=Partial(imported, unknown), advice=advice)
 
-    def _how_to_resume(self, error: Error, settled: int, doubtful: int) -> str:
+    def _how_to_resume(self, error: Error, settled: int, doubtful: int, adding: str) -> str:
         """The advice for resuming. If a bad record has stopped the load, it begins with what to do about that record.
 
         Skipping the bad record is offered only if all good rows before it were applied. If they were not
@@ -314,26 +318,35 @@ class FileLoader:
         elif isinstance(error, LoadStopped):
             advice += f" To resume, run the import with {self._skipping(done)}."
         elif done or self.missing_options:
-            advice = (
-                f"To resume, run the import with {self._skipping(done)}, which skips the records that are already done."
-            )
+            when = " when the cluster has a leader again" if error.exit_code is ExitCode.NO_LEADER else ""
+            advice = f"To resume{when}, run the import with {self._skipping(done)}{self._besides_rows(done)}."
         if self.bulk is not None and self.bulk.stopped_at is not None:
             line = self.bulk.stopped_at.line
-            first_step = f"Correct line {line} of the file{'' if advice else ', and run the import again'}."
+            first_step = f"Correct line {line} of the file{'' if advice else ', and run the import again'}. "
             if self.may_be_out_of_order(error):
                 first_step = (
                     f"A foreign key in line {line} refers to a parent row that is missing, or that comes in a later "
-                    f"batch. {ORDER_ADVICE}"
+                    f"batch. {ORDER_ADVICE} "
                 )
-            advice = f"{first_step} {advice}".rstrip()
+            elif adding:
+                first_step = f"Either correct line {line} of the file, or add what the table lacks:\n  {adding}\n"
+                advice = advice or "Then run the import again."
+            advice = f"{first_step}{advice}".rstrip()
             if not self.bulk.fell_short:
-                advice += (
-                    f" To leave out line {line} instead, use {self._skipping(done + 1)} (--skip counts records, not "
-                    "lines)."
-                )
+                unit = "" if done + 1 == line else " (--skip counts records, not lines)"
+                advice += f" To leave out line {line} instead, use {self._skipping(done + 1)}{unit}."
             elif done:
-                advice += f" The resumed import also adds the good rows before line {line} that are still missing."
+                advice = f"Some good rows before line {line} are not imported yet, but resuming adds them. {advice}"
         return advice.lstrip()
+
+    def _besides_rows(self, done: int) -> str:
+        """Say why the number for --skip is higher than that of the imported rows; "" if it is not."""
+        others = []
+        if self.skipped:
+            others.append("the header" if self._is_from_start else "the records that were skipped this time")
+        if self.bulk is not None and done > self.skipped + self.imported:
+            others.append("the records that were rejected or left out")
+        return f" (this number includes {' and '.join(others)})" if others else ""
 
     def _skipping(self, records: int) -> str:
         """The options with which an import into the existing table goes on after so many records."""

@@ -25,7 +25,7 @@ from ..exporting import format_of
 from . import dialect
 from .backslashes import is_like_csv, open_delimited
 from .dialect import FileForm
-from .escaped import EscapedRecords
+from .escaped import WITHOUT_ESCAPES, EscapedRecords
 from .json_records import JsonRecords, JsonValues
 from .records import BehindMargin, Records
 from .sheet import SheetRecords, is_workbook
@@ -162,7 +162,7 @@ def _open_tsv(text: DecodedText, form: FileForm, names_columns: bool, column: st
     if path := re.search(rb"(?m)(?:^|\t)(\\\\[\w.-]+\\[bfnrtv])", text.head):
         listener.caveat(
             f"the backslashes in {path[1].decode()} are read as escapes, which changes the text. If the text is a "
-            "network path, remove the imported rows, and import again with `--quote '\"'`, which turns escapes off"
+            f"network path, remove the imported rows, and import again with {WITHOUT_ESCAPES}"
         )
     # MySQL escapes a separator or line end by a backslash before it, and a zero byte by `\0` before any character.
     only_mysql = rb"(?<!\\)(?:\\\\)*\\(?:%b|\n|0[0-7]?[^0-7])" % re.escape(column.encode())

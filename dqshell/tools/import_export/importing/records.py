@@ -85,9 +85,9 @@ class BehindMargin(Records):
     def fields(self, record: Record) -> Sequence[Any]:
         fields = self._records.fields(record)
         if any(fields[: self._margin]):
+            place = next(place for place, field in enumerate(fields, 1) if field)
             raise DataError(
-                "the record has a value in a column that has no name in the header (name that column in the header, "
-                "or remove the value)"
+                f"field {place} has a value, but no name in the header (add a name to the header, or remove the value)"
             )
         return fields[self._margin :]
 

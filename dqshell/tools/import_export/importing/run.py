@@ -22,7 +22,7 @@ from ....errors import Cancelled, DataError, Error, ExitCode, InterfaceError, In
 from ....output.console import Console
 from ....render.literals import identifier
 from ....sqltext.quoting import quoted
-from ....wording import counted
+from ....wording import counted, plural
 from ..marks import HEADERLESS, has_mark
 from .columns import ColumnChoice, Columns
 from .conflicts import BLOB, EMPTY, NUMBER, Conflicts
@@ -280,20 +280,13 @@ class Import:
                 )
         is_all_imported = not (self._rejected or has_ignored)
         if rows.non_numbers:
-            texts = counted(rows.non_numbers, "text")
-            exception = "" if is_all_imported else ", except in the records that it has left out"
-            fate = f"The import has stored such values as text{exception}"
-            caveat(
-                f"the file has {texts} where a numeric column expects a number. The first is {rows.first_non_number}. "
-                f"{fate}"
-            )
+            caveat(_about_non_numbers(rows, is_all_imported))
         if rows.rounded:
             integers = f"{counted(rows.rounded, 'integer')} of more than 64 bits"
             rounded = f"the import has rounded {integers}"
             if not is_all_imported:
-                rounded = (
-                    f"the file has {integers}. In the records that were imported, integers of that size were rounded"
-                )
+                each = plural(rows.rounded, "It", "Each")
+                rounded = f"the file has {integers}. {each} was rounded if its record was imported"
             caveat(f"{rounded}. To keep all digits, use a TEXT column")
         if self._conflicts:
             rows.emptied &= self._conflicts.stored_instead_of(EMPTY)  # only where a NULL was really stored
@@ -328,20 +321,22 @@ class Import:
         is_empty = (bulk is None or not bulk.applied) and error.outcome is not Outcome.UNKNOWN
         if self._choice.has_created_table and is_empty:
             return self._without_table(error)
-        if bulk is not None:
-            error = self._loader.with_progress(error)
+        adding = ""
         if isinstance(error, UnknownKeys) and not (self._plan.columns or self._table.is_view):
             # Only a table that this import has created gets new columns by itself.
             adding = "; ".join(f"ALTER TABLE {self._table.sql} ADD COLUMN {quoted(key)}" for key in error.keys)
-            error = error.amended(advice=f"{error.advice} To import that line, first run:\n  {adding}".lstrip())
+        if bulk is not None:
+            error = self._loader.with_progress(error, adding)
         if error.reason.startswith(_DUPLICATE) and not (self._conflicts or self._table.is_view):
             how = "add" if self._loader.resuming else "use the import subcommand with"
             advice = f"To update or keep rows that exist, {how} `--on-conflict update` or `--on-conflict ignore`."
             error = error.amended(advice=f"{error.advice} {advice}".lstrip())
         error = _with_missing_table(error, self._table.name)
         if line := self._rejects.first_missing:
+            advice = "Take the unsaved records from the original file, and give --reject a file that can be written."
             error = error.amended(
-                detail=f"the rejected records from line {line} on could not be saved in {self._plan.reject}"
+                detail=f"the rejected records from line {line} on could not be saved in {self._plan.reject}",
+                advice=f"{advice} {error.advice}".rstrip(),
             )
         return error
 
@@ -358,6 +353,15 @@ class Import:
                     advice="If it exists, drop it. Then run the import again from the beginning.",
                 )
         return self._loader.with_progress(error)
+
+
+def _about_non_numbers(rows: RowMaker, is_all_imported: bool) -> str:
+    if rows.non_numbers == 1:
+        fate = "It was stored as text" + ("" if is_all_imported else " if its record was imported")
+        return f"1 value in a numeric column is not a number: {rows.first_non_number}. {fate}"
+    values = counted(rows.non_numbers, "value")
+    fate = "They were stored as text" + ("" if is_all_imported else " if their records were imported")
+    return f"{values} in numeric columns are not numbers. The first is {rows.first_non_number}. {fate}"
 
 
 def _with_missing_table(error: Error, target: str) -> Error:
@@ -390,6 +394,8 @@ def _error_about_file(error: Error, bulk: Bulk) -> Error:
         error = Interrupted("interrupted")
     if isinstance(error, LocalProtocolError):  # the problem is in the file, not in the command
         error = error.converted(DataError)
+        if bulk.stopped_at is not None and error.reason.startswith("parameter "):  # of a statement for that one row
+            error = error.amended(reason=f"column {error.reason.removeprefix('parameter ')}")
     if bulk.stopped_at is not None:
         error = error.amended(context=f"line {bulk.stopped_at.line}")
     return error

@@ -133,12 +133,13 @@ def _only_member(source: ImportSource) -> BufferedIOBase:
     # macOS adds a folder with the attributes of the files.
     members = [member for member in files if not member.filename.startswith("__MACOSX/")]
     if len(members) != 1:
-        kind = "a zip archive"
         # OpenDocument files, such as .ods, are zip archives with a member of this name.
         if any(member.filename == "mimetype" for member in members):
-            kind = "an OpenDocument file, which is a zip archive"
+            raise InterfaceError(
+                f"{name} is an OpenDocument file, which cannot be imported", advice="Save it as .xlsx or csv instead."
+            )
         raise InterfaceError(
-            f"{name} is {kind} with {len(members)} files in it, so it cannot be imported",
+            f"{name} is a zip archive with {len(members)} files in it, so it cannot be imported",
             advice="Unpack the archive, and import one of its files. If it is a spreadsheet, save it as .xlsx or "
             "csv instead.",
         )
@@ -196,7 +197,8 @@ class _Converted:
                     byte = f" (byte 0x{error.object[error.start]:02x})"
                 raise InterfaceError(
                     f"line {line} is not in the encoding {self._encoding}{byte}",
-                    advice="Name the file's encoding with --encoding.",
+                    advice="The file has another encoding, or is damaged. Find out its real encoding, and give that "
+                    "with --encoding.",
                 ) from None
             self._line += text.count("\n")
             if text or not data:  # data without text is only a part of a character, so read on
@@ -221,7 +223,8 @@ def _detect_encoding(head: bytes, name: str, listener: Listener) -> str:
     shown = re.split(rb"[\r\n]", head[begin : offset + 15])[0].decode("cp1252", "replace")
     raise InterfaceError(
         f"{name} is not UTF-8 (line {line}, byte 0x{head[offset]:02x}), and several encodings are possible",
-        advice=f"Name the encoding with --encoding. With cp1252, the text around that byte would read {shown!r}.",
+        advice=f"As cp1252, the text around that byte would read {shown!r}. If that looks right, add `--encoding "
+        "cp1252`. Otherwise, find out the file's encoding, and give that with --encoding.",
     )
 
 
