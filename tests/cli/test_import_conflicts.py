@@ -130,7 +130,11 @@ def test_nothing_cascades(sql, load, action):
 def test_a_record_with_another_id_does_not_replace_a_row(sql, load):
     sql(PEOPLE.format(""))
     done = load("id,mail,name 3,b,Cy")
-    assert (done.code, done.stderr, sql()) == (1, Facts("line 2", "another 'id'", "same value in 'mail'"), [ADA, BOB])
+    assert (done.code, done.stderr, sql()) == (
+        1,
+        Facts("line 2", "its 'id' differs", "same value in 'mail'"),
+        [ADA, BOB],
+    )
 
 
 def test_a_row_that_a_trigger_ignores_is_not_new(sql, load):

@@ -89,7 +89,7 @@ def test_a_dropped_table_comes_back_whole_and_its_emptied_child_is_named(live, b
     assert (done.code, done.stdout, done.stderr) == (
         0,
         Facts("missing", "2 rows"),
-        Facts("cascaded", "'loans' may have lost"),
+        Facts("cascaded to the table 'loans'"),
     )
     assert within(*commands_in(done.stderr)[0], "--yes").code == 0
     assert live.everything() == in_file("saved.db")
@@ -106,7 +106,7 @@ def test_an_existing_table_keeps_its_definition_and_its_counter(live, both_ways)
     assert (plan["before"]["rows"], plan["after"]["rows"]) == ({"books": 3}, {"books": 2})
     assert live.everything() == before
     done = live.restore("books")
-    assert (done.code, done.stderr) == (0, Facts("not bring back the index 'by_title'"))
+    assert (done.code, done.stderr) == (0, Facts("saved.db has the index 'by_title'", "copies only rows"))
     assert live.everything() == {**before, "rows of books": in_file("saved.db")["rows of books"]}
 
 

@@ -164,7 +164,7 @@ class ColumnChoice:
             f"{shell_command('--skip', '1', '--columns', names)}"
         )
         if self._plan.updates:  # it would overwrite rows from the wrong fields
-            advice = f"If line {line} is a header, add {options}\nIf line {line} is data, add only --columns."
+            advice = f"If line {line} is data, name the columns with --columns. If it is a header, add {options}"
             raise InterfaceError(f"{problem}, so nothing was imported", advice=advice)
         warning = f"{problem}. dqshell treats the line as data, and fills the columns by position"
         self._console.tell("warning", warning, shown=True)

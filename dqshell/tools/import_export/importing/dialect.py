@@ -116,8 +116,8 @@ def find(
     if not has_blanks and (_have_blanks(lines, delimiter) or _have_quotes(records, quoting)):
         shown = delimiter.replace("\t", "\\t")
         listener.notice(
-            "the fields begin with a blank, which is imported as part of the value. To leave it out, add a blank to "
-            f"the end of the delimiter: `--delimiter '{shown} '`"
+            "the fields begin with a blank, which is imported as part of the value. To leave it out, use "
+            f"`--delimiter '{shown} '` (note the blank at the end)"
         )
     if names_columns:
         check_header(_without_margins(records, form, listener), form, listener)

@@ -329,7 +329,7 @@ class FileLoader:
                     f"batch. {ORDER_ADVICE} "
                 )
             elif adding:
-                first_step = f"Either correct line {line} of the file, or add what the table lacks:\n  {adding}\n"
+                first_step = f"Correct line {line} of the file, or add what the table lacks:\n  {adding}\n"
                 advice = advice or "Then run the import again."
             advice = f"{first_step}{advice}".rstrip()
             if not self.bulk.fell_short:
