@@ -147,7 +147,7 @@ class Campaign:
             if changed:
                 found.append(f"exit code {done.code}, but the weight of {changed} changed")
         if done.code == 1 and (steps := re.search(r"done before: (.*?)(\. Work not done|\n|$)", done.stderr)):
-            for address, name_ in re.findall(r"make (\S+) a (voter|stand-by|spare)", steps[1]):
+            for address, name_ in re.findall(r"made (\S+) a (voter|stand-by|spare)", steps[1]):
                 if after.roles and after.roles.get(address) != ROLE_NAMES.index(name_):
                     found.append(f"{address} is no {name_}")
         if done.code != 0 or not after.leader:

@@ -106,7 +106,9 @@ def test_the_settings_choose_the_leader(three: Sandbox, tmp_path: Path) -> None:
         done = on_prod(*words)
         assert (done.stdout, done.stderr) == (Facts(f"to {preferred}"), Facts("preferred_leaders", "'gone'")), done
     assert on_prod("transfer", "--dry-run", never).stdout == Facts(f"to {never}", "never_lead")
-    assert on_prod("plan", "drain", leader).stdout == Facts("not proven", f"{never} is in the setting never_lead")
+    assert on_prod("plan", "drain", leader).stdout == Facts(
+        "not proven", f"{never} is barred from leading by the setting never_lead"
+    )
     term = term_of(three)
     done = on_prod("health", "--prove", "--yes")
     assert done.stdout == Facts(f"not checked: whether {never} can commit")

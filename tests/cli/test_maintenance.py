@@ -65,7 +65,7 @@ def test_the_vote_and_the_leadership_go_and_the_vote_comes_back(fresh_cluster: C
         f"while it is down: {THREE}",
     ]
     assert shown.stdout.splitlines()[-2].startswith(f"transactions that are open on {node} ")
-    assert shown.stdout.splitlines()[-1] == Facts("these steps show", node)
+    assert shown.stdout.splitlines()[-1] == Facts("the steps of the drain already show", node)
     assert list(state.rglob("*.json")) == []
 
     drained = run(cluster, "drain", "--yes", node)
@@ -265,7 +265,7 @@ def test_two_operators_drain_two_nodes_at_the_same_time(fresh_cluster: ClusterFa
         assert end.code in (0, 1, 7), end
         if end.code:
             assert (end.code == 1) == ("done before: " in end.stderr), end
-            assert "cluster has changed since the plan was made" in end.stderr
+            assert "cluster has changed while this command was running" in end.stderr
             with drain(number) as again:
                 assert again.finish().code == 0
     found = roles(cluster)

@@ -117,7 +117,10 @@ def test_what_would_lose_the_quorum_is_refused_and_force_is_not_yes(fresh_cluste
 
     assert run(cluster, "assign", cluster.addresses[3], "voter", "--force").code == 7, "--force is not --yes"
     forced = run(cluster, "assign", cluster.addresses[3], "voter", "--force", "--yes")
-    assert (forced.code, forced.stderr) == (0, Facts("notice: forced, although", f"{dead} does not answer"))
+    assert (forced.code, forced.stderr) == (
+        0,
+        Facts("notice: --force overrides a safety check", f"{dead} does not answer"),
+    )
     gone = run(cluster, "remove", "--yes", dead)
     assert (gone.code, gone.stdout) == (0, Facts(f"{dead} is no longer", "member", THREE))
 

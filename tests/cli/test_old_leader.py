@@ -53,7 +53,7 @@ def test_a_check_waits_for_a_database_and_for_the_end_of_a_transaction(three):
         done = run(cluster, *drain)
         assert (done.code, done.stderr) == (7, Facts("not proven", "DQSHELL_DATABASE"))
         done = run(cluster, *drain, DQSHELL_DATABASE="app")
-        assert (done.code, done.stderr) == (7, Facts("not proven", "when that transaction has ended"))
+        assert (done.code, done.stderr) == (7, Facts("not proven", "when the transaction has ended"))
         connection.exec("COMMIT")
         done = run(cluster, *drain, DQSHELL_DATABASE="app")
         assert (done.stdout, done.stderr) == (Facts("can go down"), "")
@@ -66,7 +66,7 @@ def test_a_node_that_keeps_a_transaction_is_marked_until_its_restart(three):
     with application(leader) as connection:
         connection.exec("BEGIN; INSERT INTO t VALUES (1)")
         done = run(cluster, "-q", "transfer", "--yes", follower, DQSHELL_DATABASE="app")
-        assert (done.code, done.stderr) == (0, Facts("may crash", f"Restart {leader}"))
+        assert (done.code, done.stderr) == (0, Facts("may crash", f"restart {leader}"))
         assert (run(cluster, "health").code, run(cluster, "transfer", "--yes", leader).code) == (6, 7)
         restart(cluster, leader)
     assert run(cluster, "health", "--write", "app").code == 0

@@ -206,7 +206,7 @@ def test_a_step_that_has_become_dangerous_is_not_done(fresh_cluster: ClusterFact
     with pytest.raises(Refused) as caught:
         carry_out(plan, target_of(cluster), Notices())
     assert caught.value.message == Facts(
-        f"not done: dqshell has given up the plan to make {cluster.addresses[3]} a voter",
+        f"not done: dqshell did not make {cluster.addresses[3]} a voter",
         f"{cluster.addresses[victim - 1]} does not answer",
     )
     assert roles(cluster)[3] == "spare"
@@ -254,7 +254,9 @@ def test_a_later_answer_does_not_settle_what_an_earlier_one_left_open(
         carry_out(spare_becomes(cluster, STANDBY), target_of(cluster, wait=4), Notices())
     assert len(sent) == 1 + (first == "lost")
     assert caught.value.exit_code is ExitCode.UNKNOWN
-    assert {"lost": "no clear result", "accepted": "had accepted the request"}[first] in caught.value.message
+    assert {"lost": "has not confirmed the request", "accepted": "had accepted the request"}[
+        first
+    ] in caught.value.message
 
 
 def test_what_somebody_else_did_a_moment_ago_is_seen_before_the_order_is_given(fresh_cluster: ClusterFactory) -> None:
@@ -587,7 +589,7 @@ def test_a_refusal_after_a_step_that_was_done_does_not_say_that_nothing_was_chan
         carry_out(Plan(members(cluster), steps), target_of(cluster), Killer())
     assert caught.value.exit_code is ExitCode.FAILED
     assert caught.value.message.endswith(
-        f". Work done before: make {spare} a stand-by. Work not done: make {leaving.address} a spare"
+        f". Work done before: made {spare} a stand-by. Work not done: making {leaving.address} a spare"
     )
     assert roles(cluster) == ["voter", "voter", "voter", "stand-by"]
 

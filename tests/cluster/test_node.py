@@ -43,7 +43,7 @@ def test_a_blank_node_at_a_member_s_address_is_no_voter(
         for command in "drain", "remove":
             done = within("-s", servers, command, "--yes", other)
             assert done.code == 7
-            assert done.stderr == Facts(f"hint: Remove the replaced member {address} first.")
+            assert done.stderr == Facts(f"hint: Remove {address} from the cluster first.")
         assert within("-s", servers, "remove", "--yes", address).code == 0
         done = within("-s", servers, "add", "--yes", "--id", "4242", "--role", "voter", address)
         assert (done.code, "3 voters, 3 online" in done.stdout) == (0, True), done
@@ -138,7 +138,7 @@ def test_add_finds_the_id_of_a_member_with_a_new_address(
 @pytest.mark.parametrize(
     ("listed", "why"),
     [
-        ([], "in no cluster before"),
+        ([], "the node is new"),
         ([7, 8], "neither this address nor a member"),
         ([1, 2], "answer elsewhere"),
         ([1, 7, 8], "(id 7) or n8.invalid:9001 (id 8)"),

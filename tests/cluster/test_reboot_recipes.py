@@ -133,7 +133,7 @@ def test_a_strict_drain_refuses_what_a_plain_one_only_mentions(fresh_cluster):
     assert (done.code, done.stderr) == (7, Facts(second, "may still be shutting down"))
 
 
-@pytest.mark.parametrize(("number", "objection"), [(2, "could not mark the node as drained"), (3, "does not answer")])
+@pytest.mark.parametrize(("number", "objection"), [(2, "--strict requires the drain marker"), (3, "does not answer")])
 def test_a_strict_drain_notices_a_spare_that_goes_down_after_its_first_look(
     fresh_cluster, monkeypatch, number, objection
 ):

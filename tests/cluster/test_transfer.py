@@ -317,7 +317,7 @@ def test_a_target_that_was_demoted_meanwhile_is_refused_and_somebody_else_does_w
         connection.assign(planned.next_leader.id, SPARE)
     with pytest.raises(Refused) as caught:
         carry_out_there(planned, target, Notices())
-    assert caught.value.message == Facts(planned.next_leader.address, "no longer a voter")
+    assert caught.value.message == Facts(planned.next_leader.address, "no longer among the voters")
     assert leads(planned.leader.address)
     leader, _ = carry_out_somewhere(planned, target, Notices())
     assert leader not in (planned.leader.address, planned.next_leader.address)

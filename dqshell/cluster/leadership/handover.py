@@ -45,7 +45,7 @@ from ..status.poller import ClusterPoller
 from ..status.probe import once_led
 from ..status.quorum_check_result import CHECK_THE_NETWORK, likely_causes
 from ..status.target import Target
-from .old_leader import HandoverRisk, TransferWithheld, preparing, report_kept_writes, report_silence
+from .old_leader import HandoverRisk, preparing, report_kept_writes, report_silence
 from .transfer_guards import may_be_lost
 
 _log = Logger(__name__)
@@ -87,7 +87,7 @@ class TransferPlan:
     def in_words(self, verb: str) -> str:
         text = f"leadership {verb} from {self.leader.address} to {self.next_leader.address}"
         if self.objection:
-            return f"{text}, which {self.objection}"
+            return f"{text}, although {self.next_leader.address} {self.objection}"
         return text
 
 
@@ -120,7 +120,7 @@ def hand_over(
         _wait_until_informed(new, members, reusing)
         handover = until_answered.enter_context(preparing(plan.view, release, network, policy))
         if handover.risk and old in plan.may_stay:
-            raise TransferWithheld(handover.risk, advice=handover.remedy)
+            raise handover.withheld()
         for database in handover.unfinished:
             listener.notice(may_be_lost(database))
         deadline = Deadline(target.patience)
@@ -165,7 +165,8 @@ def _request(
     except OutcomeUnknown as error:
         _log.info("the request to %s has failed: %s, code %s", plan.leader.address, type(error).__name__, error.code)
         if error.reason == _NO_VOTER:
-            raise Refused(f"{plan.next_leader.address} is no longer a voter, and only a voter can lead") from None
+            message = f"{plan.next_leader.address} cannot take the leadership, because it is no longer among the voters"
+            raise Refused(message) from None
         return error
     plan.took = (clock.monotonic() - begun) * 1000
     return None
@@ -244,7 +245,7 @@ def _did_not_arrive(plan: TransferPlan, view: View, wait: float, refusal: Outcom
         silent = [node.address for node in view.voters if node.named_leader != wanted]
         return TimedOut(
             f"it is unknown whether the leadership has moved to {wanted}. After {wait:g} s, these voters have not "
-            f"confirmed the new leader: {', '.join(silent)}",
+            f"confirmed the handover: {', '.join(silent)}",
             advice=f"The request was sent. To see which node leads, run `{shell_command('dqshell', 'nodes')}`. "
             f"{CHECK_THE_NETWORK}",
         )

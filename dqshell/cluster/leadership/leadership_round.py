@@ -279,8 +279,8 @@ class LeadershipRound:
         _log.info("quorum check: %s took %.0f ms to hand over, which is too long", first, delay)
         del self.findings.heard[first]
         self._listener.notice(
-            f"{first} was slow to hand over the leadership, so the quorum check may make it the leader once more. "
-            "You need not do anything"
+            f"the quorum check may make {first} the leader once more, because its handover was too slow to show that "
+            "it reaches the other voters. You need not do anything"
         )
 
     def _delay_of_last_transfer(self) -> float:

@@ -43,12 +43,16 @@ from .transfer_guards import (
     must_not_lead_again,
 )
 
-_AFTER_TRANSACTION = "To allow the check, run the command again when that transaction has ended."
-_AFTER_QUERY = "To allow the check, run the command again when that query has ended."
+_AFTER_TRANSACTION = "To allow the check, run the command again when the transaction has ended."
+_AFTER_QUERY = "To allow the check, run the command again when the query has ended."
+_QUERY_RUNS = "the query that you interrupted is still running"
+_NO_DATABASE = "dqshell does not know the name of your database"
 
 
 class TransferWithheld(Refused):
     """An optional transfer was not requested, because it might harm the leader."""
+
+    against_check = ""  # the reason in other words, for a transfer that is part of a quorum check
 
 
 class _HangUp(messages.Open):
@@ -62,7 +66,8 @@ class _HangUp(messages.Open):
 class HandoverRisk:
     """The state in which a leader would hand over.
 
-    risk             why that might harm it; "" if nothing is known
+    risk             the circumstance that makes the handover dangerous; "" if nothing is known
+    harm             what the handover could then do to the leader, as words that follow "could"
     remedy           what would end the risk, as advice
     has_transaction  another client's write transaction would stay open on the leader
     lock             on 1.18.2, the connection that holds the write lock
@@ -70,10 +75,21 @@ class HandoverRisk:
     """
 
     risk: str = ""
+    harm: str = ""
     remedy: str = ""
     has_transaction: bool = False
     lock: Connection | None = None
     unfinished: Sequence[str] = ()
+
+    @property
+    def against_check(self) -> str:
+        """Why no quorum check is made, as words that follow "because"."""
+        return f"{self.risk}. The check moves the leadership, which in this situation could {self.harm}"
+
+    def withheld(self) -> TransferWithheld:
+        error = TransferWithheld(f"{self.risk}. In this situation, a handover could {self.harm}", advice=self.remedy)
+        error.against_check = self.against_check
+        return error
 
     def transfer(self, connection: Connection, server_id: int, timeout: float) -> None:
         """Ask the leader to hand over to `server_id`. If we hold a `lock`, its connection is used instead.
@@ -114,12 +130,11 @@ def preparing(view: View, release: Releases, network: Network, policy: Policy) -
     with between_writes(leader, databases_to_await(view, network, policy), network) as writers:
         blocked = next(iter(writers.blocked), "")
         risk = remedy = ""
-        danger = f"a handover could make {leader} stop answering"
         if release.may(WAITS_FOR_STATEMENTS) and blocked and not policy.needs_proof:
-            risk, remedy = f"{danger} while a long write transaction is open in {blocked!r}", _AFTER_TRANSACTION
+            risk, remedy = f"a long write transaction is open in {blocked!r}", _AFTER_TRANSACTION
         elif release.may(WAITS_FOR_STATEMENTS) and is_discarding():
-            risk, remedy = f"{danger} while the query that you interrupted is still running", _AFTER_QUERY
-        yield HandoverRisk(risk, remedy, unfinished=writers.unfinished)
+            risk, remedy = _QUERY_RUNS, _AFTER_QUERY
+        yield HandoverRisk(risk, f"make {leader} stop answering", remedy, unfinished=writers.unfinished)
 
 
 def _shut_writers_out(view: View, network: Network, policy: Policy, connections: ExitStack) -> HandoverRisk:
@@ -129,11 +144,12 @@ def _shut_writers_out(view: View, network: Network, policy: Policy, connections:
     # Do not connect to a marked leader: if it has an old reader, that may crash it (see releases.DIES_OF_READERS).
     if view.leader.restart_reason:
         return HandoverRisk(
-            f"{_harm(leader)}. An earlier command has marked {leader} for a restart",
-            f"Restart {leader} to allow the check.",
+            f"{leader} is marked for a restart",
+            _harm(leader),
+            f"To allow the check, restart {leader} before you take any other node down, and run the command again.",
         )
     if is_discarding():
-        return HandoverRisk(f"{_harm(leader)} while the query that you interrupted is still running", _AFTER_QUERY)
+        return HandoverRisk(_QUERY_RUNS, _harm(leader), _AFTER_QUERY)
     databases = all_known_databases(view, network, policy)
     if not databases:
         return _no_database(leader)
@@ -147,8 +163,9 @@ def _shut_writers_out(view: View, network: Network, policy: Policy, connections:
         if isinstance(error, NotLeader):
             raise
         return HandoverRisk(
-            _risk_without_lock(leader, f"this time the attempt failed: {error.message}"),
-            f"To allow the check, fix the cause of that error on {leader}.",
+            f"a request for the write lock has failed on {leader} ({error.message})",
+            _harm(leader),
+            f"To allow the check, fix the cause of the error on {leader}.",
         )
 
 
@@ -168,7 +185,8 @@ def _lock_all(leader: str, opened: dict[str, Connection]) -> HandoverRisk:
         if ask_for_lock(connection, deadline.left) is not LockAttempt.TAKEN:
             _release(locked)
             return HandoverRisk(
-                _risk_without_lock(leader, f"a client's write transaction is open in {database!r}"),
+                f"a client's write transaction is open in {database!r}",
+                _harm(leader),
                 _AFTER_TRANSACTION,
                 has_transaction=True,
             )
@@ -178,9 +196,9 @@ def _lock_all(leader: str, opened: dict[str, Connection]) -> HandoverRisk:
     _release([connection for connection in locked if connection is not kept])
     if len(in_use) > 1:
         names = listed([repr(database) for database in in_use])
-        why = f"the databases {names} get writes at the same time, and dqshell can lock only one"
         return HandoverRisk(
-            _risk_without_lock(leader, why),
+            f"the databases {names} get writes at the same time",
+            _harm(leader),
             "To allow the check, run the command again when only one database gets writes.",
             lock=kept,
         )
@@ -193,16 +211,13 @@ def _release(locked: Sequence[Connection]) -> None:
 
 
 def _harm(leader: str) -> str:
-    return f"a handover could make {leader} crash or damage data (a bug of dqlite 1.18.2)"
-
-
-def _risk_without_lock(leader: str, why: str) -> str:
-    return f"{_harm(leader)}. dqshell normally avoids that bug by taking the write lock, but {why}"
+    return f"make {leader} crash or damage data (a bug of dqlite 1.18.2)"
 
 
 def _no_database(leader: str) -> HandoverRisk:
     return HandoverRisk(
-        _risk_without_lock(leader, "no database is known to dqshell yet"),
+        _NO_DATABASE,
+        _harm(leader),
         "To allow the check, set DQSHELL_DATABASE to the name of your database.",
     )
 
@@ -211,8 +226,9 @@ def report_kept_writes(old: str, handover: HandoverRisk, network: Network, liste
     """Warn if a node on 1.18.2 has handed over at a risk. If it surely keeps a transaction, mark it for a restart."""
     if handover.has_transaction:
         listener.warning(
-            f"a write transaction stays open on {old}, which runs dqlite 1.18.2. That node may crash when the "
-            f"transaction ends. If it leads again, it hides or damages data. Restart {old} now"
+            f"restart {old} now, because a write transaction stays open on that node after the handover. On dqlite "
+            "1.18.2, such a node may crash when the transaction ends. If the node leads again, it omits rows from "
+            "results, or damages data"
         )
         try:
             with network.connect(old) as connection:
@@ -223,9 +239,10 @@ def report_kept_writes(old: str, handover: HandoverRisk, network: Network, liste
                 f"you: {error.message}"
             )
     elif handover.risk:
+        next_time = ". Next time, set DQSHELL_DATABASE to that name" if handover.risk == _NO_DATABASE else ""
         listener.warning(
-            f"restart {old} before it leads again, to keep the data safe. The node was asked to hand over, although "
-            f"{handover.risk}"
+            f"restart {old} before it leads again, because the handover could {handover.harm}. dqshell could not "
+            f"protect the node, because {handover.risk}{next_time}"
         )
 
 

@@ -176,12 +176,14 @@ def why_impossible(members: Members, node: Member) -> str:
     A member's `avoided` says why it should not lead, such as "is evacuated". It is "" if the member may lead.
     """
     others = [one for one in members if one.role == VOTER and one.id != node.id and not one.leads]
-    avoided = [f"{one.address} {one.avoided}" for one in others if one.avoided]
-    if avoided:
-        return f"the check must make other voters the leader, and {listed(avoided)}"
+    if avoided := [one for one in others if one.avoided]:
+        names = " or ".join(one.address for one in avoided)
+        objections = listed([f"{one.address} {one.avoided}" for one in avoided])
+        return f"the check would have to make {names} the leader, but {objections}"
     voters = [one for one in members if one.role == VOTER and one.id != node.id]
     unfit = [*absences(one for one in voters if not one.online), *(_why_unfit(one) for one in voters if one.online)]
-    return ", and ".join(["the check needs more voters", *filter(None, unfit)])
+    reasons = ", and ".join(filter(None, unfit))
+    return f"too few voters can take part in the check: {reasons}" if reasons else "the check needs more voters"
 
 
 def _why_unfit(voter: Member) -> str:
@@ -189,14 +191,16 @@ def _why_unfit(voter: Member) -> str:
     if voter.drained:
         return f"{voter.address} is drained"
     if voter.needs_restart and not voter.leads:
-        return f"{voter.address} cannot take part until you restart it"
+        return f"{voter.address} is marked for a restart, and must not lead until you restart it"
     return ""
 
 
-def not_proven(node: Member, why: str) -> str:
+def not_proven(node: Member, why: str, goes_on: bool = False) -> str:
+    """The notice of a skipped check. `goes_on`: the command has begun its change, and continues without the check."""
+    lead = "dqshell goes on, although it is" if goes_on else "It is therefore"
     return (
-        f"the quorum check is skipped, because {why}. As a result, it is not proven that the other voters can commit "
-        f"without {node.address}"
+        f"the quorum check is skipped, because {why}. {lead} not proven that the other voters can commit without "
+        f"{node.address}"
     )
 
 
@@ -250,7 +254,8 @@ def check_without(step: QuorumCheckStep, target: Target, listener: Listener, pol
     except ApprovalLapsed as error:
         if not step.findings.leaders:
             raise
-        raise error.amended(detail="the leader may have changed, because the quorum check had begun") from None
+        message = f"{error.reason}. The quorum check had already begun, and may have moved the leadership"
+        raise ApprovalLapsed(message, advice=error.advice) from None
     except NoLeader as error:
         if step.node.answers or not step.findings.leaders:
             raise
@@ -297,10 +302,10 @@ def _check_without(step: QuorumCheckStep, target: Target, listener: Listener, po
     # Note the problems now, because `end_on_best` below may move the leadership, and change the findings.
     problems = _problems(step)
     if leadership.withheld is not None and not problems:
-        step.failure = not_proven(step.node, leadership.withheld.message)
+        step.failure = not_proven(step.node, leadership.withheld.against_check, goes_on=not policy.needs_proof)
         message = (
             f"not done: it is not proven that the other voters can commit without {step.node.address}. The quorum "
-            f"check is not safe now, because {leadership.withheld.message}"
+            f"check has to wait, because {leadership.withheld.against_check}"
         )
         raise _with_leader(TransferWithheld(message, advice=leadership.withheld.advice), findings)
     _log.info("the quorum check without %s has failed", step.node.address)
@@ -312,10 +317,12 @@ def _check_without(step: QuorumCheckStep, target: Target, listener: Listener, po
     )
     meanwhile = f"Keep {step.node.address} running until the check passes"
     if not step.node.answers:
-        meanwhile = f"Start {step.node.address} if it is down, because the cluster may need its vote"
+        meanwhile = (
+            f"Start {step.node.address} if you can, because the cluster may need its vote until the check passes"
+        )
     error = Refused(
         f"not done: {step.failure}",
-        advice=f"{_advice(findings)} {meanwhile}. To go on despite a failed check, use --force.",
+        advice=f"{_advice(findings)}\n{meanwhile}.\nTo go on despite a failed check, use --force.",
     )
     raise _with_leader(error, findings)
 
@@ -379,7 +386,7 @@ def check_all(
     if withheld := leadership.withheld:
         listener.caveat(
             "it is not proven that all voters can commit. dqshell has left the quorum check unfinished, because "
-            f"{withheld.message}. {withheld.advice}"
+            f"{withheld.against_check}. {withheld.advice}"
         )
     if not leadership.is_given_up:
         leadership.end_on_best(voters)

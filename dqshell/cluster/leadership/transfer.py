@@ -75,9 +75,10 @@ def plan(
         message = "no node leads the cluster, so the leadership cannot be transferred"
         raise view.out_of_reach() or NoLeader(message, view.answers())
     if expected is not None and view.find_abbreviated(expected) is not leader:
-        raise Refused(
-            f"{leader.address} leads, not {view.find_abbreviated(expected).address}, so the leadership was not moved"
-        )
+        instead = view.find_abbreviated(expected).address
+        if wanted == leader.address:
+            raise Refused(f"{leader.address} leads already, not {instead} as expected, so dqshell has changed nothing")
+        raise Refused(f"{leader.address} leads, not {instead}, so the leadership was not moved")
     unwanted = leader if away_from is None else view.find_abbreviated(away_from)
     if wanted is not None:
         next_leader = view.find_abbreviated(wanted)
@@ -175,8 +176,8 @@ def consequences(leaders: Sequence[str], network: Network) -> str:
     if keeping:
         node = keeping[0] if len(keeping) == 1 else "that node"
         sentences.append(
-            f"Transactions on {listed(keeping)} stay open after the handover (a bug of dqlite 1.18.2). If one of "
-            f"them is a write, restart {node} before it leads again. dqshell warns you if it finds an open write."
+            f"Transactions on {listed(keeping)} stay open after the handover (a bug of dqlite 1.18.2), which is "
+            f"dangerous for writes. If dqshell warns you of an open write, or you know of one, restart {node} at once."
         )
     return " ".join(sentences)
 
@@ -367,7 +368,7 @@ class _Move:
         """The error, which must not say that nothing was changed if another node leads by now."""
         if leader == self._plan.leader.address:
             return error
-        return partly_done(error, Partial(f"move the leadership to {leader}"))
+        return partly_done(error, Partial(f"moved the leadership to {leader}"))
 
     def _probe_again(self) -> View:
         return probe_again(self._target, self._listener, self._policy)

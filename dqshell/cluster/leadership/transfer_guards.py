@@ -102,9 +102,9 @@ def report_choice_of_database(view: View, network: Network, policy: Policy, list
     databases = databases_to_await(view, network, policy)
     if len(databases) > 1 and not must_not_lead_again(view.leader.address, network):
         listener.notice(
-            "the handover may roll back running writes. dqshell can protect only one of the databases "
-            f"{listed([repr(one) for one in databases])}, and prefers one that is getting writes. To choose "
-            "the database yourself, set DQSHELL_DATABASE"
+            f"the cluster has the databases {listed([repr(one) for one in databases])}, but before the handover, "
+            "dqshell can hold back the writes of only one. It prefers one that is getting writes. Running writes in "
+            "any other database may be rolled back. To choose the database yourself, set DQSHELL_DATABASE"
         )
 
 
@@ -166,8 +166,8 @@ def _watch_writers(leader: str, databases: Sequence[str], network: Network) -> t
 def may_be_lost(database: str) -> str:
     """The notice for a transfer that goes ahead although this database has an unfinished writer."""
     return (
-        f"a client's write transaction in {database!r} has not ended within {WRITERS_WAIT_SECONDS:g} s. dqshell "
-        "waits no longer, so a handover may roll that transaction back"
+        f"a client's write transaction in {database!r} is still open after {WRITERS_WAIT_SECONDS:g} s. dqshell "
+        "moves the leadership anyway, which may roll that transaction back"
     )
 
 

@@ -133,5 +133,7 @@ def how_to_check(nodes: Sequence[Member], database: str, *, says_what: bool = Fa
         steps.append(f"To check {voters}, run:\n  {shell_command('dqshell', 'health', '--prove')}")
     if any(node.role != VOTER for node in nodes):
         command = f"{health_elsewhere()} --write {shlex.quote(database or 'DATABASE')}"
+        if len(nodes) == 1 and not says_what:
+            stand_by = "this stand-by"
         steps.append(f"To check {stand_by}, run this on its machine:\n  {command}")
     return "\n".join(steps)

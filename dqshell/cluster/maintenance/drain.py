@@ -122,7 +122,10 @@ def _mark(admin: ClusterAdmin, node: Member, marker: DrainMarker) -> None:
     if present is None:
         admin.set_weight(node, marker.weight)
     elif marker.is_rolling and present != marker:
-        raise Refused(f"not done: {node.address} was {present}", advice="Wait until that maintenance has ended.")
+        raise Refused(
+            f"not done: another maintenance is under way, because {node.address} was {present}",
+            advice=f"Try again when {node.address} is back and undrained.",
+        )
 
 
 def _judge(admin: ClusterAdmin, plan: Plan, node: Member) -> DrainResult:

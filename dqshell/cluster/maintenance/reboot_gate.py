@@ -55,11 +55,11 @@ def check_once_marked(admin: ClusterAdmin, node: Member) -> None:
         advice = f"Start {node.address}, and try again. If the node does not start, drain it without --strict."
         if node.silent:  # it does not answer, but may be running: busy or frozen
             advice = f"{node.how_to_get_back} Or drain it without --strict."
-        raise _refusal(
-            node,
-            "dqshell could not mark the node as drained. Without the drain marker, other machines would not know of "
-            "this maintenance, and might reboot at the same time",
-            advice,
+        cause = "" if node.answers else ", because the node does not answer"
+        raise Refused(
+            f"not done: dqshell could not mark {node.address} as drained{cause}. --strict requires the drain marker, "
+            "which keeps other machines from rebooting at the same time",
+            advice=advice,
         )
     if not any(one.application_state and one.application_state.heartbeat for one in admin.view.nodes):
         return

@@ -13,7 +13,7 @@ is no longer as the user has approved it (see planning/approval.py). Commands ca
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from copy import copy
 from functools import partial
 
@@ -41,6 +41,9 @@ from ..status.target import Target
 from .member_change import MemberChange
 
 _log = Logger(__name__)
+
+_PAST = {"add": "added", "make": "made", "move": "moved", "remove": "removed"}
+_GERUND = {"add": "adding", "check": "checking", "make": "making", "move": "moving", "remove": "removing"}
 
 
 def carry_out(
@@ -80,10 +83,14 @@ def carry_out(
                 raise
             raise with_progress(error, texts[:number], texts[number:]) from None
         _log.info("step %d is done: %s", number + 1, result)
-        # A later error lists `texts` as done, so they must say what really happened. A passed check keeps its text.
+        # A later error lists `texts` as done, so they must say what really happened.
         if isinstance(step, QuorumCheckStep) and not runner.is_proven:
             texts[number] = f"{result}, without the quorum check"
-        elif not isinstance(step, QuorumCheckStep) and result != str(step):
+        elif isinstance(step, QuorumCheckStep):
+            texts[number] = (
+                f"passed the quorum check without {step.node.address}, which left {step.findings.leader} as the leader"
+            )
+        elif result != str(step):
             texts[number] = result
         approval.advance_to(number + 1)
         note(result)
@@ -96,6 +103,8 @@ def with_progress(error: Error | Cancelled, done: Sequence[str], left: Sequence[
 
     The error belongs to the first step of `left`, and may itself say that a part of that step was done.
     """
+    done = [_with_verb_form(text, _PAST) for text in done]
+    left = [_with_verb_form(text.partition(": ")[0], _GERUND) for text in left]  # a check, without its transfers
     inner = Partial("")
     if isinstance(error, Error) and error.partial is not None:
         inner = error.partial
@@ -105,6 +114,12 @@ def with_progress(error: Error | Cancelled, done: Sequence[str], left: Sequence[
     return partly_done(
         error, Partial(done=joined(*done, inner.done), unknown=inner.unknown, left=joined(inner.left, *left))
     )
+
+
+def _with_verb_form(step: str, forms: Mapping[str, str]) -> str:
+    """The text of a step, with its verb in a form that cannot be read as an order."""
+    verb, _, rest = step.partition(" ")
+    return f"{forms[verb]} {rest}" if verb in forms else step
 
 
 class _StepRunner:
@@ -164,11 +179,11 @@ class _StepRunner:
             if self._policy.needs_proof:
                 raise error.amended(advice=f"{error.advice} To go on without the check, use --no-proof.") from None
             self._check_writes_without(step.node)
-            self._listener.caveat(f"{step.failure}. dqshell goes on anyway. {error.advice}")
+            self._listener.caveat(f"{step.failure}. {error.advice}")
         except Refused as error:
             if not self._force:
                 raise
-            self._listener.caveat(f"forced, although {step.failure}")
+            self._listener.caveat(f"--force overrides a safety check: {step.failure}")
             self._listener.detail(error.advice)
         self.is_proven = False
         return f"{self._move_leadership(step)} leads"
@@ -252,7 +267,7 @@ class _StepRunner:
             f"not done: {listed(deaf)} got no messages from the new leader {leader}", advice=CHECK_THE_NETWORK
         )
         if old in self._policy.former_leaders:
-            raise partly_done(error, Partial(f"move the leadership to {leader}"))
+            raise partly_done(error, Partial(f"moved the leadership to {leader}"))
         transfer.move(transfer.plan(view, old), self._target, self._listener, anywhere=False, policy=self._policy)
         raise error.amended(detail=f"{old} leads again")
 

@@ -10,6 +10,7 @@ is up. change.py uses this for each step of a plan that adds a member, removes o
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Collection
 
 from ...driver import VOTER, Connection, Listener
@@ -33,6 +34,7 @@ from ...shell_command import shell_command
 from ...system.log import Logger
 from ...wording import listed
 from ..leadership.transfer_guards import must_not_lead_again
+from ..planning.approval import ApprovalLapsed
 from ..planning.plan import AddStep, AssignStep
 from ..status.kept_connections import borrow
 from ..status.node import Node, View
@@ -43,8 +45,8 @@ from ..status.waiting import roles_of
 _log = Logger(__name__)
 
 _WAIT = (
-    "The leader accepts no other change while it waits for a spare to catch up, which can take a minute. Try again "
-    "with --wait 90"
+    "The other change is probably the promotion of a node that has yet to catch up, which can take a minute. Try "
+    "again with --wait 90"
 )
 
 _PROMOTION_WAIT_SECONDS = 90.0  # more than the minute for which a leader waits for a spare
@@ -147,7 +149,7 @@ class MemberChange:
         except NoLeader as error:
             if self._may_happen:
                 advice = f"Wait until there is a leader again. {_how_to_find_out()}"
-                raise self._unknown(f"dqshell cannot look up the result, because {error.message}", advice) from None
+                raise self._unknown(f"Since then, {error.message}", advice) from None
             raise
 
     def _is_applied(self, view: View) -> bool:
@@ -165,7 +167,10 @@ class MemberChange:
         except Refused as error:
             if not self._may_happen:
                 raise
-            why = f"The request was not retried: {error.reason.removeprefix('not done: ')}"
+            reason = error.reason.removeprefix("not done: ")
+            if isinstance(error, ApprovalLapsed):  # leave out "dqshell did not ...", which is not certain here
+                reason = re.sub(r"^dqshell did not .*?, because ", "", reason)
+            why = f"The request was not retried, because {reason}"
             raise self._unknown(why, error.advice) from None
 
     def _request(self, view: View) -> None:
@@ -247,7 +252,7 @@ class MemberChange:
         if voters == 1 or must_not_lead_again(leader, self._target.network):
             wait, depose = f"{_WAIT}.", f"restart {leader}"
         else:
-            wait = f"{_WAIT}, or transfer the leadership."
+            wait = f"{_WAIT}. To stop waiting for that node instead, transfer the leadership."
             depose = "transfer the leadership to another voter"
         if self._outdated_leader:
             nodes = shell_command("dqshell", "nodes")
@@ -257,8 +262,11 @@ class MemberChange:
             # `_about_the_data` names rarer causes once the leader gives up. Until then, a removal has to wait, too.
             remove = shell_command("dqshell", "remove", "--wait", f"{_PROMOTION_WAIT_SECONDS:.0f}", self._step.address)
             return (
-                f"{self._step.address} may still be catching up, so try again with --wait {longer:.0f}. If that fails, "
-                f"too, check whether the node was added with a wrong id. If so, remove the node with `{remove}`."
+                f"{self._step.address} may still be catching up, so run the same command again with "
+                f"--wait {longer:.0f}.\n"
+                "If that fails, too, the node may have been added with a wrong id. Compare the id in its info.yaml "
+                f"with the id of the member, which is {self._step.id} in decimal. If they differ, remove the node with "
+                f"this command, and add it again:\n  {remove}"
             )
         if isinstance(self._cause, MembershipChanging):
             return wait
@@ -281,16 +289,17 @@ class MemberChange:
     def _unknown(self, why: str, advice: str = "") -> OutcomeUnknown:
         """The error if we give up although the step may still happen."""
         kind = type(self._unknown_outcome) if self._unknown_outcome else OutcomeUnknown
-        message = f"dqshell tried to {self._step}, and {self._progress()}. {why}"
+        message = f"the outcome of the request to {self._step} is unknown: {self._progress()}. {why}"
         return kind(message, advice=self._if_it_hangs or advice or _how_to_find_out())
 
     def _progress(self) -> str:
         if self._accepted:
             return "the leader had accepted the request, so the change may still happen"
         if self._unknown_outcome:
-            return f"the request got no clear result ({self._unknown_outcome.message}), so the change may still happen"
+            cause = self._unknown_outcome.message
+            return f"the leader has not confirmed the request ({cause}), so the change may still happen"
         if isinstance(self._cause, MembershipChanging):
-            return "another change is under way, so your change has not begun"
+            return "the leader is busy with another change of the members, so your change has not begun"
         if self._cause is not None:
             return f"the change was not done: {self._cause.message}"
         if self._outdated_leader:
@@ -311,8 +320,8 @@ def _about_the_disks(step: AssignStep | AddStep, view: View) -> str:
         return ""
     others = [node.address for node in view.voters if node.is_online]
     return (
-        f"Check the disks of {listed(others)}. If a disk is full, free some space, and restart its node. "
-        f"{_how_to_find_out()}"
+        f"A full disk can cause this, so check the disks of {listed(others)}. If a disk is full, free some space, "
+        f"and restart its node. {_how_to_find_out()}"
     )
 
 

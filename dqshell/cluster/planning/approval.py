@@ -30,7 +30,7 @@ from dataclasses import dataclass
 from ...driver import SPARE, VOTER
 from ...errors import Error, Refused
 from ...shell_command import shell_command
-from ...wording import joined, listed
+from ...wording import joined, listed, plural
 from ..status.node import View
 from ..status.quorum import Member, QuorumState
 from .differences import (
@@ -43,8 +43,9 @@ from .differences import (
 )
 from .plan import AssignStep, Members, Plan, TransferStep, in_prose
 
-_CHANGED = "The cluster has changed since the plan was made"
-TRY_AGAIN = f"{_CHANGED}. Check the nodes, then try again."
+_CHANGED = "The cluster has changed while this command was running"
+TRY_AGAIN = f"{_CHANGED}. Check the nodes, and try again if that is still needed."
+RUN_AGAIN = "If you still want the change, run the command again."
 
 _UNFIT = (DifferenceKind.DOWN, DifferenceKind.CUT_OFF, DifferenceKind.DRAINED)
 
@@ -121,13 +122,14 @@ class Approval:
         if mattering:
             self.lapsed_by = mattering
             message = (
-                f"not done: dqshell has given up {self._task}, because the cluster has changed since the plan was "
-                f"made. {_sentences(mattering)}"
+                f"not done: dqshell did not {self._task}, because the cluster has changed while this command was "
+                f"running. {_sentences(mattering)}"
             )
             if dangers:
-                message += f". Going on would be dangerous: {joined(*dangers)}"
-            nodes = shell_command("dqshell", "nodes")
-            raise ApprovalLapsed(message, advice=f"Check the nodes with `{nodes}`, then try again.")
+                told = {one.address for one in mattering if one.change in _UNFIT}
+                others = [one.address for one in members if one.address not in told]
+                message += f". Going on would be dangerous: {joined(*(_in_short(one, others) for one in dangers))}"
+            raise ApprovalLapsed(message, advice=f"{_check_the_nodes()}. {_when_to_try_again(mattering)}")
 
     def meets_another_drain(self, view: View) -> bool:
         """Whether this is a drain, and another node has got a drain marker since it was planned."""
@@ -150,9 +152,16 @@ class Approval:
         ]
         if not found:
             return error
-        advice = "Check the nodes, then try again."
+        if any(one.address == view.authority.address and one.now is not None and one.now.replaced for one in found):
+            found = [one for one in found if one.change is not DifferenceKind.LEFT]  # a stranger's list proves nothing
+        advice = f"{_check_the_nodes()} before you change anything else."
         if all(one.now is not None and one.now.silent for one in found):  # our own request may keep them busy
             advice = error.advice
+        elif all(_has_stopped(one) for one in found) and not QuorumState(_members_of(view)).works:
+            nodes = shell_command("dqshell", "nodes")
+            advice = f"Too few voters are left for a quorum, so bring the missing ones back. Then run `{nodes}`."
+        if all(str(one) in error.reason for one in found):
+            return error.amended(advice=advice)
         return error.amended(advice=f"{_CHANGED}. {_sentences(found)}. {advice}".rstrip())
 
     @property
@@ -166,9 +175,9 @@ class Approval:
     @property
     def _task(self) -> str:
         if self._leaving is not None:
-            return f"the plan to drain {self._leaving.address}"
+            return f"drain {self._leaving.address}"
         changes = [in_prose(step) for step in self._steps_left.steps if not isinstance(step, TransferStep)]
-        return f"the plan to {listed(changes)}" if changes else "the plan"
+        return " or ".join(changes) or "go on"
 
     @property
     def _subjects(self) -> set[str]:
@@ -319,9 +328,35 @@ def check_same_cluster(then: Sequence[Member], now: Sequence[Member]) -> None:
     """Raise ApprovalLapsed if so many members are gone that these belong to another cluster."""
     if signs := signs_of_another_cluster(then, now):
         raise ApprovalLapsed(
-            f"not done: the cluster was rebuilt, or has lost most of its members. {_sentences(signs)}",
-            advice=f"{_CHANGED}. Go on only after you have checked that dqshell is connected to the right cluster.",
+            "not done: most members were replaced or removed while this command was running, so the cluster may have "
+            f"been rebuilt. {_sentences(signs)}",
+            advice=f"{_check_the_nodes()}. Go on only if they are the members of the right cluster.",
         )
+
+
+def _check_the_nodes() -> str:
+    return f"Check the nodes with `{shell_command('dqshell', 'nodes')}`"
+
+
+def _when_to_try_again(found: Sequence[MemberDifference]) -> str:
+    if drained := [one.address for one in found if one.change is DifferenceKind.DRAINED]:
+        return f"Try again when {listed(drained)} {plural(len(drained), 'is', 'are')} back and undrained."
+    if stopped := [one.address for one in found if _has_stopped(one)]:
+        return f"Try again when {listed(stopped)} {plural(len(stopped), 'is', 'are')} back."
+    return RUN_AGAIN
+
+
+def _has_stopped(difference: MemberDifference) -> bool:
+    """Whether the member has merely stopped answering, so that it can come back as it was."""
+    now = difference.now
+    return difference.change is DifferenceKind.DOWN and now is not None and not (now.replaced or now.unusable)
+
+
+def _in_short(danger: str, others: Sequence[str]) -> str:
+    """The danger without its reason, if that only repeats the differences. `others`: the members that these omit."""
+    what, _, why = danger.replace(" (", ", because ", 1).partition(", because ")
+    is_told = any(sign in why for sign in ("drained", "not answer")) and not any(one in why for one in others)
+    return what if is_told else danger
 
 
 def _sentences(found: Sequence[MemberDifference]) -> str:

@@ -71,7 +71,7 @@ class MemberDifference:
             DifferenceKind.ROLE: f"was changed from a {role_name(self.then.role)} to a {role_name(self.now.role)}",
             DifferenceKind.DOWN: "does not answer any more",
             DifferenceKind.CUT_OFF: "no longer follows the leader",
-            DifferenceKind.BACK: "answers again",
+            DifferenceKind.BACK: "did not answer before, but answers again now",
             DifferenceKind.DRAINED: f"was {self.now.marker or 'drained by another command'}, and may go down",
             DifferenceKind.LEADS: "leads now",
         }

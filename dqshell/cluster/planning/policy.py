@@ -84,7 +84,7 @@ class Policy:
         if node.address in self.former_leaders:
             return FORMER_LEADER
         if any(self._address(name, view) == node.address for name in self.never):
-            return "is in the setting never_lead"
+            return "is barred from leading by the setting never_lead"
         if node.application_state is not None and node.is_evacuated:
             return node.application_state.absence
         return ""

@@ -76,7 +76,7 @@ _CURES = (
         "restart and undrain {}", lambda one: one.marker is not None and one.drained_here, _undrained, takes_down=True
     ),
     _Cure("undrain {}", lambda one: one.drained and one.marker is None, _undrained),
-    _Cure("remove the replaced member {}", lambda one: one.replaced, lambda _: None),
+    _Cure("remove {} from the cluster", lambda one: one.replaced, lambda _: None),
 )
 _ANOTHER_VOTER = _Action("add another voter", lambda members: [*members, Member(0, "", VOTER)])
 

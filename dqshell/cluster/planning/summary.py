@@ -16,6 +16,8 @@ from .plan import AssignStep, Plan, TransferStep, in_prose
 
 def about_steps(plan: Plan, subject: str = "") -> list[str]:
     """The steps in their order. `subject`: the address of a node that the sentence before was about."""
+    # After a sentence about a node, "This will move the leadership" would seem to be a result of that node's state.
+    actor = "dqshell" if subject and plan.has_check else "This"
     sentences: list[list[str]] = [[]]  # the clauses of each
     for step in plan.steps:
         if isinstance(step, TransferStep) and step.is_check:
@@ -27,7 +29,7 @@ def about_steps(plan: Plan, subject: str = "") -> list[str]:
             sentences[-1].append(clause.replace(subject, "it") if step.address == subject else clause)
         subject = step.address
     texts = [", then ".join(clauses) for clauses in sentences if clauses]
-    return [f"It will then {text}." if number else f"This will {text}." for number, text in enumerate(texts)]
+    return [f"It will then {text}." if number else f"{actor} will {text}." for number, text in enumerate(texts)]
 
 
 def about_tolerance(plan: Plan) -> str:

@@ -26,7 +26,6 @@ from ...driver.routing.advice.absent import run_health_on
 from ...driver.routing.cluster_cache import Databases
 from ...driver.routing.database_names import which_databases
 from ...errors import Abandoned, Busy, DatabaseError, Interrupted, NoLeader, Refused
-from ...errors.classes import NOT_WHILE_IT_RUNS
 from ...shell_command import shell_command
 from ...system import clock
 from ...system.log import Logger
@@ -109,8 +108,8 @@ def check_writes_without(stopped: str, database: str, target: Target, listener: 
                 if not PendingWrite.of(session).hangs():
                     return f"another transaction is holding the write lock of {database!r}"
         problem = (
-            f"The test write of an earlier dqshell command got no answer, and {database!r} is still locked, so the "
-            "commit of that write probably hangs"
+            f"Commits in {database!r} seem to hang: the test write of an earlier dqshell command got no answer, and "
+            "the database is still locked"
         )
     except Refused as error:  # from the session, not our verdict: the database may have been deleted meanwhile
         return error.reason
@@ -164,10 +163,13 @@ def _how_to_end_it(leader: str, release: Releases, may_restart: bool) -> str:
     transfer = shell_command("dqshell", "transfer", "--away-from", leader)  # harmless if it is run a second time
     lead = "End"
     if release.may(WAITS_FOR_STATEMENTS):
-        lead = f"{NOT_WHILE_IT_RUNS}. In that case, wait, and repeat this check. If no statement is running, end"
+        lead = (
+            "If a client may be running a long statement, wait, and repeat this check. Do not move the leadership "
+            f"meanwhile, because {leader} would stop answering. If no statement is running, end"
+        )
     advice = (
-        f". {lead} the transaction in the program that began it, or transfer the leadership, which rolls the "
-        f"transaction back. For the transfer, run `{transfer}`"
+        f". {lead} the transaction in the program that began it. If you cannot, transfer the leadership, which "
+        f"rolls the transaction back: `{transfer}`"
     )
     if release.may(HANGS_ON_CUT_RESULTS):
         when = "" if may_restart else "once the cluster tolerates a failure, and "

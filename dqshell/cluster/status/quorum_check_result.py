@@ -78,7 +78,7 @@ class QuorumCheckResult:
         """What happened to a node that has `failed`."""
         error = self.failed[address]
         if isinstance(error, StoppedAnswering):
-            return f"{address} has not answered since it lost the leadership ({error.reason})"
+            return f"{address} has not answered since the check took the leadership from it ({error.reason})"
         if isinstance(error, NotAnswering):
             return f"{address} does not answer any more ({error.reason})"
         if isinstance(error, AdministrationFailed):

@@ -193,9 +193,10 @@ def _show_drain(admin: InteractiveAdmin, plan: Plan, node: Member, no_proof: boo
     plan = admin.with_quorum_check(plan, node, declined)
     admin.show_plan(plan)
     if node.role == VOTER and admin.is_proven and not (plan.has_check or admin.relies_on_test_write):
+        demoted = ". The drained node is a spare by then, and not counted above" if plan.takes_vote_of(node) else ""
         admin.explain(
-            "no separate quorum check is needed: these steps show that the other voters can commit without "
-            f"{node.address}"
+            "no separate quorum check is needed, because the steps of the drain already show that the other voters "
+            f"can commit without {node.address}{demoted}"
         )
     _report_lost_tolerance(admin, plan, node)
     return plan
@@ -258,7 +259,9 @@ def _warn_of_uncertain_voters(admin: InteractiveAdmin, plan: Plan) -> str:
 def _verdict(result: draining.DrainResult, condition: str) -> str:
     if not result.is_proven:
         return "but it is not proven that the others can commit without it, so stopping the node might stop the cluster"
-    return f"and can go down only if {condition}" if condition else "and can go down"
+    if condition:
+        return f"and can go down only if {condition} (check that first, because dqshell cannot tell)"
+    return "and can go down"
 
 
 @click.command(cls=Command, changes=True)

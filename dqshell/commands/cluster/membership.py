@@ -178,7 +178,7 @@ def _known_identity(newcomer: Node, admin: InteractiveAdmin) -> int:
     if newcomer.error is not None:
         raise newcomer.error
     if not newcomer.members:
-        raise _unknown_id(newcomer, "it was in no cluster before")
+        raise _unknown_id(newcomer, "the node is new, and a new node does not report its id")
     return _identity_before_move(newcomer, admin)
 
 
@@ -215,9 +215,9 @@ def _identity_before_move(newcomer: Node, admin: InteractiveAdmin) -> int:
 def _unknown_id(newcomer: Node, why: str) -> InterfaceError:
     return InterfaceError(
         f"cannot tell the id of {newcomer.address}: {why}",
-        advice="Use --id ID. Programs made with go-dqlite keep the id in info.yaml in their data directory (ID: ...). "
-        "Other programs pass it to dqlite_node_create. LXD, MicroK8s and the like have their own commands to "
-        "add nodes.",
+        advice="If the node belongs to LXD, MicroK8s or the like, add it with that application's own command.\n"
+        "Otherwise, use --id ID. Look for the line `ID:` in info.yaml in the node's data directory. A program without "
+        "that file passes the id to dqlite_node_create.",
     )
 
 
@@ -232,7 +232,8 @@ def _check_in_no_other_cluster(newcomer: Node, view: View) -> None:
         others = ", ".join(found.address for found in newcomer.members)
         raise Refused(
             f"{newcomer.address} belongs to another cluster, with the members {others}",
-            advice=f"Stop {newcomer.address}, move its data aside, and start it with an empty data directory.",
+            advice="Check the address. If you do want to move this node here, first remove it from the other cluster. "
+            f"Then stop {newcomer.address}, move its data aside, and start it with an empty data directory.",
         )
     if [found.address for found in newcomer.members] == [newcomer.address]:
         raise Refused(

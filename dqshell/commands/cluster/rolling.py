@@ -206,9 +206,8 @@ def _allows_checks(admin: InteractiveAdmin, members: Members, named: list[str]) 
     lack = without_database(leaders, admin.view, admin.target.network, admin.policy)
     if lack is not None:
         admin.console.caveat(
-            f"the quorum checks are skipped, because {lack.risk}. As a result, it is not proven that the other "
-            "voters can commit while a node is down. To allow the checks, name the application's database with "
-            "--database."
+            f"the quorum checks are skipped, because {lack.against_check}. It is therefore not proven that the "
+            "other voters can commit while a node is down. To allow the checks, name your database with --database."
         )
     return lack is None
 
@@ -313,8 +312,9 @@ def _in_short(step: object) -> str:
 
 def _about_the_cost(admin: InteractiveAdmin, rolling: RollingRestart) -> Iterator[str]:
     at_worst = rolling.schedule.at_worst
-    why = " (the node that is down is not a voter at that time)" if at_worst.online == at_worst.voters else ""
-    yield f"while a node is down: {at_worst}{why}"
+    if at_worst.online == at_worst.voters:
+        yield "no node is a voter during its own restart, so all voters stay online"
+    yield f"while a node is down: {at_worst}"
     elections = rolling.schedule.elections
     if not elections:
         return

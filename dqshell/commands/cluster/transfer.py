@@ -118,7 +118,7 @@ def transfer(
 def _about_the_move(former: str, leader: str, gap: float | None, admin: InteractiveAdmin) -> str:
     """The text of the result. `gap` is the time without a leader in milliseconds, if it is known."""
     if gap is None:
-        return f"{former} -> {leader}, and the time without a leader is unknown"
+        return f"{former} -> {leader}, the leadership has moved (dqshell could not measure how long that took)"
     text = f"{former} -> {leader}, no leader for {gap:.0f} ms"
     if not admin.console.on_terminal:
         return text

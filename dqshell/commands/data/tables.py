@@ -539,14 +539,20 @@ def _check_last_word(
         arguments = [call.database or "DATABASE", *others] if is_empty else [*others, "TABLE"]
         command = shell_command("dqshell", "export", *options, "-o", last, "--", *arguments)
         names = f"\n{call.which_databases(session.database)}" if is_empty else ""
-        raise InterfaceError(problem, advice=f"If {last!r} is the output file, put -o before it:\n  {command}{names}")
+        order = ""
+        if is_empty and others:
+            example = f", such as the configured {call.database!r}" if call.database else ""
+            order = f"If {others[0]!r} is a table, name its database before it{example}. "
+        advice = f"{order}If {last!r} is the output file, put -o before it:\n  {command}{names}"
+        raise InterfaceError(problem, advice=advice)
     if others == [table]:  # it was read as the file, as in `export library sales.csv` with "shop" configured
         command = shell_command("dqshell", "export", *options, "--table", last, "--", *others)
+        with_table = shell_command("dqshell", "export", *options, "-o", last, "--", *others, "TABLE")
         raise InterfaceError(
             problem,
-            advice=f"{table!r} was read as a table of the configured database {session.database!r}, and {last!r} "
-            f"as the output file. If you meant the table {last!r} of the database {table!r}, run:\n  {command}\n"
-            f"If {table!r} is a database and {last!r} is the output file, add the table's name between the two.",
+            advice=f"{table!r} was read as a table of the configured database {session.database!r}. If {table!r} is a "
+            f"database, also name the table to export:\n  {with_table}\n"
+            f"If {last!r} is that table, and not the output file, run:\n  {command}",
         )
 
 

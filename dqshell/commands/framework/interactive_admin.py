@@ -169,7 +169,7 @@ class InteractiveAdmin(ClusterAdmin):
         if lack is not None:
             self.is_proven = False
             tell = self.tell if self.dry_run else self.console.caveat
-            tell(f"{quorum_check.not_proven(node, lack.risk)}. {lack.remedy}")
+            tell(f"{quorum_check.not_proven(node, lack.against_check)}. {lack.remedy}")
         return lack is None
 
     def _explain_plan(self, plan: Plan) -> None:
@@ -190,28 +190,33 @@ class InteractiveAdmin(ClusterAdmin):
         if plan.has_check:
             self.conditions.append(CHECK_SUCCEEDS)
         if plan.dangers and not self.force:
-            raise Refused(f"not done: {'; '.join(plan.dangers)}", advice=self._advice_on_dangers(plan))
+            first, *others = plan.dangers
+            also = f". Also, {', and '.join(others)}" if others else ""
+            raise Refused(f"not done: {first}{also}", advice=self._advice_on_dangers(plan))
         for member in plan.before:
             self._remark_on(member, plan)
         for danger in plan.dangers:
-            self.console.caveat(f"forced, although {danger}")
+            self.console.caveat(f"--force overrides a safety check: {danger}")
         self.warn_if_taken_back(plan.new_roles)
         if plan.next_leaders and self.console.can_confirm and not self.dry_run:
             report_choice_of_database(self.view, self.target.network, self.policy, self.console)
 
     def _advice_on_dangers(self, plan: Plan) -> str:
         """The advice for a dangerous plan. The safe ways come first."""
+        forcing = "--force overrides this refusal."
+        if not QuorumState(plan.meanwhile).works:
+            forcing = "--force overrides this refusal, but the cluster may stop."
         if self.view.application is not None and lacks_voters(plan):  # LXD 6 demotes a member that is away
             way_back = how_a_vote_returns(self.view) or how_to_wait_for_a_vote(self.view)
             if way_back:
                 end = "\n" if "\n" in way_back else ". "  # a command has a line of its own
-                return f"{way_back}{end}--force does it anyway."
+                return f"{way_back}{end}{forcing}"
         advice = remedy(plan)
         if advice and any(member.cut_off for member in plan.before):
             advice += f" {UNLESS_RESTARTED}"
         gone = [self.view.find(voter.address) for voter in voters_in_the_way(plan)]
         removals = "".join(f"{if_gone_for_good(node, self.view, node.address)}\n" for node in gone)
-        return f"{advice} {removals}--force does it anyway.".lstrip()
+        return f"{advice} {removals}{forcing}".lstrip()
 
     def _remark_on(self, member: Member, plan: Plan) -> None:
         """Tell the user why this member does not count, or what the plan risks with it."""
@@ -344,7 +349,7 @@ class InteractiveAdmin(ClusterAdmin):
         except Refused as error:
             if not self.force:
                 raise
-            self.console.caveat("forced, although the test write has failed")
+            self.console.caveat("--force overrides a safety check: the test write has failed")
             self.console.detail(error.advice)
             self.is_proven = False
             return plan
@@ -356,7 +361,9 @@ class InteractiveAdmin(ClusterAdmin):
             running = [one.address for one in leaving if not one.is_stopped]
             verb = "is" if len(running) == 1 else "are"
             obstacle = f"{listed(running)} {verb} running now, and may have helped to commit the write"
-        self.console.notice(f"the test write has proved nothing, because {obstacle}. A quorum check is needed instead")
+        self.console.notice(
+            f"the test write has proved nothing, because {obstacle}. dqshell will try a quorum check instead"
+        )
         checked = self._with_needed_check(plan, node)
         if checked.has_check:
             self.show_plan(checked)
@@ -400,8 +407,8 @@ class InteractiveAdmin(ClusterAdmin):
             found = [] if planned is None else differences(planned, after)
             if undone := [one for one in found if one.address == fields["node"] and one.change in MEMBERSHIP_CHANGES]:
                 what = (
-                    f"{what}; that change was made, but no longer holds, because of a later change: "
-                    f"{joined(*map(str, undone))}"
+                    f"{what}; that change was made, but no longer holds, because the application or another "
+                    f"administrator has changed the node again: {joined(*map(str, undone))}"
                 )
                 if self.has_format:
                     self.console.warning(what)
@@ -501,7 +508,7 @@ class InteractiveAdmin(ClusterAdmin):
     def _refuse_or_warn(self, application: Application, why: str, advice: str) -> None:
         """Raise Refused if the application would take a change back, or be broken by it. Otherwise, only warn."""
         if application.manages:
-            raise Refused(f"not done: {application.title} {why}", advice=f"{advice}\n--force does it anyway.")
+            raise Refused(f"not done: {application.title} {why}", advice=f"{advice}\n--force overrides this refusal.")
         self.console.warning(f"{application.title} {why}")
         self.console.tell("hint", advice, shown=True)
 

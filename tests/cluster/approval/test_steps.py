@@ -61,7 +61,7 @@ def test_force_with_yes_approves_any_danger(simulated):
 def test_a_dead_voter_that_is_back_is_not_removed_on_the_earlier_answer(simulated):
     simulated.kill("C")
     talk = answer_yes(simulated, "remove C", lambda: simulated.start("C"))
-    assert (talk.code, talk.said) == (7, Facts("<C> answers again"))
+    assert (talk.code, talk.said) == (7, Facts("<C> did not answer before, but answers again"))
 
 
 @pytest.mark.parametrize("line", ["remove C", "assign C spare"])
@@ -83,7 +83,10 @@ def test_a_dead_voter_is_not_removed_if_a_live_one_has_lost_its_vote(simulated):
 def test_a_later_step_is_not_done_after_a_change_of_the_voters(simulated):
     join = once_after("done after", lambda: simulated.add("F", VOTER))
     talk = answer_yes(simulated, "remove B --yes", on_text=join)
-    assert (talk.code, talk.said) == (1, Facts("<F> has joined as a voter", "done before: check", "not done: remove"))
+    assert (talk.code, talk.said) == (
+        1,
+        Facts("<F> has joined as a voter", "done before: passed the quorum check", "not done: removing"),
+    )
     assert simulated.state().voters == set("ABCF")
 
 
@@ -93,7 +96,7 @@ def test_a_step_that_was_sent_before_an_interrupt_is_unknown(simulated):
 
     just_before(simulated, messages.Assign, interrupt)
     talk = answer_yes(simulated, "drain A --yes")
-    assert (talk.code, talk.said) == (5, Facts("done before: move", "unknown: make", "not done: make <A> a spare"))
+    assert (talk.code, talk.said) == (5, Facts("done before: moved", "unknown: making", "not done: making <A> a spare"))
 
 
 def test_a_step_that_somebody_else_has_done_stops_nothing(simulated):
@@ -171,7 +174,7 @@ def test_the_quorum_check_gives_the_leadership_to_no_node_that_was_drained_durin
 
     simulated.before_request = drain_the_others
     talk = answer_yes(simulated, "remove B --yes")
-    assert (talk.code, talk.said, len(led)) == (7, Facts("was drained", "the leader may have changed"), 1)
+    assert (talk.code, talk.said, len(led)) == (7, Facts("was drained", "may have moved the leadership"), 1)
 
 
 def test_a_result_tells_the_role_that_was_seen_afterwards(simulated):
@@ -206,7 +209,7 @@ def test_roles_that_a_program_moves_do_not_stop_a_rolling_restart(simulated, mom
 def test_a_rolling_restart_goes_on_only_with_the_members_that_it_began_with(simulated, event, fact):
     change = simulated.rebuild if event == "rebuild" else lambda: simulated.replace("C")
     talk = answer_yes(simulated, "rolling-restart E C --yes --stable 0", on_text=once_after("in service", change))
-    assert (talk.code, talk.said) == (1, Facts(fact, "done before: restart <E>"))
+    assert (talk.code, talk.said) == (1, Facts(fact, "done before: restarted <E>"))
     assert "Restart <C> now" not in talk.said
 
 

@@ -92,10 +92,12 @@ def test_the_node_itself_releases_the_lock_under_which_it_hands_over(scene):
 @pytest.mark.parametrize(
     ("words", "code"), [(["drain", N3], 0), (["drain", "--strict", N3], 7), (["health", "--prove"], 7)]
 )
-@pytest.mark.parametrize("obstacle", ["no database", "transaction", "second database", "busy timeout", "error"])
+@pytest.mark.parametrize(
+    "obstacle", ["the name of your database", "transaction", "second database", "busy timeout", "error"]
+)
 def test_no_check_moves_the_leadership_without_the_lock(scene, words, code, obstacle):
     remedy = "DQSHELL_DATABASE"
-    if obstacle != "no database":
+    if obstacle != "the name of your database":
         remedy = "fix the cause" if obstacle == "error" else "run the command again when"
         scene.know("db", "other")
     if obstacle in ("busy timeout", "error"):
@@ -134,7 +136,7 @@ def test_health_names_the_voters_that_the_user_keeps_out_of_the_check(scene, tmp
 @pytest.mark.parametrize("words", [["remove", N3], ["assign", N3, "spare"], ["rolling-restart", N3]])
 def test_without_a_database_no_check_is_planned(scene, words):
     done = scene.run(*words, "--dry-run")
-    assert (done.code, done.stdout + done.stderr) == (0, Facts("not proven", "no database"))
+    assert (done.code, done.stdout + done.stderr) == (0, Facts("not proven", "the name of your database"))
     assert "move the leadership" not in done.stdout
 
 
@@ -143,7 +145,7 @@ def test_a_marked_leader_gets_no_new_connection_and_no_check(scene):
     with scene.sim.network.connect(N1) as connection:
         set_mark(connection, RestartMark.CUT_RESULT)
     scene.sim.requests.clear()
-    assert scene.run("drain", N3).stderr == Facts(f"Restart {N1}")
+    assert scene.run("drain", N3).stderr == Facts(f"restart {N1}")
     assert (scene.transfers, scene.sim.count("OPEN")) == ([], 0)
 
 
@@ -162,13 +164,13 @@ def test_a_transfer_that_is_needed_marks_the_node_on_which_it_leaves_a_transacti
     scene.know("db")
     scene.block()
     done = scene.run(*words)
-    assert (done.code, done.stderr, scene.marked) == (0, Facts("may crash", f"Restart {N1}"), [N1])
+    assert (done.code, done.stderr, scene.marked) == (0, Facts("may crash", f"restart {N1}"), [N1])
     assert (scene.program("health").code, scene.run("transfer", N1).code) == (6, 7)
 
 
 def test_a_transfer_without_a_database_warns_but_marks_nothing(scene):
     done = scene.run("transfer", N2)
-    assert (done.code, done.stderr, scene.marked) == (0, Facts("crash or damage data", "no database"), [])
+    assert (done.code, done.stderr, scene.marked) == (0, Facts("crash or damage data", "the name of your database"), [])
 
 
 def test_the_drain_of_a_leader_spares_the_next_one(scene):

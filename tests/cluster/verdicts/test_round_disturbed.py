@@ -82,7 +82,7 @@ def test_an_approval_that_lapses_during_the_check_says_that_another_node_may_lea
     cluster = cluster_of(3)
     cluster.errors = {2: ApprovalLapsed("the members have changed")}
     refusal = cluster.check(1)
-    assert (type(refusal), refusal.details) == (ApprovalLapsed, (Facts("the leader may have changed"),))
+    assert (type(refusal), refusal.reason) == (ApprovalLapsed, Facts("may have moved the leadership"))
 
 
 @pytest.mark.parametrize("has_failed", [False, True])
@@ -106,4 +106,7 @@ def test_a_withheld_check_of_all_voters_keeps_what_it_has_found(cluster_of):
 
 def test_a_node_that_fell_silent_by_a_transfer_is_told_from_one_that_died():
     findings = QuorumCheckResult(failed={N1: StoppedAnswering("silent"), N2: NotAnswering("refused")})
-    assert [findings.failure(N1), findings.failure(N2)] == [Facts("since it lost the leadership"), Facts("any more")]
+    assert [findings.failure(N1), findings.failure(N2)] == [
+        Facts("since the check took the leadership from it"),
+        Facts("any more"),
+    ]

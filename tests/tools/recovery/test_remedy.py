@@ -35,7 +35,7 @@ def test_a_drained_voter_is_undrained_and_one_that_is_down_as_well_is_started_to
 def test_a_member_that_another_node_has_replaced_is_removed() -> None:
     members = cluster(VOTER, VOTER, VOTER)
     members[2] = members[2].changed(online=False, replaced=True)
-    assert remedy(plans.drain(members, members[1])) == "Remove the replaced member n3.invalid:1 first."
+    assert remedy(plans.drain(members, members[1])) == "Remove n3.invalid:1 from the cluster first."
 
 
 def test_the_last_voter_goes_when_there_is_another_one() -> None:

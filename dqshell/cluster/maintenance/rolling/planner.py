@@ -248,8 +248,8 @@ class Planner:
 def _demand_all_up(members: Members, last_resort: str = "") -> None:
     for member in members:
         if member.drained_by_others:
-            problem = member.maintenance
-            advice = "Wait until that maintenance has ended."
+            problem = f"another maintenance is under way: {member.maintenance}"
+            advice = f"Try again when {member.address} is back and undrained."
             if member.marker is not None and member.marker.is_rolling:
                 advice += " If that rolling restart has stopped, continue it on the machine where it was started."
         elif member.cut_off:

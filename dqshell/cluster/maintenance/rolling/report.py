@@ -16,6 +16,7 @@ from enum import Enum
 
 from ....errors import Cancelled, Error, Partial, partly_done
 from ....wording import joined, listed
+from ...planning.approval import RUN_AGAIN
 from ...planning.plan import Members
 from ...status.quorum import Member
 from .state import RunState, Turn, TurnPhase
@@ -102,18 +103,18 @@ def stopped_by(error: Error | Cancelled, state: RunState) -> Error | Cancelled:
     unknown = ""
     left = state.order
     if state.restarted:
-        done.append(f"restart {listed(state.restarted)}")
+        done.append(f"restarted {listed(state.restarted)}")
     if turn is not None and turn.phase is TurnPhase.DRAINING:
-        done.append(f"mark {turn.address} as drained")
+        done.append(f"marked {turn.address} as drained")
     elif turn is not None:
         left = [address for address in left if address != turn.address]
         if turn.phase is TurnPhase.RESTARTING:
-            done.append(f"drain {turn.address}")
+            done.append(f"drained {turn.address}")
             unknown = f"whether {turn.address} restarts"
         else:
-            done.append(f"restart {turn.address}, which is not undrained yet")
+            done.append(f"restarted {turn.address}, which is still drained")
     advice = "To continue where the rolling restart has stopped, run it again on this machine."
     if isinstance(error, Error) and error.advice:
-        advice = f"{error.advice} {advice}"
-    not_done = f"restart {listed(left)}" if left else ""
+        advice = f"{error.advice.removesuffix(RUN_AGAIN).rstrip()}\n{advice}"
+    not_done = f"restarting {listed(left)}" if left else ""
     return partly_done(error, Partial(joined(*done), unknown, not_done), advice)
