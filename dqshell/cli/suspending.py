@@ -88,7 +88,7 @@ class SuspendHandler:
                 while self._asked and not keeper.store_result():  # each call reads for a moment
                     if clock.monotonic() - self._asked > _NOTICE_AFTER_SECONDS:
                         self._explain_delay()
-                if self._asked and keeper.release_snapshot("dqshell was suspended"):
+                if self._asked and keeper.release_snapshot("dqshell was suspended, as by Ctrl-Z"):
                     self._notice(
                         "the open transaction was rolled back, because a suspended reader can crash the node. It had "
                         "only read, so it begins again by itself if nobody writes in the meantime"

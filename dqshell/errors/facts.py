@@ -64,7 +64,7 @@ class Effect(Enum):
     INCOMPLETE_RESULT = "the result is incomplete"
     UNFINISHED_EXPORT = "the export did not finish"
     UNCONFIRMED_RESULTS = (
-        "earlier results may be out of date, because dqshell could not confirm that they came from the leader"
+        "the query results printed so far may be out of date, because the node may no longer have been the leader"
     )
     TRANSACTION_LOST = "the transaction is lost, and nothing of it was applied"
     TRANSACTION_NOT_APPLIED = "the transaction was not applied"
@@ -122,7 +122,8 @@ def describe(
         clauses = [clauses[0] + "".join(map(_as_next_sentence, clauses[1:]))]
     message = joined(*clauses)
     if partial is not None:
-        parts = {"done before": partial.done, "whose outcome is unknown": partial.unknown, "not done": partial.left}
+        before = "done before that transaction" if Effect.TRANSACTION_LOST in effects else "done before"
+        parts = {before: partial.done, "whose outcome is unknown": partial.unknown, "not done": partial.left}
         message += "".join(f". Work {label}: {part}" for label, part in parts.items() if part)
     return message
 

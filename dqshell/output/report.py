@@ -128,6 +128,8 @@ def _headline(error: Error, place: InputPlace | None) -> str:
         return line
     if error.outcome is Outcome.UNKNOWN:
         return f"{line}; outcome UNKNOWN"
+    if Effect.SETTLED_AS_NOT_APPLIED in error.effects:  # which says "not applied" already
+        return line
     if not _is_query(error.statement):
         return f"{line}; {error.outcome.value}"
     # A query applies nothing, so its reader cares only about the result. Nobody expects one from faulty SQL.

@@ -397,12 +397,13 @@ def _parse(sql: str) -> Statement:
     return parsed(sql)
 
 
-def check_reads(session: Session, console: Console) -> None:
+def check_reads(session: Session, console: Console, step: str = "read the data again") -> None:
     """Have a majority confirm that no read was stale. If it does not, warn, or raise Outdated with --fresh.
 
-    A `doubt` is the reason why the results may be out of date, or "" if they are confirmed.
+    A `doubt` is the reason why the results may be out of date, or "" if they are confirmed. The warning advises
+    the `step`.
     """
-    doubt = "interrupted before a majority had confirmed the results"
+    doubt = "dqshell was interrupted before it had checked that they came from the present leader"
     if console.must_be_fresh:
         console.waiting("waiting for the voters to confirm the results")
         try:
@@ -417,7 +418,7 @@ def check_reads(session: Session, console: Console) -> None:
     except Cancelled:
         pass
     if doubt:
-        console.caveat(outdated(doubt))
+        console.caveat(f"{outdated(doubt)}. To be sure, {step}")
 
 
 def outdated(doubt: str) -> str:

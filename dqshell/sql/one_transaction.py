@@ -18,7 +18,8 @@ from ..driver import Result, Session, Value
 from ..driver.bulk.pack import OneRequest
 from ..driver.sessions.foreign_keys import turns_on
 from ..driver.sessions.retry_rule import Attempts
-from ..errors import Error, InterfaceError, TransactionLost
+from ..errors import Effect, Error, InterfaceError, TransactionLost
+from ..errors.facts import describe
 from ..output.console import Console
 from ..output.report import InputPlace
 from ..sqltext.pragmas import WRITING_PRAGMAS
@@ -135,7 +136,9 @@ class OneTransaction:
         if kept is None or not self.has_begun:
             raise error
         attempts.check(error)
-        self._console.notice(f"{error.message}. dqshell is running the whole transaction again")
+        effects = tuple(effect for effect in error.effects if effect is not Effect.NOT_RUN)  # it is about to be run
+        loss = describe(error.context, error.reason, error.details, effects, error.partial)
+        self._console.notice(f"{loss}. dqshell is running the whole transaction again")
         if self._session().transaction.is_lost:
             self._session().run(ROLLBACK)
         self._session().temporary.forget()  # the second attempt makes the temporary objects again

@@ -146,7 +146,7 @@ class Campaign:
             changed = [address for address in weights if before.weights[address] != after.weights[address]]
             if changed:
                 found.append(f"exit code {done.code}, but the weight of {changed} changed")
-        if done.code == 1 and (steps := re.search(r"done before: (.*?)(\. Work not done|\n|$)", done.stderr)):
+        if done.code == 1 and (steps := re.search(r"done before[a-z ]*: (.*?)(\. Work not done|\n|$)", done.stderr)):
             for address, name_ in re.findall(r"make (\S+) a (voter|stand-by|spare)", steps[1]):
                 if after.roles and after.roles.get(address) != ROLE_NAMES.index(name_):
                     found.append(f"{address} is no {name_}")

@@ -38,7 +38,7 @@ def lonely() -> Iterator[str]:
 def test_a_script_says_so_once(lonely: str) -> None:
     done = dqshell("-s", lonely, "db", stdin="SELECT * FROM t;\nSELECT 2;\n")
     assert (done.code, done.stdout) == (0, "1\n2\n")
-    assert done.stderr == f"notice: {DOUBT}{lonely} leads, which is no majority\n"
+    assert done.stderr == f"notice: {DOUBT}{lonely} leads, which is no majority. To be sure, read the data again\n"
 
 
 @pytest.mark.timing

@@ -89,8 +89,9 @@ def shrink(cluster: Sandbox, database: str, rows: int = 300) -> Finished:
 
 
 def follow(cluster: Sandbox, advice: str) -> None:
-    """Type the command at the end of the advice."""
-    line = advice.splitlines()[-1].strip().replace("dqshell", " ".join(command()), 1)
+    """Type the SQL command of the advice."""
+    [advised] = re.findall(r"^  (dqshell sql .*)", advice, re.MULTILINE)
+    line = advised.replace("dqshell", " ".join(command()), 1)
     subprocess.run(line, shell=True, check=True, env=surroundings(DQSHELL_SERVERS=",".join(cluster.addresses)))
 
 
@@ -402,7 +403,7 @@ def test_the_advised_check_finds_a_voter_that_lags_behind_the_cure(
     cluster, address = fresh_cluster(2, 200), f"127.0.0.1:{free_port}"
     shrink(cluster, database)
     advice = run(cluster, "backup", "--node", follower(cluster), database, f"{tmp_path}/copy.db").stderr
-    [check] = re.findall(r"`dqshell (.*?)`", advice)
+    [check] = set(re.findall(r"^  dqshell (health .*)", advice, re.MULTILINE))
     with lone_node(3, address, tmp_path / "node", launcher, latency_ms=200), closing(Proxy(address)) as line:
         with Connection.connect(cluster.addresses[leader_of(cluster) - 1]) as leader:
             leader.add(3, line.address)

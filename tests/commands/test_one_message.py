@@ -75,8 +75,8 @@ def messages(script: Shell) -> list[str]:
             "SELECT 1;",
             "SELECT 2;",
             0,
-            "; earlier results may be out of date, because dqshell could not confirm that they came "
-            "from the leader (node NODE); no result was received",
+            "; the query results printed so far may be out of date, because the node may no longer have been "
+            "the leader (node NODE); no result was received",
         ),
     ],
     ids=["query", "result", "write", "transaction", "commit", "after a read"],

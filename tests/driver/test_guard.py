@@ -285,7 +285,7 @@ def test_names_of_databases_that_are_no_files_are_refused(victim: Victim, name: 
         victim.run(session, ("CREATE TABLE t (n)", WRITE))
     wait_until(lambda: not victim.is_well, f"a database called {name!r} does not kill the server")
     victim.revive()
-    with pytest.raises(EndangersServer, match="choose a plain name"):
+    with pytest.raises(EndangersServer, match=r"first write to .* crashes the server"):
         Session(victim.cluster.addresses, name)
     victim.assert_well()
 

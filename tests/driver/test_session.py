@@ -147,7 +147,7 @@ def test_nothing_is_run_without_what_is_gone_with_its_connection_until_the_user_
     cut(session)
     for sql in ("DELETE FROM t", "CREATE TEMP TABLE another (n)", "DELETE FROM main.t"):
         with pytest.raises(
-            NotApplied, match=r"^temporary objects .* lost with their connection: (?i:create " r"temp|create table)"
+            NotApplied, match=r"^temporary objects .*`(?i:create temp|create table).* lost with their connection"
         ) as caught:
             session.run(sql)
         assert caught.value.exit_code is ExitCode.NOT_APPLIED
@@ -183,7 +183,7 @@ def test_a_temporary_table_that_was_lost_while_it_was_made_is_missed_too(
         with pytest.raises(Error):
             session.run(f"CREATE TEMP TABLE t AS {ENDLESS}")
         killing.join()
-        with pytest.raises(NotApplied, match="lost with their connection: CREATE TEMP TABLE t"):
+        with pytest.raises(NotApplied, match=r"CREATE TEMP TABLE t.* lost with their connection"):
             session.run("INSERT INTO t VALUES (1)")
 
 

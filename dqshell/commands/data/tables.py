@@ -480,7 +480,7 @@ def export(
             export = partial(exporting.export_query, session, console, str(query), settings)
         else:
             export = exporting.TableExport(session, console, table, settings).run
-        check = partial(check_reads, session, console)
+        check = partial(check_reads, session, console, "run the export again")
         if path is None:
             with with_progress(console.write, FileProgress.of_results(console)) as write:
                 export(write)

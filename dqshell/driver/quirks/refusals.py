@@ -14,7 +14,7 @@ from __future__ import annotations
 from itertools import islice
 
 from ...errors import EndangersServer
-from ...shell_command import exact_command
+from ...shell_command import exact_command, shell_command
 from ...sqltext.quoting import fold, unquoted
 from ...sqltext.statement import Statement
 from ...sqltext.target import tables_read
@@ -82,7 +82,7 @@ _TEMPORARY_SCHEMA_TABLES = ("sqlite_temp_master", "sqlite_temp_schema")
 def danger_of_name(name: str) -> str:
     """Why a database of this name crashes the server when it is opened or first written to; "" if it does not."""
     if not name or name == ":memory:" or name.startswith("file:"):
-        return "the first write to it crashes the server; choose a plain name"
+        return "the first write to it crashes the server; choose an ordinary name, such as 'shop'"
     if name.endswith(("-wal", "-journal")):
         return "servers mistake such a name for the log of another database, and some crash; choose another name"
     if len(name.encode("utf-8", "surrogateescape")) > MAX_DATABASE_NAME_BYTES:
@@ -94,7 +94,12 @@ def check_database(name: str) -> None:
     """Refuse a name that crashes the server. Raises EndangersServer."""
     if reason := danger_of_name(name):
         _log.info("the name of a database is refused: %s", reason)
-        raise EndangersServer(f"the database name {name[:40]!r} is refused: {reason}")
+        harm, _, step = reason.partition("; ")
+        problem = f"the database name {name[:40]!r} is refused: {harm}"
+        if not name:
+            problem = "the database name is empty. The first write to a database without a name crashes the server"
+        unsafe = shell_command("dqshell", "sql", "--unsafe")
+        raise EndangersServer(problem, advice=f"{step.capitalize()}. To accept the risk instead, use `{unsafe}`.")
 
 
 def check_statement(statement: Statement, kind: Releases) -> None:

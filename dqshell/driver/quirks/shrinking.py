@@ -67,12 +67,12 @@ def next_version(row: Sequence[object]) -> int:
 
 
 def how_to_rule_out_lag() -> str:
-    """The advice on how to make sure that followers do not lag, without asking them for a copy.
+    """The end of a sentence on how to make sure that followers do not lag, without asking them for a copy.
 
     Only the quorum check shows that, because a node gets the leadership only if it has the whole log.
     """
     prove = shell_command("dqshell", "health", "--prove")
-    return f"To check that the voters have caught up, run `{prove}`. That command checks only voters, not stand-bys"
+    return f"check that the voters have caught up (a stand-by cannot be checked):\n  {prove}"
 
 
 class Shape(NamedTuple):
@@ -130,10 +130,10 @@ class Shape(NamedTuple):
         return shell_command("dqshell", "sql", "--yes", "--", database, script)
 
     def cure(self, database: str) -> str:
-        """The advice that makes DUMP safe."""
-        effect = "ends auto_vacuum, and adds" if self.auto_vacuum else "adds"
+        """The numbered steps that make DUMP safe."""
+        change = "End auto_vacuum, and add" if self.auto_vacuum else "Add"
         return (
-            f"The shell command below {effect} 4.2 MB of free pages. Afterwards, it is safe to ask for a copy. "
-            "But a follower can still crash during a copy until it has received this change."
-            f"\n  {self.curing_command(database)}"
+            f"1. {change} 4.2 MB of free pages to the database:\n  {self.curing_command(database)}\n"
+            f"2. A copy can crash a follower until it has received that change, so {how_to_rule_out_lag()}\n"
+            "3. Run your command again."
         )

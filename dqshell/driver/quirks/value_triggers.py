@@ -204,13 +204,13 @@ def _create_statements(table: GuardedTable) -> list[str]:
         new = f"NEW.{quoted(column)}"
         if kind == "BOOLEAN":
             is_harmful = f"typeof({new}) <> 'integer' AND {new} IS NOT NULL"
-            takes = "1, 0 or NULL"
+            takes, harmful = "1, 0 or NULL", "text, a floating-point number or a blob"
         else:
             is_harmful = f"(typeof({new}) = 'real' OR typeof({new}) = 'blob')"  # IN would take five times as long
-            takes = "text, an integer or NULL"
+            takes, harmful = "text, an integer or NULL", "a floating-point number or a blob"
         message = (
-            f"{table.name}.{column} is {kind} and takes {takes}. The statement, or a trigger that it sets off, would "
-            "store something else. Reading that value could crash the node"
+            f"the column {table.name}.{column} is {kind} and takes {takes}. This statement or one of its triggers "
+            f"would store {harmful} there. Reading such a value could crash the node"
         )
         refuse = f"THEN RAISE(ABORT, {text_literal(message)})"
         on_insert.append(f"WHEN {is_harmful} {refuse}")

@@ -67,12 +67,14 @@ def how_to_get_the_lock(leader: str, members: Sequence[ServerInfo], kind: Releas
     if is_only_voter(members) or kind.may(KEEPS_TRANSACTIONS):
         return f"{how_to_wait()} If the transaction never ends, because its client is gone, restart {leader}."
     afterwards = f", and restart {leader} afterwards" if kind.may(HANGS_ON_CUT_RESULTS) else ""
-    cure = f"end the transaction with this handover{afterwards}:\n  {shell_command('dqshell', 'transfer')}"
+    transfer = f"{afterwards}:\n  {shell_command('dqshell', 'transfer')}"
     if not members:
-        cure += f"\nIf there is no other voter, only restart {leader}."
+        transfer += f"\nIf there is no other voter, only restart {leader}."
+    if_gone = "If the transaction never ends, because its client is gone,"
     if kind.may(WAITS_FOR_STATEMENTS):
         return (
-            f"{how_to_wait()} {NOT_WHILE_IT_RUNS}. A statement goes on even after its client has given it up. If no "
-            f"statement is running, and the transaction's client is gone, {cure}"
+            f"{how_to_wait()}\n{if_gone} you can end it by moving the leadership. {NOT_WHILE_IT_RUNS}. Such a "
+            "statement goes on without its client, and keeps a CPU of the node busy.\n"
+            f"If no statement is running, run this command{transfer}"
         )
-    return f"{how_to_wait()} If the transaction never ends, because its client is gone, {cure}"
+    return f"{how_to_wait()} {if_gone} end the transaction with this handover{transfer}"

@@ -121,7 +121,7 @@ class ReplyTimeout:
         begun = clock.monotonic()
         if other := link.other_leader():
             _log.info("%s has been silent for %.1f s, and %s leads now: giving up the wait", node, silent, other)
-            message = f"no answer for {silent:.1f} s, and {other} took over as the leader"
+            message = f"{other} took over as the leader while the old leader gave no answer for {silent:.1f} s"
             raise NoAnswer(message, node=node).amended(may_still_arrive=False)
         _log.debug("%s has been silent for %.1f s, and no other node leads: waiting on", node, silent)
         self._listener.waiting(f"waiting for the answer of {node} ({silent:.0f} s)")

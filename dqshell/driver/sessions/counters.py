@@ -46,10 +46,8 @@ _INSERTS = ("INSERT", "REPLACE")
 _WITH_CONNECTION = "its value was lost with the last connection"
 _WITH_PROCESS = "its value comes from a statement that was skipped"
 _BY_TOKEN = "it also counts the rows that dqshell writes for exactly_once"
-_BY_BATCH = (
-    "dqshell had sent several statements together, and one failed. To find out which, dqshell rolled them back and "
-    "ran them again. That has changed the function's value. No statement was applied twice"
-)
+_COUNT_OF_BATCH = "after an earlier error, it may also count rows that were rolled back"
+_ROWID_OF_BATCH = "after an earlier foreign key error, it may return the id of a row that was rolled back"
 
 _SQLITE_CONSTRAINT_FOREIGNKEY = 787
 
@@ -196,10 +194,10 @@ class Counters:
 
     def batch_failed(self, error: Error) -> None:
         """Statements that were sent together were rolled back, and are run again. A rollback restores no counter."""
-        self._disturbed[TOTAL_CHANGES] = _BY_BATCH
+        self._disturbed[TOTAL_CHANGES] = _COUNT_OF_BATCH
         # INSERTs that we have joined into one add all their rows, and so set the rowid, before a foreign key fails.
         if error.code == _SQLITE_CONSTRAINT_FOREIGNKEY:
-            self._disturbed[LAST_INSERT_ROWID] = _BY_BATCH
+            self._disturbed[LAST_INSERT_ROWID] = _ROWID_OF_BATCH
 
     def _end_doubt(self, may_be_applied: bool) -> None:
         if may_be_applied:

@@ -250,6 +250,8 @@ def _obstacle(statement: Statement, behind: Iterable[str], settings: Iterable[St
         except (ProgrammingError, sqlite3.Error, ValueError) as error:
             if str(error).startswith("no such table"):  # the missing database explains that
                 return ""
+            if not creates(statement):
+                return f". The SQL would also fail ({error}). Nothing was created"
             return f", and dqshell has not created it, because the SQL would fail: {error}"
     return None
 

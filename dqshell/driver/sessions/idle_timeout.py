@@ -30,7 +30,7 @@ from ..node.connection import Connection
 from ..quirks.releases import DIES_OF_READERS
 from .other_writers import OtherWriters
 from .state import State
-from .transaction import Lock
+from .transaction import BEGIN_AGAIN, Lock
 
 _log = Logger(__name__)
 
@@ -162,11 +162,11 @@ class IdleTransaction:
         self._is_by_limit = True
         self._ran = self._active = clock.monotonic()
         if self._state.transaction.is_lost:
-            then = "Nothing of it was applied. Run BEGIN again, or ROLLBACK to continue without a transaction"
+            then = f"Nothing of it was applied. {BEGIN_AGAIN}"
         else:
             then = (
-                "The transaction had only read. dqshell begins it again for you at your next statement. If another "
-                "client has written by then, your statement fails instead"
+                "It had only read, so you can continue it as long as no other client has written. Otherwise, your "
+                "next statement fails, and you must start again with BEGIN"
             )
         if link.is_open:
             link.listener.idle(f"the transaction was rolled back, because {reason}. {then}")
@@ -177,8 +177,8 @@ class IdleTransaction:
         if not self._state.transaction.blocks_others:
             harm = "can make the node crash" if link.kind.may(DIES_OF_READERS) else "sees only old data"
         link.listener.idle(
-            f"the open transaction is idle, and {harm}. Run COMMIT or ROLLBACK. It will be rolled back after "
-            f"{limit:g} s without a statement; `.set idle_timeout SECONDS` changes that"
+            f"the open transaction is idle, and {harm}. Run COMMIT or ROLLBACK. If you run no statement for "
+            f"{limit:g} s, dqshell rolls the transaction back (`.set idle_timeout SECONDS` changes this limit)"
         )
 
     def release(self, reason: str) -> None:
@@ -226,10 +226,8 @@ class IdleTransaction:
             self._version = None
             return
         connection.exec(ROLLBACK)
-        setting = "; see the setting idle_timeout" if self._is_by_limit else ""
-        transaction.was_undone(
-            f"{self._reason}, and the data that the transaction had read may have changed since{setting}"
-        )
+        setting = " (see the setting idle_timeout)" if self._is_by_limit else ""
+        transaction.was_undone(f"{self._reason}{setting}", is_outdated=True)
         if statement.writes:
             raise BusySnapshot("database is locked", code=517, node=connection.address)  # SQLITE_BUSY_SNAPSHOT
         raise transaction.refuse(statement, "")

@@ -31,6 +31,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from ...errors import ConnectionDropped, DatabaseError, Error, NoAnswer, NoLeader, NotSent, Refused, TimedOut
+from ...shell_command import writer
 from ...sqltext.statement import ROLLBACK, ROLLBACK_TO, Statement
 from ...system import clock
 from ...system.log import Logger
@@ -52,6 +53,8 @@ _ANSWER_SECONDS = 1.0  # for a node to show that it answers again
 
 _MAX_ATTEMPTS = 6  # for one piece of work, if the leadership keeps moving
 _MAX_LOST_CONNECTIONS = 2  # connections that may die during it; the second is no coincidence
+
+_COMMANDS_WITH_OWN_SQL = ("import", "restore")  # their user has written no SQL that could be checked
 
 
 @dataclass
@@ -160,18 +163,7 @@ class RetryRule:
             grounds = _why_long(self._link, suspect)
             suspect.grounds = "" if grounds and self._answers_again(suspect.node) else grounds
             _log.info("the statement %s have stopped %s", "may" if suspect.grounds else "cannot", suspect.node)
-        if not suspect.grounds:
-            return ""
-        grounds = f"The statement {suspect.grounds}"
-        if suspect.grounds.startswith("may "):  # an estimate of its work
-            grounds = f"By dqshell's worst-case estimate, the statement {suspect.grounds}"
-            if any(Statement(sql).changes_rows for sql, _ in suspect.parts):
-                grounds += ". The estimate includes the work of triggers and foreign keys"
-        return (
-            f"The statement was not retried, because it may have stopped {suspect.node}. {grounds}. "
-            "Check the SQL before you run it again, because it could stop the next leader, too. "
-            f"If {suspect.node} does not come back, kill its process and start it again."
-        )
+        return _advice_about(suspect, suspect.grounds) if suspect.grounds else ""
 
     def check_next(self, statement: Statement, had_changes: bool) -> None:
         """For a script that goes on after errors, and may have the same mistake in many lines: refuse another long
@@ -240,6 +232,24 @@ class Attempts:
         if self._is_short or self._rule.suspect is self._earlier:
             return ""
         return self._rule.objection()
+
+
+def _advice_about(suspect: Suspect, grounds: str) -> str:
+    """Why the suspect was not retried, and what to do."""
+    is_estimate = grounds.startswith("may ")
+    may_set_off = is_estimate and any(Statement(sql).changes_rows for sql, _ in suspect.parts)
+    subject = "The statement, or a trigger or foreign key that it sets off," if may_set_off else "The statement"
+    why = f"{subject} {grounds}{' (a worst-case estimate)' if is_estimate else ''}."
+    if writer().choices.command not in _COMMANDS_WITH_OWN_SQL:
+        check = f"Check the SQL{' and the triggers' if may_set_off else ''} before you try again. "
+    elif may_set_off:
+        check = "Check the triggers and foreign keys before you try again. "
+    else:
+        check = f"Try again only when {suspect.node} answers. "
+    return (
+        f"The statement was not retried, because it may have stopped {suspect.node}, and could stop the next leader, "
+        f"too. {why}\n{check}If {suspect.node} does not come back, kill its process and start it again."
+    )
 
 
 def _parts(statement: Statement, params: Params | BulkWork) -> Sequence[tuple[str, int]]:

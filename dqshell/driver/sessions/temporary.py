@@ -89,9 +89,9 @@ class TemporaryObjects:
         transaction."""
         if self._lost and not statement.control and _words(statement) != self._lost[0]:
             raise NotApplied(
-                f"temporary objects or attached databases were lost with their connection: {self.lost}; this "
-                "statement was not run",
-                advice="To create them again, run the listed statements with the same text and in the same order. "
+                f"temporary objects or attached databases (made by `{self.lost}`) were lost with their connection, so "
+                "this statement was not run",
+                advice="To get them back, repeat the SQL that made them, with the same text and in the same order. "
                 "To go on without the lost objects, run .reconnect",
             )
 

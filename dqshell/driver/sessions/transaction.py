@@ -28,6 +28,7 @@ from ...sqltext.statement import BEGIN, COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, 
 from ...system import clock
 
 RUN_AGAIN = "It is safe to run the whole transaction again."
+BEGIN_AGAIN = "Run BEGIN again, and repeat the whole transaction. To give it up instead, run ROLLBACK"
 _MAKE_ROOM = "But first check the free space on the leader's disk, and the limit of PRAGMA max_page_count."
 
 
@@ -132,6 +133,7 @@ class Transaction:
         self.has_changes = False
         self.began = 0.0
         self.unbegun = self.undone = ""
+        self._is_outdated = False  # see `was_undone`
         self._is_connected = False
         self._failed_savepoint: str | None = None
         self._has_seen_data = False
@@ -237,10 +239,13 @@ class Transaction:
             self.unbegun = reason
             self._failed_savepoint = statement.savepoint if statement.control == SAVEPOINT else None
 
-    def was_undone(self, reason: str, is_told: bool = True) -> None:
-        """It was rolled back, for example on a full disk. `is_told`: the user hears of that right now."""
+    def was_undone(self, reason: str, is_told: bool = True, is_outdated: bool = False) -> None:
+        """It was rolled back, for example on a full disk. `is_told`: the user hears of that right now.
+
+        `is_outdated`: it had only read, and could have gone on if the data were still the same.
+        """
         if self._on(Event.ROLLED_BACK if is_told else Event.EXPIRED):
-            self.undone = reason
+            self.undone, self._is_outdated = reason, is_outdated
 
     def gave_up_snapshot(self) -> None:
         """It had only read, and was replaced by one that holds nothing yet."""
@@ -279,8 +284,14 @@ class Transaction:
         advice = "Run BEGIN again, or ROLLBACK to continue without a transaction."
         if self.unbegun:
             error = TransactionLost(f"the transaction did not begin ({self.unbegun})", advice=advice)
+        elif self.undone and self._is_outdated:
+            error = TransactionLost(
+                f"the transaction was rolled back, because {self.undone}. It cannot be continued, since another "
+                "client may have written in the meantime",
+                advice=f"{BEGIN_AGAIN}.",
+            )
         elif self.undone:
-            error = TransactionLost(f"the transaction was rolled back ({self.undone})", advice=advice)
+            error = TransactionLost(f"the transaction was rolled back ({self.undone})", advice=f"{BEGIN_AGAIN}.")
         else:
             error = TransactionLost(f"the transaction was lost ({reason})")
         if statement.control == COMMIT:

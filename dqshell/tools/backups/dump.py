@@ -54,7 +54,7 @@ from ...errors import (
     ProgrammingError,
     ReadCutOff,
 )
-from ...shell_command import shell_command
+from ...shell_command import shell_command, writer
 from ...system import clock
 from ...system.atomic_file import AtomicFile, cannot, explained
 from ...system.deadline import Deadline
@@ -324,15 +324,17 @@ class _Copy:
             if self._options.may_lock:
                 advice = (
                     "Use the command `backup` instead, and let it choose the node. It can copy from the leader in a "
-                    "safe way.\nIf you need a copy from this very node, first run the shell command at the end of this "
-                    f"hint. Then check with `{prove}` that the voters have caught up (it cannot check a stand-by), and "
-                    f"try again.\n{cure}"
+                    f"safe way.\nIf you need a copy from this very node, prevent the crash first:\n{cure}"
                 )
+                if writer().choices.command == "dump":
+                    advice += "\nIf you want SQL text instead of a copy, use the dot-command .dump"
             else:  # as for `compare`, to which a copy of only the leader is of no use
                 advice = (
                     f"If you only want to know whether a voter lags behind, run:\n  {prove}\n"
-                    f"That command cannot check a stand-by. To compare the data, make copies safe first.\n{cure}"
+                    f"To compare the data, prevent the crash first:\n{cure}"
                 )
+                if writer().choices.command == "dump":
+                    advice += "\nIf you want SQL text instead of a copy, use the dot-command .dump"
             raise self._refusal(shape.danger, advice)
 
     def _refusal(self, reason: str, advice: str, kind: type[DumpUnsafe] = DumpUnsafe) -> DumpUnsafe:

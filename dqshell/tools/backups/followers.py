@@ -63,8 +63,8 @@ class Followers:
         """False if the follower loses its leader while we wait. `shape` is the leader's. Raises DatabaseError."""
         if not self._deadlines:  # warn only once for each command
             self._listener.danger(
-                "not checked: whether the followers have caught up. This matters only after a recent VACUUM of "
-                f"{database!r}, when a copy could crash a follower that lags behind. dqshell goes on. "
+                f"after a VACUUM of {database!r}, a copy could crash a follower that still lags. dqshell asks no "
+                "follower that it knows to lag, but has not checked them fully. If there was a recent VACUUM, "
                 f"{how_to_rule_out_lag()}"
             )
         deadline = self._deadlines.setdefault((database, shape.schema_version), Deadline(ELECTION_TIMEOUT_SECONDS))

@@ -27,7 +27,7 @@ from ...driver.quirks.releases import CANNOT_SHRINK, COMPARES_BEGINNINGS
 from ...driver.routing.databases import find, may_confuse
 from ...driver.routing.member_releases import risk_of_another_database
 from ...driver.sessions.exactly_once.token import TABLE_EXISTS
-from ...errors import Interrupted, Outcome, OutcomeUnknown, Refused, TransactionLost
+from ...errors import DatabaseError, Interrupted, Outcome, OutcomeUnknown, Refused, TransactionLost
 from ...shell_command import shell_command
 from ...system.log import Logger
 from ...system.progress import ReportProgress, ignore
@@ -155,7 +155,10 @@ class Restore:
         self._size = self._old_size = 0  # in bytes: of the database, and of its content
         self._makes_tokens = False
         if not session.is_missing() and not session.is_new():
-            self._measure()
+            try:
+                self._measure()
+            except DatabaseError as error:
+                raise error.amended(context="nothing was restored") from None
         self.no_swap = self._why_no_swap()
         self.must_save = bool(self.no_swap) and UNFINISHED not in replaces
         self.loading = BackupLoader(self._session, source, contents, self._encoding)

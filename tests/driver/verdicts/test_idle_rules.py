@@ -168,7 +168,7 @@ def test_a_transaction_whose_rollback_fails_is_lost(idler, fault):
     idler.begin(limit=5)
     idler.sim.fail("ROLLBACK", fault)
     assert (idler.lasts(5), type(failure(idler.session, SELECT))) == (False, TransactionLost)
-    assert Facts("begins it again") not in idler.sim.told.about_idleness
+    assert Facts("you can continue it") not in idler.sim.told.about_idleness
 
 
 @pytest.mark.parametrize("through", ["cursor", "pages"])
@@ -194,8 +194,8 @@ def test_a_transaction_is_not_ended_in_the_middle_of_a_result(idler):
     ("kind", "script", "harm", "then"),
     [
         (NEWEST, INSERT, "other writers", "Run BEGIN again"),
-        (NEWEST, "DELETE FROM missing", "crash", "begins it again"),
-        (OLDEST, SELECT, "old data", "begins it again"),
+        (NEWEST, "DELETE FROM missing", "crash", "you can continue it"),
+        (OLDEST, SELECT, "old data", "you can continue it"),
     ],
 )
 def test_each_pause_gets_a_warning_after_a_third_of_the_limit(idler, kind, script, harm, then):

@@ -148,8 +148,9 @@ class Doubts:
             self._remove(doubt, fate)
             if is_news and fate is Fate.UNTOLD:
                 self._listener.notice(
-                    f"the outcome of the earlier {describe(doubt)} stays {fate.value}, because "
-                    "dqshell cannot settle it any more. Look for its changes with a SELECT"
+                    f"the outcome of an older transaction, not the present one, stays {fate.value}. Its last statement "
+                    f"was {describe(doubt)}. To see whether it was applied, use a SELECT to look for the changes made "
+                    "at that time"
                 )
             elif is_news:
                 self._listener.notice(f"{describe(doubt)} was in doubt, and was settled: {fate.value}")

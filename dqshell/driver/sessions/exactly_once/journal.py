@@ -134,9 +134,10 @@ def _read(path: str) -> list[Doubt]:
         if session and number.isdecimal():
             advice = (
                 f"By its name, the file is about transaction {number} of the session {session}. Run "
-                f"`{shell_command('dqshell', 'sessions', 'DATABASE')}` for the database that you wrote to. If "
-                f"the output shows {number} as applied for this session, the transaction was applied. When you know "
-                "the outcome, move the file out of its folder."
+                f"`{shell_command('dqshell', 'sessions', 'DATABASE')}` for the database that you wrote to, and "
+                f"find that session.\nIf its column 'sequence' is {number} and its column 'applied' has a value, that "
+                "value is the outcome. In any other case, look for the transaction's changes with a SELECT. Then move "
+                "the file out of its folder."
             )
     raise ConfigurationError(f"cannot read {directories.newest(path)}: {problem}", advice=advice)
 
