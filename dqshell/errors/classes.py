@@ -132,10 +132,10 @@ class Busy(OperationalError):
 
     advice: str = LateAdvice(
         lambda: (
-            f"{how_to_wait()} If the transaction never ends, because its client is gone, end it with "
-            f"`{shell_command('dqshell', 'transfer')}`. "
-            "From dqlite 1.18.3 on, restart the former leader afterwards. "
-            f"With one voter, or on 1.18.2, do not transfer, but restart the leader instead. {NOT_WHILE_IT_RUNS}."
+            f"{how_to_wait()} If the transaction never ends, because its client is gone, end it in one of two ways:\n"
+            "- With one voter, or on dqlite 1.18.2, do not transfer, but restart the leader.\n"
+            f"- Otherwise, a transfer ends it. {NOT_WHILE_IT_RUNS}. When no such statement runs, use "
+            f"`{shell_command('dqshell', 'transfer')}`. From dqlite 1.18.3 on, restart the former leader afterwards."
         )
     )
 
@@ -311,7 +311,12 @@ class ReadCutOff(NotApplied):
 class Outdated(NotApplied):
     """The rows may be out of date: no majority confirmed that the node which answered was the leader."""
 
-    advice = "Run the query again."
+    advice: str = LateAdvice(
+        lambda: (
+            "Do not rely on these results. Run the query again in a few seconds. If this error repeats, run "
+            f"`{shell_command('dqshell', 'health')}`."
+        )
+    )
 
 
 class TransactionLost(NotApplied):
@@ -336,16 +341,14 @@ def how_to_find_out(
     1.18.2. `transfer_may_block`: the node may be running the statement, and would answer nothing after a transfer. The
     statement has the write lock then, so a first test write shows its end.
     """
-    lead = "The change was not repeated. To find out whether it was applied, run:"
+    may_come = "dqshell did not retry the change. It may have been applied, or may still take effect later."
+    lead = "dqshell did not retry the change. To make its outcome final, run a test write:"
     steps = [command("dqshell", "health", "--write", "--", database)]
     if may_arrive and is_only_voter:
-        lead = (
-            "The change was not repeated, but may still take effect, because the request may arrive late. To rule "
-            f"that out, restart {node or 'the leader'}. Then run:"
-        )
+        lead = f"{may_come} To make the outcome final, restart {node or 'the leader'}, and then run a test write:"
     elif may_arrive and node and transfer_may_block:
         lead = (
-            "The change was not repeated, but may still take effect. Do not move the leadership yet, because the "
+            f"{may_come} Do not move the leadership yet, because the "
             "node would stop answering while it runs the statement. First repeat this test write until it succeeds:\n"
             f"  {steps[0]}\n"
             f"If the statement never ends, restart {node}, which may need `kill -9`. When the test write has "
@@ -353,12 +356,12 @@ def how_to_find_out(
         )
         steps.insert(0, command("dqshell", "transfer", "--away-from", node))
     elif may_arrive and node:
-        lead = "The change was not repeated, but may still take effect. To find out whether it was applied, run:"
+        lead = f"{may_come} To make the outcome final, move the leadership, and then run a test write:"
         steps.insert(0, command("dqshell", "transfer", "--away-from", node))
     elif may_arrive:  # nothing is known about the node, not even its release
         lead = (
-            "The change was not repeated, but may still take effect. With one voter, or on dqlite 1.18.2, restart "
-            f"the leader in place of the transfer below. {NOT_WHILE_IT_RUNS}. To find out, run:"
+            f"{may_come} With one voter, or on dqlite 1.18.2, restart the leader in place of the transfer below. "
+            f"{NOT_WHILE_IT_RUNS}. To make the outcome final, run:"
         )
         steps.insert(0, command("dqshell", "transfer"))
     return "\n  ".join([lead, *steps]) + "\nOnce that test write has succeeded, look for your change with a SELECT."

@@ -32,7 +32,7 @@ from ..errors import (
 )
 from ..errors.facts import describe
 from ..errors.short_form import NodeAnswer, answers_of, mismatch_of
-from ..wording import MAX_LISTED_NODES, listed_by_role, rank_of_role
+from ..wording import MAX_LISTED_NODES, listed_by_role, plural, rank_of_role
 from .wrapping import wrapped
 
 _BLOB = r"(?i)\bx'[0-9a-f]{17,}'"
@@ -89,8 +89,8 @@ def explain(
 def _about_the_nodes(error: Error, in_short: bool, for_screen: bool) -> list[str]:
     """What each node has answered, if the error is that no leader was found.
 
-    With `in_short`, nodes with the same answer share a line, and voters come first. The nodes of the error's "mismatch"
-    (see errors/short_form.py) are left out, because the headline already tells what is wrong with them.
+    With `in_short`, nodes with the same role and answer share a line, and voters come first. The nodes of the error's
+    "mismatch" (see errors/short_form.py) are left out, because the headline already tells what is wrong with them.
     """
     if not isinstance(error, NoLeader):
         return []
@@ -98,14 +98,22 @@ def _about_the_nodes(error: Error, in_short: bool, for_screen: bool) -> list[str
         return error.report
     mismatch = mismatch_of(error)
     in_headline = mismatch.nodes if mismatch else ()
-    groups: dict[str, list[NodeAnswer]] = {}
+    groups: dict[tuple[str | None, str], list[NodeAnswer]] = {}
     for answer in sorted(answers_of(error), key=lambda one: rank_of_role(one.role)):
         if answer.address not in in_headline:
-            groups.setdefault(answer.said, []).append(answer)
+            groups.setdefault((answer.role, answer.said), []).append(answer)
+    roles_differ = len({answer.role for answer in answers_of(error)}) > 1
     lines = []
-    for said, answers in groups.items():
+    if in_headline and groups:
+        lines.append(f"The other {plural(sum(map(len, groups.values())), 'node', 'nodes')}:")
+    for (role, said), answers in groups.items():
         nodes = listed_by_role({one.address: one.role for one in answers}, MAX_LISTED_NODES if for_screen else None)
-        lines.append(f"{nodes}: {said}" if len(answers) > 1 else str(answers[0]))
+        if role is None and roles_differ:
+            nodes += " (not on the list of members)"
+        if len(answers) > 1:
+            lines.append(f"{nodes}: {'each ' if said.startswith(('knows ', 'says ')) else ''}{said}")
+        else:
+            lines.append(str(answers[0]._replace(address=nodes) if roles_differ else answers[0]))
     return lines
 
 
@@ -127,6 +135,8 @@ def _headline(error: Error, place: InputPlace | None) -> str:
     if error.statement is None or _is_partly_applied(error) or _is_about_transaction(error):
         return line
     if error.outcome is Outcome.UNKNOWN:
+        if Effect.UNCONFIRMED_RESULTS in error.effects:  # whose clause comes just before
+            return f"{line}. As for this statement: outcome UNKNOWN"
         return f"{line}; outcome UNKNOWN"
     if not _is_query(error.statement):
         return f"{line}; {error.outcome.value}"

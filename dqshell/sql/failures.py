@@ -154,8 +154,8 @@ class Failures:
             self._has_said_that_it_goes_on = True
             return (
                 place,
-                "dqshell goes on after errors, so the input cannot be resumed here: the later statements would run "
-                "twice.",
+                "dqshell goes on after errors, and now runs the later statements. So the input cannot be resumed "
+                "here, or they would run twice.",
             )
         if error.stays and position.if_interrupted is not None:
             # An .import that is partly done must be finished first. Its error says how.

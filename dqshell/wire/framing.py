@@ -184,6 +184,8 @@ def _complaint(kind: int, length: int, head: bytes, is_first: bool) -> str:
         return f"not a dqlite response: {head.decode('latin-1')!a}"
     if kind not in _LIMITS:  # the peer has spoken dqlite before, so it may be a newer release
         return f"a response of the unknown type {kind}: {head.decode('latin-1')!a}"
+    if not length and is_first:
+        return f"something replies, but not as a dqlite node does (a message of type {kind} without a body)"
     if not length:
         return f"a response of type {kind} without a body"
     return f"a response of type {kind} that claims to have {length} bytes"

@@ -26,7 +26,9 @@ from tests.facts import Facts
 from tests.tools.recovery.described import THREE
 
 SPARE_ID = 0xABCDEF
-NO_SIDE = Facts("two clusters", "Start nothing", "copy the data directory of every node", "dqshell inspect")
+NO_SIDE = Facts(
+    "two clusters", "Do not start any stopped node", "copy the data directory of every node", "dqshell inspect"
+)
 
 
 def run(cluster: Sandbox, *words: str) -> Finished:

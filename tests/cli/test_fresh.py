@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     from dqshell.sandbox.local import Sandbox
 
-DOUBT = "results may be out of date: 1 of 3 voters says that "
+DOUBT = "results may be out of date: only 1 of 3 voters confirms that "
 
 
 @pytest.fixture(scope="module")
@@ -38,14 +38,17 @@ def lonely() -> Iterator[str]:
 def test_a_script_says_so_once(lonely: str) -> None:
     done = dqshell("-s", lonely, "db", stdin="SELECT * FROM t;\nSELECT 2;\n")
     assert (done.code, done.stdout) == (0, "1\n2\n")
-    assert done.stderr == f"notice: {DOUBT}{lonely} leads, which is no majority\n"
+    assert done.stderr == f"notice: {DOUBT}{lonely} is the leader\n"
 
 
 @pytest.mark.timing
 def test_with_fresh_it_is_a_failure(lonely: str) -> None:
     done = dqshell("-s", lonely, "--wait", "0.5", "--fresh", "db", "SELECT * FROM t")
     assert (done.code, done.stdout) == (4, "1\n")
-    assert done.stderr == f"error: {DOUBT}{lonely} leads, which is no majority\nhint: Run the query again.\n"
+    error, hint = done.stderr.splitlines()
+    assert error == f"error: {DOUBT}{lonely} is the leader"
+    assert hint.startswith("hint: Do not rely on these results. Run the query again")
+    assert f"dqshell health -s {lonely}" in hint
 
 
 @pytest.mark.timing

@@ -181,7 +181,7 @@ def test_one_more_leader_is_tried_even_if_only_the_first_was_named(doomed, words
 def test_a_name_that_is_known_to_crash_nodes_reaches_no_second_one(on_sim, sim):
     sim.fail("OPEN", DEATH)
     done = on_sim("sql", "--unsafe", "db-wal", "CREATE TABLE t (a)")
-    assert (done.code, done.stderr, sim.count("OPEN")) == (3, Facts(N1, "log of another database"), 1)
+    assert (done.code, done.stderr, sim.count("OPEN")) == (3, Facts(N1, "a file of another database"), 1)
 
 
 @pytest.mark.parametrize("sql", ["SELECT at, 42 FROM typed", "PRAGMA foreign_keys=ON; DELETE FROM t WHERE a = 42"])

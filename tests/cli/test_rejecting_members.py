@@ -142,7 +142,7 @@ def test_a_leader_that_rejects_us_is_no_fault_of_the_network(ours: Pair, peers) 
     cluster.nodes.append(cluster.nodes.pop(0))  # the list of members is that of the first node
     health = Health(cluster.view, {}, None)
     assert health.problems[0] == Facts("n1.invalid:1 leads", "rejects this machine", "still trusted")
-    assert not re.search("firewall|cannot reach", f"{health.summary} {health.problems}")
+    assert not re.search("firewall|cannot reach|takes no connections", f"{health.summary} {health.problems}")
 
 
 def test_real_nodes_that_need_certificates_are_running(launcher: list[str], ours: Pair) -> None:

@@ -34,7 +34,7 @@ def test_a_member_that_was_recovered_alone_is_a_second_cluster() -> None:
     cluster = voters(3)
     cluster.recover_alone(3)
     assert disagreements(cluster.view) == [
-        Facts("n1.invalid:1 and n3.invalid:1 each lead a separate cluster", "Start nothing"),
+        Facts("n1.invalid:1 and n3.invalid:1 each lead a separate cluster", "Do not start any stopped node"),
         Facts(
             "n3.invalid:1 has another list",
             "n1.invalid:1 as no member instead of a voter",

@@ -83,7 +83,7 @@ def test_a_dead_voter_is_a_problem_and_so_is_a_dead_spare() -> None:
     ]
     assert str(health) == (
         "degraded: 3 voters, 2 online, quorum 2: works, tolerates 0 more failures; "
-        "n2.invalid:1 does not answer: cannot connect: connection refused (and 1 more)"
+        "n2.invalid:1 does not answer: cannot connect: connection refused (and 1 more problem)"
     )
 
 
@@ -238,7 +238,7 @@ def test_a_second_cluster_is_a_problem_and_told_once() -> None:
     health = judge(cluster)
     assert (health.state, health.problems) == (
         "degraded",
-        [Facts("n1.invalid:1 and n3.invalid:1 each lead a separate cluster", "Start nothing")],
+        [Facts("n1.invalid:1 and n3.invalid:1 each lead a separate cluster", "Do not start any stopped node")],
     )
     assert Facts("separate cluster") not in health.warnings
 

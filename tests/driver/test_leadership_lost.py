@@ -85,7 +85,7 @@ def test_a_lost_leadership_is_an_unknown_outcome(
         assert caught.value.exit_code == ExitCode.UNKNOWN
         assert caught.value.node == cluster.addresses[leader - 1]
         assert caught.value.statement == sql
-        assert "not repeated" in caught.value.advice
+        assert "did not retry" in caught.value.advice
         assert session.transaction.state is TransactionState.DISCONNECTED
 
         session.run("INSERT INTO t VALUES (3)")

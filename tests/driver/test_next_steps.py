@@ -47,7 +47,7 @@ STOPPED = found(Fact.STOPPED, "Start")
 FULL = found(Fact.FAULT, "Make room")
 DAMAGED = found(Fact.DATA_LOST, "Recover")
 RENAMED = found(Fact.FILE_HIDDEN, "Rename")
-NO_SIDE = Facts("Start nothing", "copy the data directory of every node", "dqshell inspect")
+NO_SIDE = Facts("Do not start any stopped node", "copy the data directory of every node", "dqshell inspect")
 LOST = Facts("Keep the node stopped", "count the node as lost")
 
 CHOICES = {
@@ -154,5 +154,5 @@ def test_no_side_is_chosen_if_the_lists_conflict_in_whatever_order_they_come(sce
     lists, expected = LISTS[scene]
     [advice] = {advice_without_leader(outage(**dict(order))) for order in permutations(lists.items())}
     assert advice == expected
-    assert ("Start nothing" in advice) == (expected is NO_SIDE)
+    assert ("Do not start any stopped node" in advice) == (expected is NO_SIDE)
     assert expected is not NO_SIDE or "recover" not in advice

@@ -105,7 +105,7 @@ def test_with_all_followers_frozen_nobody_does(unhurried: Sandbox, session: Sess
         unhurried.pause(follower)
     try:
         session.run("SELECT * FROM t").fetchall()
-        assert session.doubt(0.5) == f"1 of 3 voters says that {node} leads, which is no majority"
+        assert session.doubt(0.5) == f"only 1 of 3 voters confirms that {node} is the leader"
         session.run("SELECT * FROM t").fetchall()
         session.limits.wait = 0.1
         with pytest.raises(Outdated, match="may be out of date"):

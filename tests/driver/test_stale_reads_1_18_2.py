@@ -50,7 +50,7 @@ def test_an_old_answer_is_in_doubt_though_its_node_leads_again(session: Session,
     follow(nodes[1:], nodes[1])
     assert session.run("SELECT n FROM t").fetchall() == [(1,)]  # the other leader has written 2
     follow(nodes[1:], nodes[0])
-    assert session.doubt() == f"1 of 3 voters says that {nodes[0].address} leads, which is no majority"
+    assert session.doubt() == f"only 1 of 3 voters confirms that {nodes[0].address} is the leader"
     assert session.run("SELECT n FROM t").fetchall() == [(1,)]
     assert session.doubt() == ""
 

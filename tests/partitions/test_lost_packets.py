@@ -260,7 +260,7 @@ def test_a_long_read_on_a_node_that_answers_others_is_waited_for(one: Site) -> N
         with pytest.raises(TimedOut):
             session.run(f"{COUNTING} SELECT count(*) FROM c")
     one.kill(1)
-    assert told.heard == [Facts("may crash", "before the query has ended")]  # and nothing about the network
+    assert told.heard == [Facts("may crash", "Until the query ends")]  # and nothing about the network
 
 
 # Our own lock.

@@ -82,7 +82,7 @@ def test_the_name_in_the_certificate_is_checked_not_the_address(lxd: list[Member
     assert within(*way, "leader").code == 0
     by_address = within(*way, "--server-name", member.address.partition(":")[0], "leader")
     assert by_address.code == 3
-    assert "it is not for '127.0.0.12'" in by_address.stderr
+    assert "it is not for the expected name '127.0.0.12'" in by_address.stderr
 
 
 @pytest.mark.parametrize("given", [True, False])

@@ -29,6 +29,7 @@ from ...errors import (
     Unavailable,
     partly_done,
 )
+from ...shell_command import shell_command
 from ...system.log import Logger
 from ...wording import listed
 from ..planning.choice import best_leader
@@ -283,6 +284,11 @@ class _Move:
             if next_leader.restart_reason:
                 raise _needs_restart(next_leader)
         assert problem is not None
+        if plan.is_guarded and isinstance(problem, NotLeader):  # a repetition would expect the same leader in vain
+            problem = problem.amended(
+                detail=f"dqshell has therefore not moved the leadership to {plan.next_leader.address}",
+                advice=f"Before you try again, see which node leads now with `{shell_command('dqshell', 'leader')}`.",
+            )
         raise self._after_moving_to(plan.leader.address, problem)
 
     def _attempt(self, plan: TransferPlan) -> Error | None:

@@ -60,7 +60,7 @@ def about_several_clusters(view: View) -> list[Finding]:
     first, second, *_ = leaders(view)
     if {member.address for member in first.members}.isdisjoint(member.address for member in second.members):
         return [Finding(several)]
-    return [conflict(several, "Neither cluster gets the writes of the other, so stop the programs that write.")]
+    return [conflict(several, "Neither cluster gets the writes of the other, so stop the clients that write.")]
 
 
 def caveat_about_leader(view: View) -> str:

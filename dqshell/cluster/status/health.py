@@ -233,7 +233,7 @@ class Health:
         warnings = [warning for warning in self._warnings if not warning.is_minor and warning.text not in drains]
         if self._problems:
             problems = [one.text if one.fact is Fact.ABSENT else str(one) for one in self._problems]
-            parts.append(first_of(problems, may_wrap))
+            parts.append(first_of(problems, may_wrap, "more problem"))
             parts += [first_of([one.text], may_wrap) for one in self._problems[1:] if one.text in self._caveats]
             if len(problems) > 1:  # if a needed restart is the only problem, it is in the line already
                 parts += [f"{address} must be restarted" for address in self._to_restart]
@@ -243,10 +243,11 @@ class Health:
         return "; ".join(parts)
 
 
-def first_of(texts: Sequence[str], may_wrap: bool) -> str:
-    """The first text on one line, and how many others there are."""
+def first_of(texts: Sequence[str], may_wrap: bool, noun: str = "") -> str:
+    """The first text on one line, and how many others there are. `noun` is what to count them as."""
     first = " ".join(on_one_line(texts[0], may_wrap).split())
-    return f"{first} (and {len(texts) - 1} more)" if len(texts) > 1 else first
+    others = counted(len(texts) - 1, noun) if noun else f"{len(texts) - 1} more"
+    return f"{first} (and {others})" if len(texts) > 1 else first
 
 
 def _without_repeated_step(finding: Finding, findings: Sequence[Finding]) -> Finding:

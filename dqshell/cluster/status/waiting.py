@@ -56,7 +56,10 @@ def wait_for_confirmed_leader(
         if not view.voters:
             raise no_leader_error(view.no_members, view.answers(), view.outage())
         lead = "Nothing can be changed without a majority of the voters"
-        raise no_leader_error(str(answering(view)), view.answers(), view.outage(), lead)
+        outage, quorum = view.outage(), answering(view)
+        # If there may be two clusters, no node must be started. So the headline does not ask for one to come back.
+        headline = f"{quorum.counts}: NO QUORUM" if outage.conflicts() else str(quorum)
+        raise no_leader_error(headline, view.answers(), outage, lead)
     if not view.leader_is_confirmed:
         view = poller.probe_with_leader()
     _check_that_one_is_meant(view, target)

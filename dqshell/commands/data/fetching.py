@@ -17,6 +17,7 @@ from ...driver import Connection
 from ...driver.node.crashes import died_in_routine
 from ...errors import ConnectionDropped, NodeUnreachable, NotLeader, NotSent, ReadCutOff
 from ...output.console import Console
+from ...shell_command import shell_command
 from ...tools.backups.dump import CopyOptions, dump
 
 Copied = TypeVar("Copied")
@@ -71,8 +72,17 @@ def from_leader(console: Console, target: Target, copy: Callable[[Connection], C
                 if died_in_routine(error) and not has_lost_leader:
                     may_try_again = has_lost_leader = True
                 if attempt == _MAX_ATTEMPTS or not may_try_again:
+                    if has_lost_leader and not error.advice:
+                        raise error.amended(advice=_after_lost_leaders()) from error.__cause__
                     raise
                 console.notice(
                     f"the attempt to copy from {connection.address} failed: {error.reason}. dqshell is copying again"
                 )
     raise AssertionError("the last attempt ends")
+
+
+def _after_lost_leaders() -> str:
+    return (
+        f"No copy was made. Check with `{shell_command('dqshell', 'nodes')}` whether the nodes run. If a node is down, "
+        "read its log before you try again."
+    )

@@ -65,18 +65,18 @@ def during_copy(error: Error, size: int | None) -> Error:
 
 def suspected(request: str, error: Error, *, is_routine: bool = False) -> ReadCutOff:
     """The error to report if `may_ask_another` forbids going on with a `request` that changes nothing."""
-    harm = "may have crashed the node, so no other node was asked"
-    if isinstance(error, NoAnswer):
-        harm = "may have stalled the node, so no other node was asked"
+    harm = "may have stalled the node" if isinstance(error, NoAnswer) else "may have crashed the node"
+    if is_routine:
+        harm = f"is normally harmless, but {harm}"
     node = error.node or "the node"
-    doubt = "That request is normally harmless, so the node may have failed for another reason. " if is_routine else ""
     verdict = ReadCutOff(
         error.message,
         node=error.node,
-        advice=f"Nothing was changed. {doubt}Check with `{shell_command('dqshell', 'nodes')}` whether {node} runs. "
+        advice=f"Nothing was changed. Check with `{shell_command('dqshell', 'nodes')}` whether {node} runs. "
         "If the node is down, read its log before you try again.",
-    )
-    return verdict.amended(detail=f"{request} {harm}", may_have_crashed=True, was_routine=is_routine)
+    ).amended(detail=f"this happened during {request}")
+    detail = f"the request {harm}, so dqshell did not repeat it on another node"
+    return verdict.amended(detail=detail, may_have_crashed=True, was_routine=is_routine)
 
 
 @contextmanager

@@ -131,7 +131,7 @@ class _Rest:
         except _SIGNALS as interrupt:
             has_thread = self._start_thread()
             if not has_thread:
-                self._give_up("dqshell was interrupted while it waited for the query to end")
+                self._give_up("when interrupted a second time")
             if not was_interrupted or isinstance(interrupt, SystemExit):
                 raise
         finally:
@@ -153,7 +153,7 @@ class _Rest:
                 return True
             limit = self._limit()
             if self._spent >= limit or self._cleanup.overdue == connection.requests:
-                self._give_up(f"the query did not end within a further {limit:g} s (see --wait)")
+                self._give_up(f"after {limit:g} s (see --wait)")
                 break
             self._show_progress(limit)
         return False
@@ -247,17 +247,17 @@ class _Rest:
 
     def _about_the_background(self, way_out: str) -> str:
         if self._cleanup.goes_on_when_deposed and not self._is_flowing:  # such a node does only one thing at a time
-            danger = "answers nothing meanwhile"
+            danger = "the node answers nothing"
         elif self._has_lock:
-            danger = "keeps the database locked"
+            danger = "the database stays locked"
         else:
-            danger = "may crash if any clients write more than 30 MB meanwhile"
+            danger = "the node may crash if clients write more than 30 MB"
         node = self._connection.address
         if self._is_check:
-            what = f"your statement was not sent. {node} still runs a query that dqshell sent to check the statement"
+            what = f"your statement was not sent, but {node} still runs dqshell's own query that was to check it"
         else:
-            what = f"dqlite cannot cancel a query. {node} runs the query in the background"
-        return f"{what}, and {danger}. Wait until the query ends" + (
+            what = f"dqlite cannot cancel a query, so {node} runs it in the background"
+        return f"{what}. Meanwhile, {danger}. Wait for the notice that the query has ended" + (
             f", or {way_out}" if way_out else self._against_a_transfer
         )
 
@@ -316,7 +316,7 @@ class _Rest:
                 f"still running, {self._cure}",
             )
 
-    def _give_up(self, why: str) -> None:
+    def _give_up(self, when: str) -> None:
         connection = self._connection
         node = connection.address
         if connection.is_streaming:
@@ -325,16 +325,19 @@ class _Rest:
                 Connection.connect(node, _MARKING_STEP_SECONDS, connection.dial) as another,
             ):
                 set_mark(another, RestartMark.CUT_RESULT)
-            problem = f"a result was cut off, because {why}. {_HARM}. To end the query"
+            problem = (
+                f"a result was cut off, because dqshell stopped reading it {when}. {_HARM}. Waiting no longer helps. "
+                "To end the query"
+            )
         elif self._is_small:
             problem = (
-                f"{node} may crash if other clients write more than 30 MB before the query has ended. If the query "
-                "never ends"
+                f"dqlite cannot cancel a query, so {node} may still be running this one. Until the query ends, the "
+                "node may crash if other clients write more than 30 MB. If you do not expect the query to end"
             )
         else:
             problem = (
-                f"dqshell has stopped waiting for the first rows, because {why}. {_HARM}. A query with a small "
-                "result (up to 4 KB) can still end by itself. If the result is larger, or the query never ends"
+                f"dqlite cannot cancel a query, and dqshell stopped waiting for this one {when}. {_HARM}. Unless you "
+                "know that the query will end with a small result (up to 4 KB)"
             )
         _tell(self._listener.warning, f"{problem}, {self._cure}{self._against_a_transfer}")
 

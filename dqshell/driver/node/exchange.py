@@ -352,8 +352,8 @@ class Exchange:
             self._close(error if isinstance(error, (ConnectionLost, NoAnswer)) else None)
             if isinstance(error, ConnectionLost) and reads:  # any of them may have crashed the node
                 raise error.amended(
-                    detail=f"dqshell had also sent {reads} later {plural(reads, 'query', 'queries')} in advance, which "
-                    "may have crashed the node"
+                    detail="the node may have crashed on this statement or on a later one (dqshell had also sent "
+                    f"{reads} later {plural(reads, 'query', 'queries')} in advance)"
                 ) from None
             raise
         self._heard = True

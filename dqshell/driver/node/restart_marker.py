@@ -50,11 +50,19 @@ class RestartMark(Enum):
 KEEPS_A_QUERY = "it keeps a query whose result was cut off, and may crash after some 30 MB of writes"
 
 
-def how_to_mend(node: str, after_transfer: bool = False) -> str:
-    """The advice for a node that may have kept a lost commit. Its next snapshot would make that permanent."""
+def how_to_mend(node: str, after_transfer: bool = False, may_lead: bool = False) -> str:
+    """The advice for a node that may have kept a lost commit. Its next snapshot would make that permanent.
+
+    `may_lead`: the node may be the leader again by the time that the user reads this, and could hand over.
+    """
     restart = f"Right after that, restart {node}" if after_transfer else f"Restart {node} now, before it leads again"
+    then = "Then"
+    if may_lead:
+        transfer = shell_command("dqshell", "transfer", "--away-from", node)
+        restart += f". If it leads again already, run `{transfer}` first"
+        then = "After the restart,"
     return (
-        f"{restart}. Then run `{shell_command('dqshell', 'compare')}`: "
+        f"{restart}. {then} run `{shell_command('dqshell', 'compare')}`: "
         "if that node differs, it has stored these changes permanently, and must be replaced"
     )
 

@@ -84,7 +84,10 @@ def danger_of_name(name: str) -> str:
     if not name or name == ":memory:" or name.startswith("file:"):
         return "the first write to it crashes the server; choose a plain name"
     if name.endswith(("-wal", "-journal")):
-        return "servers mistake such a name for the log of another database, and some crash; choose another name"
+        return (
+            "servers mistake a name that ends in -wal or -journal for a file of another database, and some crash; "
+            "choose another name"
+        )
     if len(name.encode("utf-8", "surrogateescape")) > MAX_DATABASE_NAME_BYTES:
         return f"names of more than {MAX_DATABASE_NAME_BYTES} bytes crash the server; choose a shorter one"
     return ""

@@ -133,8 +133,9 @@ def credentials(chosen: ChosenSettings, is_watched: bool = False) -> Tls | None:
         return None
     if insecure and not is_watched and not chosen.is_configured("insecure"):
         raise Refused(
-            "--insecure trusts any server, so it is allowed only at a terminal",
-            advice="Name the certificate to trust: --ca or --pin. Or put `insecure = true` into the configuration.",
+            "--insecure is refused, because it trusts any server, and dqshell is not running at a terminal",
+            advice="Name the certificate to trust with --ca or --pin. To trust any server in scripts, too, put "
+            "`insecure = true` into the configuration file (usually ~/.config/dqshell/config.toml).",
         )
     return Tls(**texts, insecure=insecure)
 

@@ -270,5 +270,6 @@ def go_to(stranger: str) -> str:
     """The advice for a user who may mean the cluster of this node."""
     option = shell_command("-s", stranger)
     return (
-        f"If you mean that cluster, start a new command with `{option}`, or type `.connect {stranger}` at the prompt."
+        f"If you mean that cluster, connect afresh: start a new command with `{option}`, or type "
+        f"`.connect {stranger}` at the prompt."
     )

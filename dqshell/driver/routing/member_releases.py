@@ -75,7 +75,7 @@ def _with_flaw(flaw: Releases, kinds: dict[str, Releases | None]) -> str:
     found = []
     for address, kind in kinds.items():
         if kind is None:
-            found.append(f"{address} does not answer (it may run any release)")
+            found.append(f"{address} does not answer (its release is unknown)")
         elif kind.may(flaw):
             found.append(f"{address} runs dqlite {kind}")
     return listed(found, _MAX_NAMED_MEMBERS) if found else ""
@@ -91,7 +91,7 @@ def risk_of_another_database(leader: Releases, members: Sequence[ServerInfo], ne
     if len(members) == 1:
         return ""
     who = members_that_may(MIXES_DATABASES, members, network, WARNING_PROBE_SECONDS)
-    return f"{MIXING}. Your cluster may be affected, because {who}. {USE_ONLY_ONE}" if who else ""
+    return f"{MIXING}. dqshell cannot rule out such a release here, because {who}. {USE_ONLY_ONE}" if who else ""
 
 
 def check_members(

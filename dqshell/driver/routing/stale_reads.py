@@ -144,8 +144,8 @@ class Vote:
         )
         if self._missing <= 0:
             return ""
-        verb = plural(self._count, "says", "say")
-        return f"{self._count} of {len(self._all_voters)} voters {verb} that {leader} leads, which is no majority"
+        verb = plural(self._count, "confirms", "confirm")
+        return f"only {self._count} of {len(self._all_voters)} voters {verb} that {leader} is the leader"
 
     def _count_answer(self, address: str, named: Server | None) -> None:
         if address not in self._others:

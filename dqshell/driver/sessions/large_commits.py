@@ -55,6 +55,7 @@ from ...system.interrupts import COMMIT_GRACE_SECONDS
 from ...system.log import Logger
 from ...wire.messages import VOTER, ExecSql, Result, ServerInfo
 from ...wire.values import Params
+from ..node.advice import is_only_voter
 from ..node.connection import Connection, Meanwhile, Unsent
 from ..node.restart_marker import RestartMark, how_to_mend, set_mark, split_weight
 from ..quirks.releases import KEEPS_LOST_COMMITS, Releases
@@ -340,7 +341,7 @@ class LargeCommits:
         finally:
             self._link.listener.warning(
                 f"{node} failed or lost the leadership during a large commit, and may keep changes that the other "
-                f"nodes do not have.{unmarked} {how_to_mend(node)}"
+                f"nodes do not have.{unmarked} {how_to_mend(node, may_lead=not is_only_voter(self._link.members))}"
             )
 
     def check_node(self, connection: Connection) -> None:

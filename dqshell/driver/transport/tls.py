@@ -146,15 +146,15 @@ class Client:
         newest_only: bool = False,
         via: Via | None = None,
     ) -> None:
+        if tls.key and not tls.cert:
+            raise ConfigurationError(
+                "a key without a certificate was given", advice="Name the certificate with --cert."
+            )
         if not (tls.cert or tls.ca or tls.pin or tls.insecure):
             raise ConfigurationError(
                 "TLS needs a certificate to trust, and none was given",
                 advice="Name your certificate and its key with --cert and --key. If the nodes have a different "
                 "certificate, name their certificate with --ca or --pin.",
-            )
-        if tls.key and not tls.cert:
-            raise ConfigurationError(
-                "a key without a certificate was given", advice="Name the certificate with --cert."
             )
         self._via = via
         self._trusts_only_own = not tls.ca
@@ -226,8 +226,11 @@ class Client:
                 hint = "Name the key's file with --key." if cert == key else None
                 raise ConfigurationError(f"{where}: no private key in it", advice=hint) from None
             else:
+                problem = f"{where}: no private key that can be read"
+                if certificate.is_text(key):
+                    problem = "the private key, which was given as text and not as a file, cannot be read"
                 raise ConfigurationError(
-                    f"{where}: no private key that can be read (OpenSSL says: {_openssl_text(error)})",
+                    f"{problem} (OpenSSL says: {_openssl_text(error)})",
                     advice="Check the key that --key, the environment or the configuration file gives. It must be a "
                     "complete private key in PEM format.",
                 ) from None
@@ -400,7 +403,8 @@ class Client:
             if self._via is not None and address in self._via.routes:
                 advice = f"Check that the other end of {self._via.routes[address]} reaches it."
             else:
-                mismatch = Mismatch(("closes", "close"), "the connection when we begin TLS", _TRY_TCP, is_guess=True)
+                remedy = "This usually means that the cluster does not use TLS. If so, use `--transport tcp`."
+                mismatch = Mismatch(("closes", "close"), "the connection when we begin TLS", remedy, is_guess=True)
         elif _alert(error) in _REFUSALS:
             return self.refusal(_alert(error), address)
         elif _alert(error) in _NOT_TLS:
@@ -445,7 +449,7 @@ class Client:
                 "certificate with --ca or --pin."
             )
         if _is_mismatch(error):
-            reason = f"it is not for {name!r}"
+            reason = f"it is not for the expected name {name!r}"
             remedy = "If this is the right node, use --server-name with a name in its certificate, or --pin."
         elif "expired" in reason:
             remedy = (

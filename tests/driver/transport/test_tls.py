@@ -70,7 +70,7 @@ def test_nodes_with_certificates_of_their_own_under_one_authority(home: Path) ->
         assert leader_through(address, Tls(*client, ca=authority.cert)) == 7  # by its address
         assert leader_through(address, Tls(*client, ca=authority.cert, server_name="node1")) == 7
         error = failure(address, Tls(*client, ca=authority.cert, server_name="node2"))
-    assert error.message == Facts("not trusted", "not for 'node2'")
+    assert error.message == Facts("not trusted", "not for the expected name 'node2'")
 
 
 def test_with_an_authority_a_node_has_its_own_name_and_not_ours(home: Path) -> None:
@@ -88,7 +88,7 @@ def test_with_an_authority_a_node_has_its_own_name_and_not_ours(home: Path) -> N
     for pair in (stranger, impostor):
         with listener(over_tls(pair, trusts=authority.cert)) as address:
             error = failure(address, tls)
-        assert error.message == Facts("not trusted", "not for '127.0.0.1'")
+        assert error.message == Facts("not trusted", "not for the expected name '127.0.0.1'")
 
 
 def test_with_an_authority_a_pair_may_still_be_shared(home: Path) -> None:
@@ -265,7 +265,7 @@ def test_a_node_whose_certificate_is_for_another_name(shared: Pair) -> None:
     with listener(over_tls(shared)) as address:
         error = failure(address, Tls(*shared, server_name="elsewhere"))
         assert leader_through(address, Tls(*shared, server_name="10.0.0.1")) == 7
-    assert error.message == Facts("not trusted", "not for 'elsewhere'")
+    assert error.message == Facts("not trusted", "not for the expected name 'elsewhere'")
     assert "names: cluster, 10.0.0.1" in error.advice
     assert "--server-name" in error.advice
 

@@ -81,8 +81,8 @@ def test_a_result_without_an_end_is_cut_off_and_its_node_is_marked(sim, session,
 @pytest.mark.parametrize(
     ("sql", "seconds", "warnings"),
     [
-        (SELECT, 3, [Facts("stopped waiting for the first rows")]),
-        (COUNT, 2, [Facts(N1, "before the query has ended")]),
+        (SELECT, 3, [Facts("stopped waiting for this one")]),
+        (COUNT, 2, [Facts(N1, "Until the query ends")]),
         ("SELECT 1", 0, []),
     ],
 )

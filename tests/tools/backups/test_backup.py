@@ -242,7 +242,7 @@ def test_a_leader_that_is_cut_off_gives_no_backup_unless_it_is_named(
     with Network(1.0).connect(address) as connection:
         for other in {1, 2, 3} - {number}:
             cluster.pause(other)
-        with pytest.raises(NotLeader, match=f"1 of 3 voters says that {address} leads"):
+        with pytest.raises(NotLeader, match=f"1 of 3 voters confirms that {address} is the leader"):
             back_up(
                 connection,
                 database,
@@ -287,7 +287,7 @@ def test_a_backup_waits_until_voters_answer_again(
         copy = partial(back_up, connection, database, str(tmp_path / "copy.db"), role="leader")
         copy(progress=progress, leader_of=target)
         assert len(rows_of(tmp_path / "copy.db")) == 100 + has_moved
-    assert any("1 of 3 voters says that" in text for text in seen)
+    assert any("1 of 3 voters confirms that" in text for text in seen)
 
 
 @pytest.mark.usefixtures("hears")

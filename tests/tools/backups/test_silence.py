@@ -56,4 +56,4 @@ def test_compare_goes_on_only_after_a_small_copy(scene, monkeypatch, is_large, c
 @pytest.mark.servers(before="1.18.3")
 def test_the_leader_is_not_copied_while_the_check_of_the_name_stalls_a_follower(scene, tmp_path) -> None:
     done, asked = scene("backup", "shop", f"{tmp_path}/copy.db", is_known=False)
-    assert (done.code, done.stderr, len(asked)) == (4, Facts(asked[0], "no other node was asked"), 1), done
+    assert (done.code, done.stderr, len(asked)) == (4, Facts(asked[0], "did not repeat it on another node"), 1), done

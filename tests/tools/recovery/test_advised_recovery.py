@@ -28,7 +28,7 @@ def test_health_advises_the_recovery_that_the_application_needs(fresh_cluster):
     assert command_in(advice("k8sd"), "recover") == Facts("k8sd cluster-recover")
     assert "--force" not in command_in(advice("lxd"), "recover")
     said = advice("microceph")
-    assert said == Facts("safety checks then only warn")
+    assert said == Facts("only warns of dangers")
     cluster.stop(survivor)
     done = within(*shlex.split(command_in(said, "recover"))[1:], cluster.nodes[survivor - 1].home, "--yes")
     assert done.code == 0, done

@@ -113,22 +113,25 @@ class Absent:
     def __len__(self) -> int:
         return len(self.down) + len(self.silent) + len(self.unusable)
 
-    def about_silence(self) -> str:
-        """What the silent nodes are, and what helps, in whole sentences; "" if there is none."""
+    def about_silence(self, is_one_cause: bool = False) -> str:
+        """What the silent nodes are, and what helps, in whole sentences; "" if there is none.
+
+        `is_one_cause`: the text follows a condition, so it leaves out what is true in any case.
+        """
         if not self.silent:
             return ""
         count, names = len(self.silent), _some(self.silent)
         if self.busy == self.silent:
             verbs = plural(count, "accepts connections, but is", "accept connections, but are")
-            state = f"{names} {verbs} busy or frozen."
+            state = f"{names} {plural(count, 'is', 'are') if is_one_cause else verbs} busy or frozen."
             condition = "If you cannot wait"
         else:
             state = f"{names} may be busy, frozen or out of reach.{self._about_tunnels(self.silent)}"
             # A node that only this machine cannot reach may be needed for the quorum.
             condition = "If a node does not answer on its own machine either, and you cannot wait"
         return (
-            f"{state} If a client's long query keeps a node busy, the node answers again when the query ends. Do not "
-            f"repeat that query. {condition}, "
+            f"{state} If some client has sent a long query, the node answers again when the query ends. That client "
+            f"must not repeat the query. {condition}, "
             f"restart {plural(count, 'the node', 'these nodes')}, with `kill -9` if necessary."
         )
 
@@ -143,7 +146,7 @@ class Absent:
         if rejecting := self.rejecting:
             verbs = plural(len(rejecting), "is running, but rejects", "are running, but reject")
             sentences.append(
-                f"{_some(rejecting)} {verbs} this machine. The cluster may work without this machine. If this "
+                f"{_some(rejecting)} {verbs} this machine. The cluster itself may be working. If this "
                 "machine is a member, check whether it was removed (for example by a recovery), and whether its "
                 "certificate is still trusted."
             )
@@ -176,9 +179,9 @@ class Absent:
             f"failed, the other nodes notice that within seconds.{doubt}"
         )
         if leader in self.refused_or_closed:
-            advice = (
-                f"{leader} takes no connections. If it has just stopped, the other voters elect a new leader "
-                f"within seconds, so try again. If the voters still name it as the leader, {other_ways}."
+            return "takes no connections from dqshell", (
+                f"If {leader} has just stopped, the other voters elect a new leader within seconds, so try again. "
+                f"If the voters still name it as the leader, {other_ways}."
             )
         return "this machine cannot reach it", advice
 

@@ -33,8 +33,9 @@ def conflict(text: str, first: str = "") -> Finding:
     """The finding that there may be two clusters. `first`: the sentences about what cannot wait."""
     inspect = remote_command("dqshell", "inspect", "DIR1", "DIR2", "...")
     step = (
-        f"{first} Start nothing, even if the quorum is missing. First copy the data directory of every node to one "
-        f"machine, and compare the copies there:\n  {inspect}\n{HOW_TO_CHOOSE}"
+        f"{first} Do not start any stopped node, not even to regain a quorum, because one side could overwrite the "
+        "other's data. First copy the data directory of every node to one machine, and compare the copies there:"
+        f"\n  {inspect}\n{HOW_TO_CHOOSE}"
     )
     return Finding(text, step.lstrip(), fact=Fact.CONFLICT)
 
@@ -44,11 +45,7 @@ def conflicts_in(lists: Lists) -> list[Finding]:
     current = sorted(address for address in lists if _may_be_current(address, lists))
     for one, other in permutations(current, 2):
         if _contradicts(one, lists[one], lists[other]):
-            sides = f"{one} lists {_described(lists[one])}, but {other} lists {_described(lists[other])}"
-            ours, theirs = voters_in(lists[one]), voters_in(lists[other])
-            extra = [voter for voter in ours if voter not in theirs]
-            if extra and len(extra) < len(ours):  # the lists look alike
-                sides += f". Only the first list has {listed(extra)} as {plural(len(extra), 'a voter', 'voters')}"
+            sides = _difference(one, voters_in(lists[one]), other, voters_in(lists[other]))
             return [conflict(f"the lists of members conflict, so there may be two clusters: {sides}")]
     return []
 
@@ -75,6 +72,23 @@ def _contradicts(address: str, own: Sequence[ServerInfo], other: Sequence[Server
     return not keys(member for member in own if member.role == VOTER) <= keys(other)
 
 
-def _described(members: Sequence[ServerInfo]) -> str:
-    voters = voters_in(members)
+def _difference(one: str, ours: Sequence[str], other: str, theirs: Sequence[str]) -> str:
+    """How the voters of two nodes differ. Of lists that look alike, the shared voters are named only once."""
+    shared = [voter for voter in ours if voter in theirs]
+    only_ours = [voter for voter in ours if voter not in shared]
+    only_theirs = [voter for voter in theirs if voter not in shared]
+    if len(shared) < 2 or not only_ours:
+        return f"{one} lists {_described(ours)}, but {other} lists {_described(theirs)}"
+    both = f"Both list the voters {listed(shared)}"
+    if (only_ours, only_theirs) == ([one], [other]):
+        return f"{one} and {other} each list themselves as a voter, but not each other. {both}"
+    sentences = [
+        f"{node} lists {listed(extra)} as {plural(len(extra), 'a voter', 'voters')}, but {rival} does not"
+        for node, extra, rival in ((one, only_ours, other), (other, only_theirs, one))
+        if extra
+    ]
+    return ". ".join([*sentences, both])
+
+
+def _described(voters: Sequence[str]) -> str:
     return f"{plural(len(voters), 'only the voter', 'the voters')} {listed(voters)}"

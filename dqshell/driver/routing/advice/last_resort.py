@@ -35,8 +35,8 @@ def how_to_recover(
     advice = _with_dqshell(application, kept, sources, [*options, *application.recover_options])
     if application.recover_options:
         advice += (
-            f". For {application.title}, the recovery must be forced. Its safety checks then only warn, so read the "
-            "plan before you confirm"
+            f". This command forces the recovery, as {application.title} requires. So dqshell only warns of dangers, "
+            "and does not stop: read the plan before you confirm"
         )
     return advice
 
@@ -79,7 +79,7 @@ def _with_dqshell(application: Application, kept: Sequence[str], sources: Sequen
     if len(sources) == 1:
         finds_directory = any(profile.name == name for profile in PROFILES)
         command = recover() if finds_directory else recover("DATA_DIR")
-        where = "on its machine" if len(kept) == 1 else f"only once, on the machine of {sources[0]}"
+        where = "on its machine" if len(kept) == 1 else f"on the machine of {sources[0]}, and on no other"
         return f"{stop}, and run `{command}` {where}"
     directories = [f"DIR{number}" for number in range(1, len(sources) + 1)]
     data = "the folder around the data directory" if application.beside else "the data"

@@ -97,6 +97,9 @@ class Outage:
         message = f"{followers[0]} says that {leader} leads, but this machine reaches no member at its own address"
         if votes := len(set(followers).intersection(self.voters)):
             message = f"{leader} leads according to {votes} of {len(self.voters)} voters, but {state}"
+        if led := sorted(self.led):
+            belongs = plural(len(led), "belongs", "belong")
+            advice += f" dqshell does not use {listed(led)}, which {belongs} to another cluster."
         tunnels = self.via.advice([member.address for member in self.members], self.leaders)
         return NoLeader(message, report, tunnels or advice)
 
@@ -188,10 +191,12 @@ class Outage:
         absent = self.absent(sorted(self.errors))
         for _, error in sorted(self.errors.items()):
             if isinstance(error, Unavailable) and error.advice:
-                rejection = absent.about_answers() if absent.rejecting else ""
-                # A server of another kind is silent, too.
-                silence = f"Otherwise, {absent.about_silence()}" if absent.silent else ""
-                return f"{rejection} {error.advice} {silence}".strip()
+                advice = error.advice
+                if absent.rejecting:
+                    advice += f"\n{absent.about_answers()}"
+                if absent.silent:  # a server of another kind is silent, too
+                    advice += f" If your settings are right, {absent.about_silence(is_one_cause=True)}"
+                return advice
         if absent.silent or absent.unusable or not self.voters:
             return absent.about_those_not_down()
         return "Check that the nodes are running, and that this machine can reach them."

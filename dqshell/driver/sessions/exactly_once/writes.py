@@ -304,7 +304,7 @@ class ExactlyOnce:
                 obstacle = by_our_lock
                 advice = f"{advice} {obstacle.advice}"
         return verdict.amended(
-            detail=f"dqshell could not settle the transaction yet. Reason: {obstacle.message}", advice=advice
+            detail=f"dqshell could not settle the transaction yet ({obstacle.message})", advice=advice
         )
 
     def postpone(self) -> str | None:
