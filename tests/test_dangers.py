@@ -22,9 +22,9 @@ HARMLESS = (
     "Whether the node must be restarted.",  # this and the next are help texts, found by a name with two meanings
     "which may crash a lagging node",  # the reason why no copy is made
     "crash or damage data (a bug of dqlite 1.18.2)",  # the reason why no quorum check is made
-    "known to crash servers",
+    "known to crash a node, which dqshell otherwise refuses",
     "as a crash would",
-    "may crash, are still shown",
+    "You still see results, errors, and warnings that data may be lost or that a node may crash",
 )
 
 Definitions = dict[str, list[ast.AST]]

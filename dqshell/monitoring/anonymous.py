@@ -17,7 +17,7 @@ _ADDRESSES = re.compile(
     r"|\b\d{1,3}(?:\.\d{1,3}){3}\b"  # IPv4
     r"|\b(?:[\w-]+\.){2,}[A-Za-z][\w-]+\b"  # a name with a domain
     r"|(?<![\w.-])(?!host\d+:|\d+:)[\w.-]+(?=:\d)"  # any name with a port, such as that of a former member
-    r"|(?<=it is not for ')[^']+"  # the name that was expected in a certificate
+    r"|(?<=it is not for the expected name ')[^']+"  # in an error about a certificate
 )
 _PATHS = re.compile(r"(?<![\w/<])/[^\s|):]+")
 

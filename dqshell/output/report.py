@@ -135,7 +135,11 @@ def _headline(error: Error, place: InputPlace | None) -> str:
         facts.append(f"node {error.node}")
     if facts:
         line += f" ({', '.join(facts)})"
+    return _with_outcome(line, error)
 
+
+def _with_outcome(line: str, error: Error) -> str:
+    """The headline, followed by what became of the statement, unless the headline says that already."""
     if error.statement is None or _is_partly_applied(error) or _is_about_transaction(error):
         return line
     if error.outcome is Outcome.UNKNOWN:

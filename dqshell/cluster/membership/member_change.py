@@ -10,7 +10,6 @@ is up. change.py uses this for each step of a plan that adds a member, removes o
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Collection
 
 from ...driver import VOTER, Connection, Listener
@@ -34,7 +33,6 @@ from ...shell_command import shell_command
 from ...system.log import Logger
 from ...wording import listed
 from ..leadership.transfer_guards import must_not_lead_again
-from ..planning.approval import ApprovalLapsed
 from ..planning.plan import AddStep, AssignStep
 from ..status.kept_connections import borrow
 from ..status.node import Node, View
@@ -167,10 +165,7 @@ class MemberChange:
         except Refused as error:
             if not self._may_happen:
                 raise
-            reason = error.reason.removeprefix("not done: ")
-            if isinstance(error, ApprovalLapsed):  # leave out "dqshell did not ...", which is not certain here
-                reason = re.sub(r"^dqshell did not .*?, because ", "", reason)
-            why = f"The request was not retried, because {reason}"
+            why = f"The request was not retried, because {error.reason.removeprefix('not done: ')}"
             raise self._unknown(why, error.advice) from None
 
     def _request(self, view: View) -> None:

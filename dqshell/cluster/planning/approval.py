@@ -122,13 +122,11 @@ class Approval:
         if mattering:
             self.lapsed_by = mattering
             message = (
-                f"not done: dqshell did not {self._task}, because the cluster has changed while this command was "
-                f"running. {_sentences(mattering)}"
+                f"not done: the cluster has changed while this command was running, so dqshell will not {self._task}. "
+                f"{_sentences(mattering)}"
             )
             if dangers:
-                told = {one.address for one in mattering if one.change in _UNFIT}
-                others = [one.address for one in members if one.address not in told]
-                message += f". Going on would be dangerous: {joined(*(_in_short(one, others) for one in dangers))}"
+                message += f". Going on would be dangerous: {joined(*dangers)}"
             raise ApprovalLapsed(message, advice=f"{_check_the_nodes()}. {_when_to_try_again(mattering)}")
 
     def meets_another_drain(self, view: View) -> bool:
@@ -350,13 +348,6 @@ def _has_stopped(difference: MemberDifference) -> bool:
     """Whether the member has merely stopped answering, so that it can come back as it was."""
     now = difference.now
     return difference.change is DifferenceKind.DOWN and now is not None and not (now.replaced or now.unusable)
-
-
-def _in_short(danger: str, others: Sequence[str]) -> str:
-    """The danger without its reason, if that only repeats the differences. `others`: the members that these omit."""
-    what, _, why = danger.replace(" (", ", because ", 1).partition(", because ")
-    is_told = any(sign in why for sign in ("drained", "not answer")) and not any(one in why for one in others)
-    return what if is_told else danger
 
 
 def _sentences(found: Sequence[MemberDifference]) -> str:

@@ -147,7 +147,10 @@ def check(call: Call) -> CommandResult:
             faultless.append(path)
         rows += [{"file": path, "mistake": text} for text in found]
     for path in faultless:
-        call.console.notice(f"{path}: no mistakes{' in this file, but the other file has some' if rows else ''}")
+        if rows:
+            call.console.notice(f"{path}: no mistakes in this file, but the other file has some")
+        else:
+            call.console.notice(f"{path}: no mistakes")
     for notice in settings_left_out(variables):
         call.console.notice(notice)
     messages = [row["mistake"] for row in rows]

@@ -31,7 +31,6 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from ...errors import ConnectionDropped, DatabaseError, Error, NoAnswer, NoLeader, NotSent, Refused, TimedOut
-from ...shell_command import writer
 from ...sqltext.statement import ROLLBACK, ROLLBACK_TO, Statement
 from ...system import clock
 from ...system.log import Logger
@@ -53,8 +52,6 @@ _ANSWER_SECONDS = 1.0  # for a node to show that it answers again
 
 _MAX_ATTEMPTS = 6  # for one piece of work, if the leadership keeps moving
 _MAX_LOST_CONNECTIONS = 2  # connections that may die during it; the second is no coincidence
-
-_COMMANDS_WITH_OWN_SQL = ("import", "restore")  # their user has written no SQL that could be checked
 
 
 @dataclass
@@ -240,12 +237,7 @@ def _advice_about(suspect: Suspect, grounds: str) -> str:
     may_set_off = is_estimate and any(Statement(sql).changes_rows for sql, _ in suspect.parts)
     subject = "The statement, or a trigger or foreign key that it sets off," if may_set_off else "The statement"
     why = f"{subject} {grounds}{' (a worst-case estimate)' if is_estimate else ''}."
-    if writer().choices.command not in _COMMANDS_WITH_OWN_SQL:
-        check = f"Check the SQL{' and the triggers' if may_set_off else ''} before you try again. "
-    elif may_set_off:
-        check = "Check the triggers and foreign keys before you try again. "
-    else:
-        check = f"Try again only when {suspect.node} answers. "
+    check = f"Before you try again, check {'the triggers, and ' if may_set_off else ''}any SQL that you have written. "
     return (
         f"The statement was not retried, because it may have stopped {suspect.node}, and could stop the next leader, "
         f"too. {why}\n{check}If {suspect.node} does not come back, kill its process and start it again."

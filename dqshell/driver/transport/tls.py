@@ -449,7 +449,7 @@ class Client:
                 "certificate with --ca or --pin."
             )
         if _is_mismatch(error):
-            reason = f"it is not for {name!r}"
+            reason = f"it is not for the expected name {name!r}"
             remedy = "If this is the right node, set --server-name to a name that its certificate has, or use --pin."
         elif "expired" in reason:
             remedy = (

@@ -54,7 +54,7 @@ from ...errors import (
     ProgrammingError,
     ReadCutOff,
 )
-from ...shell_command import shell_command, writer
+from ...shell_command import shell_command
 from ...system import clock
 from ...system.atomic_file import AtomicFile, cannot, explained
 from ...system.deadline import Deadline
@@ -326,15 +326,11 @@ class _Copy:
                     "Use the command `backup` instead, and let it choose the node. It can copy from the leader in a "
                     f"safe way.\nIf you need a copy from this very node, prevent the crash first:\n{cure}"
                 )
-                if writer().choices.command == "dump":
-                    advice += "\nIf you want SQL text instead of a copy, use the dot-command .dump"
             else:  # as for `compare`, to which a copy of only the leader is of no use
                 advice = (
                     f"If you only want to know whether a voter lags behind, run:\n  {prove}\n"
                     f"To compare the data, prevent the crash first:\n{cure}"
                 )
-                if writer().choices.command == "dump":
-                    advice += "\nIf you want SQL text instead of a copy, use the dot-command .dump"
             raise self._refusal(shape.danger, advice)
 
     def _refusal(self, reason: str, advice: str, kind: type[DumpUnsafe] = DumpUnsafe) -> DumpUnsafe:

@@ -112,7 +112,6 @@ class Obstacle:
     cause: str  # it follows "because"
     advice: str = ""  # sentences, without the last full stop
     is_avoidable: bool = False  # the advice can still be followed between the recovery and the node's start
-    is_of_the_move: bool = False  # it comes only from the new addresses
 
     def __str__(self) -> str:
         return ". ".join(filter(None, (f"the recovered node may abort, because {self.cause}", self.advice)))
@@ -604,7 +603,7 @@ def _obstacles(recovery: Recovery, library: Callable[[], str]) -> list[Obstacle]
         objection, _ = recovery.machine.application.move_objection(recovery.source.tables)
         if objection:
             advice = "Unless you are only practising, recover without --move, so that the nodes keep their addresses"
-            obstacles.append(Obstacle(objection, advice, is_of_the_move=True))
+            obstacles.append(Obstacle(objection, advice))
     for diagnosis, _ in check_deletions(directory, library):
         finding = diagnosis.finding
         if finding.file:

@@ -46,12 +46,6 @@ def next_steps(recovery: Recovery) -> Iterator[NextStep]:
     if recovery.is_drill:
         yield from _steps_of_a_drill(recovery)
         return
-    if any(obstacle.is_of_the_move for obstacle in recovery.obstacles):
-        yield NextStep(
-            "If you are only practising, skip this step. In a real recovery, stop here, because the node may abort at "
-            "a new address. Undo this recovery with the following command, and then recover without --move",
-            shell_command("dqshell", "recover", "--undo", recovery.target.shown),
-        )
     yield from _before_the_start(recovery)
     root = recovery.machine.root if recovery.machine else ""
     yield from _starting(recovery, recovery.application.service(root or recovery.target.path))

@@ -95,8 +95,10 @@ def test_the_user_is_not_told_to_repeat_such_a_transaction(sim):
     sim.fail(LONG, BLOCKED)
     with pytest.raises(TransactionLost) as raised:
         session.run(LONG)
-    assert raised.value.advice == Facts("Check the SQL", "wide")
-    assert raised.value.amended(advice="Resume it.").advice == Facts("Check the SQL", "wide", "Resume it.")
+    assert raised.value.advice == Facts("wide", "any SQL that you have written")
+    assert raised.value.amended(advice="Resume it.").advice == Facts(
+        "wide", "any SQL that you have written", "Resume it."
+    )
 
 
 def transact(sim, *script, **options):

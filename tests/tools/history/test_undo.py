@@ -189,7 +189,7 @@ def test_rows_are_taken_back_in_a_table_that_has_a_new_column(
     tmp_path: Path, migration: tuple[str, ...], rows: list[str]
 ) -> None:
     said, dump = taken_back(tmp_path, "CREATE TABLE t(a, b)", "INSERT INTO t VALUES (1, 2)", migration, partial=True)
-    assert said == ["t is not undone: its definition was changed"]
+    assert said == ["t stays as it is: its definition was changed"]
     assert [line for line in dump if line.startswith("INSERT")] == [f'INSERT INTO "t" VALUES({row});' for row in rows]
 
 
@@ -220,7 +220,7 @@ def test_the_tables_behind_a_virtual_table_are_left_to_it(tmp_path: Path, index:
         said, _ = run(now, script(log, index, partial=True))
     with closing(sqlite3.connect(tmp_path / "now")) as now:
         now.execute("INSERT INTO f(f) VALUES ('integrity-check')")
-    assert any(line.startswith("f is not undone") for line in said)
+    assert any(line.startswith("f stays as it is") for line in said)
 
 
 def test_a_dropped_virtual_table_is_refused(tmp_path: Path) -> None:

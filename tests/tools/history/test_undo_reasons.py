@@ -73,7 +73,7 @@ def test_the_values_of_a_parent_are_in_the_script_once(tmp_path):
 @pytest.mark.parametrize("partial", [False, True])
 def test_a_conflict_says_whether_only_its_row_stays(tmp_path, partial):
     [line] = undo_of(tmp_path, ROWS, UPDATE, since=["UPDATE t SET v = 5"], partial=partial).said
-    assert (line, "is not undone" in line) == (Facts("t 1", "changed"), partial)
+    assert (line, "stays" in line) == (Facts("t 1", "changed"), partial)
 
 
 def test_a_row_that_is_certainly_another_one_is_named_without_its_parent(tmp_path):

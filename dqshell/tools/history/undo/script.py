@@ -121,7 +121,7 @@ class UndoScript:
     def _stays(self, subject: str, why: str, condition: str = "1") -> str:
         """Return the finding that `subject` cannot be undone if the condition holds."""
         if self._partial:
-            return make_finding(subject, f" is not undone: {why}", condition)
+            return make_finding(subject, f" stays as it is: {why}", condition)
         return with_reason(subject, why, condition)
 
     def _sign(self) -> Iterator[str]:
@@ -213,7 +213,7 @@ class UndoScript:
                 f"INSERT OR IGNORE INTO undo_stays WITH RECURSIVE needs(what, other) AS (VALUES {pairs}), "
                 "held(what, other) AS (SELECT what, NULL FROM undo_stays "
                 "UNION SELECT needs.what, needs.other FROM needs JOIN held ON needs.other = held.what) "
-                "SELECT what, ' is not undone: it depends on ' || other FROM held WHERE other NOT NULL;"
+                "SELECT what, ' stays as it is: it depends on ' || other FROM held WHERE other NOT NULL;"
             )
 
     def _change_rows(self, plan: TablePlan) -> Iterator[str]:
