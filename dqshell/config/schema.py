@@ -261,9 +261,9 @@ CLUSTER = _table(
     SettingKey(
         "busy_timeout",
         SECONDS,
-        "retry a statement for this long while another client holds the write lock. dqshell's own writes, such "
-        "as a test write or a restore, wait at least 5 seconds. To shorten their wait, give --busy-timeout to "
-        "the command itself",
+        "retry a statement for this long while another client holds the write lock. Commands such as restore wait at "
+        "least 5 seconds even if the configuration file sets less, but they do obey a shorter --busy-timeout on their "
+        "command line",
         5.0,
     ),
     SettingKey(
@@ -314,11 +314,11 @@ CLUSTER = _table(
     SettingKey(
         "idle_timeout",
         SECONDS,
-        "roll back a transaction that has neither run a statement nor fetched a row for this many seconds. With "
-        "0, an idle transaction is never rolled back. dqshell's own writes ignore a value below 30. By "
-        "default, dqshell rolls back only idle transactions that have not written, and only on dqlite 1.18.2 "
-        "and later, where they can crash the leader. At the prompt, it does so after 30 seconds. In scripts and "
-        "programs, it does so when other clients have written a lot",
+        "roll back a transaction that has neither run a statement nor fetched a row for this many seconds; 0 means "
+        "never. Commands such as restore ignore a positive value below 30. If no value is set, dqshell rolls "
+        "back only the idle transactions that could crash the leader, which are those that have only read, on dqlite "
+        "1.18.2 and later. The limit is then 30 seconds at the prompt, while in scripts and programs it depends on "
+        "how much other clients write",
     ),
     SettingKey(
         "preferred_leaders", NODES, "prefer these nodes when dqshell chooses a new leader. List the best node first"
@@ -341,7 +341,7 @@ ONLY_IN_FILE = ("startup",)
 
 # [shell]: the prompt, and what people see on a terminal. Nothing here changes the output of scripts.
 SHELL = _table(
-    SettingKey("mode", TEXT, "show results on a terminal in this format, as with -f"),
+    SettingKey("mode", TEXT, "show results on a terminal in this format, such as box or csv, as with -f"),
     SettingKey("confirm", FLAG, "ask before a statement that destroys data, or may take long", True),
     SettingKey("pager", TEXT, "show long results with this program instead of $PAGER. An empty text turns paging off"),
     SettingKey("keys", choice("emacs", "vi"), "edit the input with the keys of emacs or of vi", "emacs"),

@@ -102,9 +102,10 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> CommandRe
     If NODE has already stopped, dqshell makes a test write instead of the quorum check, so the leadership does not
     move. The test write needs a database whose name dqshell knows, and whose write lock is free.
 
-    Before an unattended reboot, use --strict. The drain is then refused if any other member is down, drained, offline
-    or evacuated, or if the quorum check is not possible. If several machines run `drain --strict` at the same time, at
-    most one of them succeeds.
+    Before an unattended reboot, use --strict. The drain is then refused if any other member does not answer or is
+    drained, or if the quorum check is not possible. In LXD and Incus, the drain is also refused if the application
+    counts another member as offline or evacuated. If several machines run `drain --strict` at the same time, at most
+    one of them succeeds.
 
     dqshell records the changes of a drain on the machine where you run it, so run `undrain` on the same machine. On
     other machines, dqshell shows NODE as drained only until NODE restarts.

@@ -259,7 +259,9 @@ def restore(
     was dropped gets the counter from FILE.
 
     dqshell refuses --table in these cases:
-    - You also give --save-first, or the old rows would have to be dropped first for the reasons above.
+    - You also give --save-first.
+    - The old and the new rows each take more than 16 MiB, and the database would grow beyond 450 MiB.
+    - The old and the new rows each take more than 16 MiB, and the database has auto_vacuum=FULL.
     - The table has other columns in FILE than in the cluster.
     - The restore would break a foreign key, so that it refers to a missing row.
     - The table is a virtual table, or supplies the content of a virtual table such as a full-text index.

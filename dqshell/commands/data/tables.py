@@ -112,7 +112,7 @@ _WITH_HEADER = ("csv", "tsv", "tabs", "list", "xlsx")  # the modes that have a h
 @click.option(
     "--quote",
     type=ValueKind("CHAR"),
-    help="take CHAR as the character that encloses quoted fields. If fields are never quoted, give `none`  "
+    help="take CHAR as the character that encloses quoted fields. To turn quoting off, write `--quote none`  "
     "[default: the double quote]",
 )
 @click.option(
@@ -158,8 +158,8 @@ _WITH_HEADER = ("csv", "tsv", "tabs", "list", "xlsx")  # the modes that have a h
     "--reject",
     type=PathKind("FILE", "rejected records must go to a file, so that a resumed import can append to it"),
     default="",
-    help="write each bad record to this file, with the reason. If you also give --skip, the records are appended "
-    "to the file",
+    help="write each bad record to this file, with the reason. If you resume an import with --skip N, the file "
+    "keeps its earlier records, and the new ones are appended",
 )
 @busy_timeout_option
 @yes_option
@@ -208,8 +208,9 @@ def import_(
     other names, use --columns. If the first record looks like data instead of names, you get a warning, unless you have
     given -H.
 
-    A column of a new table is numeric if all its values in FILE are numbers, written as SQLite would write them. Any
-    other column has the type TEXT. If FILE is a pipe, all columns are TEXT. To choose the types yourself, give --types.
+    A column of a new table is numeric if all its values in FILE are numbers that would read back unchanged, such as 7
+    or 1.5. A value such as 007 or 1.50 would lose a zero, so its column gets the type TEXT, like any other column. If
+    FILE is a pipe, all columns are TEXT. To choose the types yourself, give --types.
 
     Use --on-conflict if some records may already be in the table. FILE must then have all columns of the primary key,
     or of a unique index. A record is a duplicate if a row has the same values in those columns; a NULL never matches.

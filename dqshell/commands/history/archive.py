@@ -132,8 +132,10 @@ def archive(
     elsewhere.
 
     If one of the member's identifying files is lost or damaged, the archive keeps its earlier copy of that file, and
-    the exit code is 1. The option -q hides less serious warnings about these files, but not a warning that --with-keys
-    has failed.
+    the exit code is 1.
+
+    The option -q hides reminders about the identifying files, such as that the archive lacks the private keys. It does
+    not hide the warning that you have given --with-keys, but no usable keys were saved.
     """
     if form == "json":
         call.values["format"] = form  # the other forms are no formats of results

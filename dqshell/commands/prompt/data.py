@@ -50,9 +50,11 @@ def _import(shell: Shell, file: str, table: str, **options: Any) -> None:
     At the prompt, and with -H or --columns, dqshell detects the format of FILE, as `dqshell import` does. For more
     options, such as --types, use that command.
 
-    In a script without -H or --columns, .import works as in sqlite3: it separates fields and records as the current
-    .mode does, unless you give --csv or --ascii. The options --ascii, --schema and -v select this behaviour at the
-    prompt, too.
+    In a script without -H or --columns, .import detects nothing, and works as in sqlite3. It then uses the separators
+    of the current .mode, or those that you choose with --csv or --ascii.
+
+    Only this sqlite3 style of import has the options --ascii, --schema and -v. So if you give one of them, .import
+    works as in sqlite3 even at the prompt.
 
     Examples:
       .import -H people.csv people
