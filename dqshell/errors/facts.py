@@ -62,7 +62,6 @@ class Effect(Enum):
     APPLIED = "the statement was applied before the error"
     IN_OPEN_TRANSACTION = "the statement is part of the open transaction"
     INCOMPLETE_RESULT = "the result is incomplete"
-    UNFINISHED_EXPORT = "the export did not finish"
     UNCONFIRMED_RESULTS = (
         "the query results printed so far may be out of date, because the node may no longer have been the leader"
     )
@@ -106,6 +105,9 @@ class Partial(NamedTuple):
 CUT_SHORT = Partial("", unknown="everything that the command had begun")
 """For a command that a bug has ended."""
 
+UNFINISHED_EXPORT = "the export did not finish"
+"""A detail. A message says it in place of the lost transaction and the incomplete result."""
+
 _MAX_CHAINED_CLAUSES = 2  # more are split into sentences
 
 
@@ -118,7 +120,7 @@ def describe(
     unsaid = {Effect.APPLIED}
     if Effect.TRANSACTION_LOST in effects:  # which says the same
         unsaid.add(Effect.TRANSACTION_ROLLED_BACK)
-    if Effect.UNFINISHED_EXPORT in effects:  # the transaction was dqshell's own, and has only read
+    if UNFINISHED_EXPORT in details:  # the transaction was dqshell's own, and has only read
         unsaid |= {Effect.TRANSACTION_LOST, Effect.INCOMPLETE_RESULT}
     clauses += [effect.value for effect in effects if effect not in unsaid]
     if len(clauses) > _MAX_CHAINED_CLAUSES:

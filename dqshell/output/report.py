@@ -42,8 +42,6 @@ _PRIVATE_KEY = (
     r"\bM(?:I[A-Z]|HcC|C4C)(?:[\w+/=%]|\\n|\n){50,}"
 )
 
-IMPORT_AGAIN = "Run the import again."
-
 
 class InputPlace(NamedTuple):
     """The position of a statement or command in the input."""
@@ -83,11 +81,15 @@ def explain(
     mismatch = mismatch_of(error) if in_short else None
     advice = f"{mismatch.advice} -v shows the details." if mismatch else error.advice
     resumes = place is not None and place.resume
-    if advice and not (resumes and advice in (TransactionLost.advice, IMPORT_AGAIN)):  # resuming does just that
+    if advice and not (resumes and _asks_only_for_rollback(error)):  # resuming begins the transaction again
         lines.append(f"hint: {advice}")
     if place is not None and place.resume:
         lines.append(f"hint: {_how_to_resume(error, place)}")
     return lines
+
+
+def _asks_only_for_rollback(error: Error) -> bool:
+    return isinstance(error, TransactionLost) and error.asks_for_rollback and not error.caution
 
 
 def _about_the_nodes(error: Error, in_short: bool, for_screen: bool) -> list[str]:
@@ -143,8 +145,6 @@ def _with_outcome(line: str, error: Error) -> str:
     if error.statement is None or _is_partly_applied(error) or _is_about_transaction(error):
         return line
     if error.outcome is Outcome.UNKNOWN:
-        if Effect.UNCONFIRMED_RESULTS in error.effects:  # whose clause comes just before
-            return f"{line}. As for this statement: outcome UNKNOWN"
         return f"{line}; outcome UNKNOWN"
     if Effect.SETTLED_AS_NOT_APPLIED in error.effects:  # which says "not applied" already
         return line

@@ -27,11 +27,10 @@ def warn_of_copies(statement: Statement, session: Session, console: Console) -> 
     for shape in map(Shape.from_row, ask_aside(session, SHAPE)):
         if shape.auto_vacuum or (statement.verb == "VACUUM" and shape.danger):
             effect = "turns auto_vacuum off, and grows" if shape.auto_vacuum else "grows"
-            cause = "auto_vacuum" if shape.auto_vacuum else "VACUUM"
             message = (
-                f"a node may now crash if another program dumps {session.database!r}, because dqlite mishandles a "
-                f"database that {cause} has shrunk. Backups with dqshell cause no crash. The command below {effect} "
-                "the database by 4.2 MB. After that, each node is safe once it has caught up. Run it once in a shell:\n"
+                f"a node may now crash if another program dumps {session.database!r}. Backups with dqshell cause no "
+                f"crash. The command below {effect} the database by 4.2 MB. After that, each node is safe once it has "
+                "caught up. Run the command once in a shell:\n"
                 f"  {shape.curing_command(session.database)}"
             )
             console.tell("warning", message, shown=True)

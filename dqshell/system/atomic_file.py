@@ -22,11 +22,14 @@ from typing import BinaryIO
 from ..errors import Error, Refused, reason_of
 
 _LARGE_DISK = "/var/tmp"  # /tmp may be in memory
-ALREADY_EXISTS = "it already exists, and is not replaced"
 _LIMITS = {
     errno.EMFILE: "Allow more open files with ulimit -n.",
     errno.EFBIG: "Allow larger files with ulimit -f, or set TMPDIR to another disk.",
 }
+
+
+class AlreadyExists(Refused):
+    """There is a file of that name, and it may not be replaced."""
 
 
 class MachineError(Error):
@@ -61,8 +64,8 @@ class AtomicFile:
             # Only with the lock is the file ours to empty or remove.
             on_failure.callback(os.unlink, self.partial)
             if not replace and os.path.lexists(path):
-                raise Refused(
-                    f"cannot write the file {path}: {ALREADY_EXISTS}",
+                raise AlreadyExists(
+                    f"cannot write the file {path}: it already exists, and is not replaced",
                     advice="Choose another name, or move the existing file aside.",
                 )
             self.file.truncate()

@@ -37,7 +37,7 @@ def run(cluster: Sandbox, *words: str) -> Finished:
 
 def type_in(text: str, name: str, *more: str) -> None:
     """Run each command of this name that the text has."""
-    commands = re.findall(f"(?:`|\n  )dqshell ({name} .*?)[`\n]", text)
+    commands = re.findall(f"(?:`|\n  |: )dqshell ({name} .*?)[`\n]", text)
     assert commands, text
     for command in commands:
         done = within(*shlex.split(command), *more)
@@ -189,7 +189,7 @@ def test_the_only_voter_is_to_be_started_beside_a_member_with_an_old_list(fresh_
     wait_until(lambda: named_leader(stand_by) == "", "it names a leader")
 
     said = run(cluster, "health", "--wait", "0", "--directory", cluster.nodes[2].home).stdout
-    assert (said, "two clusters" in said) == (Facts(f"as soon as {voter} runs", "Start it"), False)
+    assert (said, "two clusters" in said) == (Facts(f"get {voter} running", "enough voters", "Start it"), False)
     cluster.start(3)
     write(cluster.addresses, "back")
     assert run(cluster, "assign", stale, "voter", "--yes", "--force").code == 0
@@ -275,7 +275,7 @@ def test_a_voter_with_a_damaged_log_is_a_voter_again_after_the_repair(fresh_clus
     os.truncate(max(Path(node.home).glob("0*"), key=os.path.getsize), 600)
     said = run(cluster, "health", "--directory", node.home).stdout
     assert "gone for good" not in said
-    [commands] = re.findall(" Run: `(.*?)`", said)
+    [commands] = re.findall(" Run on this machine: `(.*?)`", said)
     subprocess.run(f'dqshell() {{ "{sys.executable}" -m dqshell "$@"; }}; {commands}', shell=True, check=True)
     cluster.start(node.number)
     type_in(said, "assign", "--yes")

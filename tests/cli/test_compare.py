@@ -17,6 +17,7 @@ from tests.cli.program import within
 from tests.conftest import LATENCY_MS, running_sandbox, server_version
 from tests.driver.nodes import leader_of, named_leader, wait_until
 from tests.facts import Facts
+from tests.screens.commands import command_in
 from tests.snapshots import launcher as with_snapshots
 from tests.tools.history.altered import alter, alter_snapshots
 
@@ -262,5 +263,5 @@ def test_a_trigger_that_was_made_anew_is_not_called_a_vacuum(
     assert within(*servers, "-y", database, f"CREATE TABLE t (a); {trigger}; DROP TRIGGER noted; {trigger}").code == 0
     done = within(*servers, "compare", database)
     assert (done.code, done.first) == (7, Facts("cannot rule out", "VACUUM", "shrunk")), done
-    assert within(*shlex.split(done.stderr.splitlines()[-1])[1:]).code == 0
+    assert within(*shlex.split(command_in(done.stderr, "dqshell_pad"))[1:]).code == 0
     assert within(*servers, "compare", database).code == 0

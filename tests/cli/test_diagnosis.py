@@ -111,7 +111,8 @@ def test_a_bug_in_a_change_of_the_cluster_leaves_its_work_unknown(
     node: Pretender, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("dqshell.cluster.membership.cluster_admin.wait_for_confirmed_leader", bug)
-    assert "unknown: everything that" in with_a_bug("-s", node.address, "transfer", "--yes").stderr
+    said = with_a_bug("-s", node.address, "transfer", "--yes").stderr
+    assert "unknown whether the command has changed anything" in said
     assert "unknown" not in with_a_bug("-s", node.address, "transfer", "--dry-run").stderr.split("KeyError")[1]
 
 

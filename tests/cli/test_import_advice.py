@@ -84,7 +84,8 @@ def test_a_table_with_the_name_of_a_file_is_exported_in_any_home(run, monkeypatc
     assert (run("export books out.csv").code, Path("out.csv").read_text()) == (0, "1,Emma\n")
     done = run("export {database} sales.csv -f csv", DQSHELL_DATABASE="other", DQSHELL_CREATE="")
     if not is_known:
-        done = run(suggested(done)[0], DQSHELL_DATABASE="other")
+        _, as_table = suggested(done)
+        done = run(as_table, DQSHELL_DATABASE="other")
     assert done.stdout.split() == ["1,Ada"]
 
 

@@ -124,7 +124,8 @@ def test_a_limit_for_open_files(data: dict[str, Path], reader: str) -> None:
         with limited(resource.RLIMIT_NOFILE, descriptors[-1] + 1):
             done = within(*words)
         said = text_without_damage(done)
-        assert done.code == 0 or "too many open files" in said or "unable to open" in said, done
+        causes = "too many open files", "unable to open", "SQLite cannot open it"
+        assert done.code == 0 or any(cause in said for cause in causes), done
 
 
 @pytest.mark.parametrize("free_pages", [0, 1, 2])

@@ -161,7 +161,8 @@ def test_a_result_without_an_end_names_the_node_and_its_restart_helps(node: Sand
 def test_a_time_limit_names_the_node_if_the_query_goes_on(node: Sandbox, columns: str, is_small: bool) -> None:
     address, sql = node.addresses[0], f"{COUNT.format(-1)} SELECT {columns} FROM s"
     done = within("-s", address, "--wait", "600" if is_small else "0.5", "--statement-timeout", "0.2", "d", sql)
-    assert (done.code, done.stderr) == (124, Facts("never ends", f"restart {address}"))
+    when = "If you do not expect the query to end" if is_small else "Unless you know that the query will end"
+    assert (done.code, done.stderr) == (124, Facts(when, f"restart {address}"))
     assert ("4 KB" in done.stderr) is not is_small
 
 

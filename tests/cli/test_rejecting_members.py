@@ -111,7 +111,7 @@ def test_a_rejection_yields_to_force_and_only_warns_in_a_dry_run(recover_beside,
     assert refused.stderr == Facts("403 Forbidden", "removed", "no longer be trusted", "--force")
     assert not list(tmp_path.glob("*.before-*"))
     forced = recover_beside([peers["403"]], "--yes", "--force")
-    assert (forced.code, forced.stderr) == (0, Facts("--force overrides a safety check", "rejects this machine"))
+    assert (forced.code, forced.stderr) == (0, Facts("forced, although", "may still be in use", "rejects this machine"))
 
 
 @pytest.mark.parametrize("kind", [kind for kind in REFUSED_FROM if kind not in ONLY_HANG_UP])

@@ -329,7 +329,8 @@ def test_the_middle_of_a_transaction_is_refused(job):
 @pytest.mark.parametrize(("first_line", "options"), [("SELECT 1;", ["--keep-going"]), (".bail off", [])])
 def test_a_run_that_has_gone_on_is_not_resumed(job, first_line, options):
     error = job.stop(f"{first_line}\n{LOST}INSERT INTO t VALUES (random());\n", *options)
-    job.check_refusal(error, 2, "statements would run twice", *options)
+    assert "later statements" in error["advice"]
+    job.check_refusal(error, 2, "would run twice", *options)
     assert len(job.sim.rows) == 1
 
 

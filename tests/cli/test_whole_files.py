@@ -172,7 +172,8 @@ def test_the_users_own_table_gets_no_column_but_the_advice_works(run, database, 
     (tmp_path / "t.jsonl").write_text('{"id": 1}\n{"id": 2, "a c": 3}\n')
     done = run("import", database, "t.jsonl", "--table", "t")
     assert (done.code, done.stderr) == (1, Facts("line 2", "--skip 1")), done
-    assert run(database, done.stderr.splitlines()[-1]).code == 0
+    [sql] = [line for line in done.stderr.splitlines() if line.startswith("  ALTER TABLE")]
+    assert run(database, sql).code == 0
     assert run("import", database, "t.jsonl", "--table", "t", "--skip", "1").code == 0
     assert run(database, "SELECT * FROM t").stdout == "1|\n2|3\n"
 

@@ -84,5 +84,6 @@ def test_a_sound_voter_is_started_once_and_not_left_out_by_a_recovery(count, is_
     remarks = Health(view, {}, None, gathered=found).remarks(on_terminal=True)
     first, then = (text for label, text in remarks if label == "hint")
     assert first == "Start it."
-    assert then.startswith("The quorum" if is_enough else "Start n3.invalid:1, n4.invalid:1 and n5.invalid:1.")
+    enough = "Get n2.invalid:1 running, which gives the cluster enough voters."
+    assert then.startswith(enough if is_enough else "Start n3.invalid:1, n4.invalid:1 and n5.invalid:1.")
     assert "dqshell recover" not in then

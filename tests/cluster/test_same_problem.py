@@ -96,10 +96,12 @@ def test_scripts_and_v_get_each_node_and_a_long_screen_ends_with_the_verdict() -
     assert (piped.count(health.summary), verbose[-1]) == (1, health.summary)
 
 
-def test_the_error_without_a_leader_has_a_line_for_each_answer() -> None:
+def test_the_error_without_a_leader_has_a_line_for_each_role_and_answer() -> None:
     error = Leadership(fifty(*range(3, 51)).view).no_leader()
-    _, up, down, _ = explain(error, in_short=True)
-    assert (up, down) == (Facts(LEADER, "knows no leader"), Facts(f"the voters {VOTER_49} and {VOTER_50}", "n47"))
+    _, up, down, stand_by, spare, spares, _ = explain(error, in_short=True)
+    assert (up, down) == (Facts(LEADER, "knows no leader"), Facts(f"the voters {VOTER_49} and {VOTER_50}", "refused"))
+    assert (stand_by, spare) == (Facts("the stand-by n48", "refused"), Facts("the spare n2", "knows no leader"))
+    assert spares == Facts("the spares n3", "n47", "refused")
     screen = console(on_terminal=True)
     screen.environment.stderr_is_terminal = True
     screen.error(error)

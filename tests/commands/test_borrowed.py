@@ -88,7 +88,7 @@ def test_it_does_what_is_meant(script: str, output: str, shell: Shell) -> None:
         (".log -", "standard error"),
         ("\\o `date`", "backquotes"),
         ("\\echo a \\echo b", "one backslash command"),
-        ("\\e data.sql", "not supported"),
+        ("\\e data.sql", "takes no arguments in dqshell"),
         ("\\c dbname=x", "no connection string"),
         ("\\set AUTOCOMMIT off", "only ON_ERROR_STOP"),
         ("\\dp", "no privileges"),

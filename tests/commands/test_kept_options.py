@@ -224,7 +224,7 @@ def test_the_advice_of_a_class_has_the_options_but_not_in_the_library(cluster: S
         done = within("-s", cluster.addresses[0], database, "CREATE TABLE t(a)", "--busy-timeout", "0")
     assert printed(done, "transfer") == ["transfer", "-s", cluster.addresses[0]]
     assert within(*printed(done, "transfer"), "--dry-run").code == 0
-    assert "end it with `dqshell transfer`" in Busy("locked").advice
+    assert "use `dqshell transfer`" in Busy("locked").advice
 
 
 def test_advice_follows_the_session_to_another_cluster(cluster: Sandbox, database: str, free_port: int) -> None:

@@ -152,8 +152,8 @@ def test_a_file_that_cannot_be_read_is_named_with_its_reason(tmp_path: Path) -> 
     path.write_bytes(b"[shell]\n# caf\xe9\n")
     assert read(str(path)).messages() == [f"{path}, line 2: not UTF-8"]
     for problem, where in (
-        (f"cannot read {tmp_path}: is a directory", tmp_path),
-        (f"cannot read {tmp_path}/none: no such file or directory", tmp_path / "none"),
+        (f"cannot read the configuration file {tmp_path}: is a directory", tmp_path),
+        (f"cannot read the configuration file {tmp_path}/none: no such file or directory", tmp_path / "none"),
     ):
         with pytest.raises(ConfigurationError) as caught:
             read(str(where))

@@ -81,7 +81,7 @@ def test_a_file_that_cannot_be_read_is_not_taken_for_absent(root, path):
     with closed(root / path):
         for words in ["config", "-C", "prod"], ["config"], ["config", "check"]:
             done = run(root, *words)
-            assert f"cannot read {root}{SYSTEM}" in done.stdout + done.stderr
+            assert f"cannot read the configuration file {root}{SYSTEM}" in done.stdout + done.stderr
 
 
 @pytest.mark.parametrize("path", ["etc/dqshell", "etc/dqshell/config.toml", "keys", "keys/cluster.yaml", "keys/a.crt"])

@@ -213,7 +213,7 @@ def writer(cluster: Sandbox, database: str) -> Iterator[Session]:
 )
 def test_a_value_that_would_end_nodes_is_refused(writer: Session, sql: str, column: str) -> None:
     before = writer.run("SELECT * FROM t").fetchall()
-    with pytest.raises(IntegrityError, match=rf"^t\.{column} is "):
+    with pytest.raises(IntegrityError, match=rf"^the column t\.{column} is "):
         writer.run(sql)
     assert writer.run("SELECT * FROM t").fetchall() == before
 

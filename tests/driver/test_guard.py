@@ -292,8 +292,9 @@ def test_names_of_databases_that_are_no_files_are_refused(victim: Victim, name: 
 
 @pytest.mark.parametrize("name", ["a-wal", "a-journal"])
 def test_names_of_databases_that_mean_the_log_of_another_are_refused(victim: Victim, name: str) -> None:
-    with pytest.raises(EndangersServer, match="choose another name"):
+    with pytest.raises(EndangersServer, match="ends in -wal or -journal") as caught:
         Session(victim.cluster.addresses, name)
+    assert "Choose another name" in caught.value.advice
     victim.assert_well()
 
 
@@ -302,8 +303,9 @@ def test_names_of_databases_have_a_length_that_servers_survive(victim: Victim) -
     with Session(victim.cluster.addresses, "x" * 500, limits=PATIENT) as session:
         session.run("CREATE TABLE t (n)")
     for name in ("x" * 501, "é" * 251):
-        with pytest.raises(EndangersServer, match="choose a shorter one"):
+        with pytest.raises(EndangersServer, match="more than 500 bytes") as caught:
             check_database(name)
+        assert "Choose a shorter one" in caught.value.advice
     victim.assert_well()
 
 

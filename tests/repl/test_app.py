@@ -143,7 +143,7 @@ def test_commands_work_in_the_middle_of_a_statement(shell: Interpreter) -> None:
     assert type_keys(shell, "SELECT 1\r\\q\rSELECT 5;\r") == ""
     assert said(shell.console.environment.stderr) == ""
     assert type_keys(shell, "SELECT 6;\rSELECT 7\r\\g -\r;\r") == "6\n7\n"
-    assert "unfinished statement" in said(shell.console.environment.stderr)
+    assert "previous statement, not on the unfinished one" in said(shell.console.environment.stderr)
 
 
 def test_what_ends_a_statement_in_psql_also_does_on_a_line_of_its_own(shell: Interpreter) -> None:

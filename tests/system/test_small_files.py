@@ -70,4 +70,5 @@ def test_another_thing_in_its_place_is_refused_quickly(arguments: list[str], str
     done = dqshell(*[word.replace("STRANGER", stranger) for word in arguments], DQSHELL_CONFIG=config)
     assert monotonic() - begun < QUICKLY
     assert done.code == 2
-    assert done.first.startswith(f"error: cannot read {stranger}: ")
+    file = f"the configuration file {stranger}" if config else stranger
+    assert done.first.startswith(f"error: cannot read {file}: ")

@@ -52,7 +52,9 @@ _NO_DATABASE = "dqshell does not know the name of your database"
 class TransferWithheld(Refused):
     """An optional transfer was not requested, because it might harm the leader."""
 
-    against_check = ""  # the reason in other words, for a transfer that is part of a quorum check
+    def __init__(self, reason: str, *, advice: str | None = None, against_check: str = "") -> None:
+        super().__init__(reason, advice=advice)
+        self.against_check = against_check  # the reason in other words, for a transfer that is part of a quorum check
 
 
 class _HangUp(messages.Open):
@@ -87,9 +89,8 @@ class HandoverRisk:
         return f"{self.risk}. The check moves the leadership, which in this situation could {self.harm}"
 
     def withheld(self) -> TransferWithheld:
-        error = TransferWithheld(f"{self.risk}. In this situation, a handover could {self.harm}", advice=self.remedy)
-        error.against_check = self.against_check
-        return error
+        reason = f"{self.risk}. In this situation, a handover could {self.harm}"
+        return TransferWithheld(reason, advice=self.remedy, against_check=self.against_check)
 
     def transfer(self, connection: Connection, server_id: int, timeout: float) -> None:
         """Ask the leader to hand over to `server_id`. If we hold a `lock`, its connection is used instead.

@@ -152,12 +152,7 @@ class Approval:
             return error
         if any(one.address == view.authority.address and one.now is not None and one.now.replaced for one in found):
             found = [one for one in found if one.change is not DifferenceKind.LEFT]  # a stranger's list proves nothing
-        advice = f"{_check_the_nodes()} before you change anything else."
-        if all(one.now is not None and one.now.silent for one in found):  # our own request may keep them busy
-            advice = error.advice
-        elif all(_has_stopped(one) for one in found) and not QuorumState(_members_of(view)).works:
-            nodes = shell_command("dqshell", "nodes")
-            advice = f"Too few voters are left for a quorum, so bring the missing ones back. Then run `{nodes}`."
+        advice = _advice_after_failure(error, found, view)
         if all(str(one) in error.reason for one in found):
             return error.amended(advice=advice)
         return error.amended(advice=f"{_CHANGED}. {_sentences(found)}. {advice}".rstrip())
@@ -334,6 +329,15 @@ def check_same_cluster(then: Sequence[Member], now: Sequence[Member]) -> None:
 
 def _check_the_nodes() -> str:
     return f"Check the nodes with `{shell_command('dqshell', 'nodes')}`"
+
+
+def _advice_after_failure(error: Error, found: Sequence[MemberDifference], view: View) -> str:
+    if all(one.now is not None and one.now.silent for one in found):  # our own request may keep them busy
+        return error.advice
+    if all(_has_stopped(one) for one in found) and not QuorumState(_members_of(view)).works:
+        nodes = shell_command("dqshell", "nodes")
+        return f"Too few voters are left for a quorum, so bring the missing ones back. Then run `{nodes}`."
+    return f"{_check_the_nodes()} before you change anything else."
 
 
 def _when_to_try_again(found: Sequence[MemberDifference]) -> str:

@@ -435,7 +435,7 @@ def _relies_on_replaced(members: Members) -> bool:
 
 def in_prose(step: Step) -> str:
     """The step for a message. It says that an id is hexadecimal, because the user may have typed it in decimal."""
-    return f"{step} (hexadecimal for {step.id})" if isinstance(step, AddStep) and step.id > 9 else str(step)
+    return f"{step} (hexadecimal)" if isinstance(step, AddStep) and step.id > 9 else str(step)
 
 
 def _why_no_quorum(members: Members, leaves: int | None = None) -> str:

@@ -159,7 +159,7 @@ def briefly_about(absent: Absent, view: View) -> str:
     """
     uses_tunnels = bool(view.via.routes)
     if absent.silent and not (absent.accepting or absent.unusable or uses_tunnels):
-        return "A silent node may be down, cut off or busy. Restart it only if it stays silent on its own machine, too."
+        return "Restart a silent node only if it stays silent on its own machine, too."
     return absent.about_those_not_down()
 
 

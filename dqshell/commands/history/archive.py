@@ -25,7 +25,7 @@ from typing import NoReturn
 
 import click
 
-from ...applications import PLAIN, by_name
+from ...applications import PLAIN, Application, by_name
 from ...config.schema import number
 from ...errors import ConfigurationError, Error, ExitCode, InterfaceError
 from ...output.console import Console
@@ -443,6 +443,25 @@ def _verify(call: Call, path: str) -> CommandResult:
     ).with_exit_code(ExitCode.FAILED if problems.texts else ExitCode.OK)
 
 
+def _tell_member_is_saved(call: Call, path: str, application: Application, address: str) -> None:
+    member = f"the member {address}" if address else "its server"
+    if application.files.is_tested:
+        call.tell(f"{path}: {application.title} can be brought back, with the files of {member}", wraps=True)
+    else:
+        call.tell(
+            f"{path}: the archive has the files of {member}, such as its certificates and settings. The authors "
+            "of dqshell have never tested whether these files and the databases are enough to bring "
+            f"{application.title} back",
+            wraps=True,
+        )
+    whose = "the program that runs the node" if application is PLAIN else application.title
+    call.tell(
+        f"{path}: the archive does not include these parts of {whose}: {application.files.elsewhere}. Back them "
+        "up separately",
+        wraps=True,
+    )
+
+
 def _verify_member(call: Call, path: str, problems: ArchiveProblems) -> Row | None:
     """Say whether the application could be brought back. Returns None if none is known. Raises OSError."""
     saved = None
@@ -461,7 +480,8 @@ def _verify_member(call: Call, path: str, problems: ArchiveProblems) -> Row | No
     lacks = lacking_files(application, saved)
     address = saved.address if saved else ""
     is_flawed = saved is not None and not saved.flaws().keys().isdisjoint(lacks)
-    why = f"the archive {'has no usable copy of' if is_flawed else 'lacks'} {listed(lacks)}" if lacks else ""
+    verb = "has no usable copy of" if is_flawed else "lacks"
+    why = f"the archive {verb} {listed(lacks)}" if lacks else ""
     if not lacks and application is not PLAIN and address and problems.addresses and address not in problems.addresses:
         lacks = [f"the files of a present member, which {address} is not"]
         why = f"the saved certificates and settings belong to {address}, which is not a member of the cluster"
@@ -472,22 +492,7 @@ def _verify_member(call: Call, path: str, problems: ArchiveProblems) -> Row | No
             "certificates and settings separately.",
         )
     elif not problems.texts:
-        member = f"the member {address}" if address else "its server"
-        if application.files.is_tested:
-            call.tell(f"{path}: {application.title} can be brought back, with the files of {member}", wraps=True)
-        else:
-            call.tell(
-                f"{path}: the archive has the files of {member}, such as its certificates and settings. The authors "
-                "of dqshell have never tested whether these files and the databases are enough to bring "
-                f"{application.title} back",
-                wraps=True,
-            )
-        whose = "the program that runs the node" if application is PLAIN else application.title
-        call.tell(
-            f"{path}: the archive does not include these parts of {whose}: {application.files.elsewhere}. Back them "
-            "up separately",
-            wraps=True,
-        )
+        _tell_member_is_saved(call, path, application, address)
     return {"name": application.name or None, "member": address or None, "lacks": lacks}
 
 

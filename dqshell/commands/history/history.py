@@ -22,7 +22,6 @@ import click
 
 from ...applications import Application, by_name
 from ...config.schema import number
-from ...data_directory.damage import entries as entries_in_words
 from ...errors import Error, ExitCode, InterfaceError, ProgrammingError
 from ...output.console import Console
 from ...render.json_text import json_of
@@ -385,8 +384,9 @@ def _why_it_begins(log: Log) -> str:
     """Why an undamaged log has no earlier entries."""
     if isinstance(log.files, PackedFolder) and (gap := log.files.missing()):
         first, last = gap
+        lacking = _name_entries(range(first, last + 1))
         return (
-            f"the archive lacks {entries_in_words(first, last)}, and only the changes after that gap are shown. To see "
+            f"the archive lacks {lacking}, and only the changes after that gap are shown. To see "
             f"the changes before the gap, use `--until {first - 1}`"
         )
     return f"the log begins with entry {log.first}: earlier changes were removed from it, and cannot be shown"

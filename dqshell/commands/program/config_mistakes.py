@@ -111,9 +111,9 @@ def _findings_of_cluster(call: Call, file: ConfigFile, alone: Configuration, nam
             trial.chosen = select({"cluster": name}, {}, alone)
             trial.reach(quietly=True)
         except Error as error:
-            place = "clusters", name, "servers"
-            text = error.message.removeprefix(f"{file.where(*place)}: ")  # `file.messages` adds the place
-            yield _Finding((f"in the cluster {name!r}, {text}", place), _was_denied(error))
+            yield _Finding(
+                (f"in the cluster {name!r}, {error.message}", ("clusters", name, "servers")), _was_denied(error)
+            )
 
 
 def _is_usable(value: str) -> bool:

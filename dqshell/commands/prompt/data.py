@@ -143,7 +143,7 @@ def _dump(shell: Shell, *words: str, **options: object) -> None:
 
 def _dump_from_node(shell: Shell, address: str, name: str | None = None, *, replace: bool) -> None:
     """Copy the files of a database from one node, as go-dqlite's shell does."""
-    from ...system.atomic_file import ALREADY_EXISTS
+    from ...system.atomic_file import AlreadyExists
     from ...tools.backups.dump import CopyOptions
     from ..data.fetching import dump_files
 
@@ -152,9 +152,7 @@ def _dump_from_node(shell: Shell, address: str, name: str | None = None, *, repl
     options = CopyOptions(console, session.readonly, session.databases)
     try:
         files = dump_files(console, Target.of(session), database, address, options, replace=replace)
-    except Refused as error:
-        if ALREADY_EXISTS not in error.message:
-            raise
+    except AlreadyExists as error:
         advice = (
             "With an address, .dump saves the database in the current directory, under the database's name. Move the "
             "existing file aside, or use `.backup FILE`. For SQL text, use .dump without an address."

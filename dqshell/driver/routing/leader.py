@@ -29,7 +29,7 @@ from ..node.connection import Connection
 from ..node.limits import patience
 from .known_cluster import Census, KnownCluster
 from .network import Network
-from .no_leader import NO_NODE_ANSWERS, Verdict, failed_search
+from .no_leader import Verdict, failed_search
 
 _log = Logger(__name__)
 
@@ -134,7 +134,7 @@ class Search:
                     return leader
                 self._move_if_replaced()
                 if not patient and self._nobody_there():
-                    raise self._failure(NO_NODE_ANSWERS)
+                    raise self._failure("no node answers")
                 if self._progress is not None:
                     self._progress(clock.monotonic() - begun, self.verdicts)
         except NoLeader:

@@ -18,8 +18,6 @@ from ..transport.via import Via
 from .cluster_identity import about_stranger
 from .known_cluster import Census
 
-NO_NODE_ANSWERS = "no node answers"
-
 
 class Verdict:
     """The result of asking one node who leads: the leader that it named, or an error. `said` has it in words."""
@@ -101,8 +99,7 @@ def failed_search(
         # "Unreachable" would be wrong if something answers at a voter's address, but cannot be used as that voter.
         some_answer = set(outage.strangers) & set(outage.voters) or outage.absent(outage.voters).unusable
         tally = f"{voters - present} of {voters} voters {'not online' if some_answer else 'unreachable'}: no majority"
-    says_it_all = headline == NO_NODE_ANSWERS and not voters and not answers
-    return no_leader_error(headline if says_it_all else f"{headline}: {tally}", report, outage)
+    return no_leader_error(f"{headline}: {tally}", report, outage)
 
 
 def _answer_of(address: str, role: str | None, verdict: Verdict | None) -> NodeAnswer:

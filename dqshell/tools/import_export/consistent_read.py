@@ -36,6 +36,7 @@ from ...errors import (
     TimedOut,
     TransactionLost,
 )
+from ...errors.facts import UNFINISHED_EXPORT
 from ...output.console import Console
 from ...render.renderer import Write
 from ...sqltext.chains import joined
@@ -78,7 +79,7 @@ def read_consistently(
     except Error as error:
         if error.asks_for_rollback and not user_has_transaction:  # the user has nothing to roll back
             advice = "" if isinstance(error, Interrupted) else "Run the command again when the cluster answers."
-            raise error.amended(Effect.UNFINISHED_EXPORT, Effect.INCOMPLETE_RESULT, advice=advice) from None
+            raise error.amended(Effect.INCOMPLETE_RESULT, detail=UNFINISHED_EXPORT, advice=advice) from None
         raise
 
 

@@ -224,6 +224,15 @@ def _move_advice(inspection: Inspection, application: Application, view: View, a
     return f"{first} Otherwise, {how_to_move(members, application)}."
 
 
+def _step_for_silent_node(how_to_restart: str, view: View, address: str) -> str:
+    if address and any(node.named_leader == address for node in view.voters):
+        return (
+            "Keep the node running, because other voters name it as their leader. Read the messages that its "
+            "program logs, and run this check again."
+        )
+    return f"Read the messages that the node's program logs, or restart the node. {how_to_restart}".rstrip()
+
+
 def _about_the_process(inspection: Inspection, application: Application, view: View, address: str) -> Finding:
     """The finding for a node whose files and address have no fault.
 
@@ -255,15 +264,7 @@ def _about_the_process(inspection: Inspection, application: Application, view: V
             step,
         )
     if inspection.running:
-        step = (
-            "Read the messages that the node's program logs, or restart the node. "
-            f"{service.restart_advice('For the restart, run')}"
-        ).rstrip()
-        if address and any(node.named_leader == address for node in view.voters):
-            step = (
-                "Keep the node running, because other voters name it as their leader. Read the messages that its "
-                "program logs, and run this check again."
-            )
+        step = _step_for_silent_node(service.restart_advice("For the restart, run"), view, address)
         return Finding(f"{running} but does not answer, although its files show no fault", step)
     if taken := why_running(inspection.place.path, [address]):
         step = f"To see which program has the port, run:\n  {shell_command('ss', '-ltnp')}"

@@ -195,7 +195,7 @@ def read_and_check(
         else:
             directory.notes += [FileFinding(f"database {name}", UNCHECKED, reason) for reason in integrity.unchecked]
     if failure := copies.failure:
-        what = f"SQLite did not check all databases for damage ({failure.message}). {failure.advice}"
+        what = f"SQLite did not check all databases ({failure.message}). {failure.advice}"
         directory.notes.append(FileFinding("", UNCHECKED, what.rstrip(". ")))
     incomplete = {f"database {name}" for name in directory.incomplete} - {finding.file for finding in directory.damage}
     for file in sorted(incomplete):

@@ -52,7 +52,7 @@ def describe_losses(
     """
     used = directories[source][1]
     voters = _voters(used)
-    whole = {id for id, other in directories.values() if id in voters and _is_whole(other)}
+    whole = voters & {id for id, other in directories.values() if _is_whole(other)}
     # An entry is committed when a majority has it. So any majority of whole logs has all committed entries.
     is_complete = len(whole) >= majority(len(voters))
 

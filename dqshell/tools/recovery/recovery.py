@@ -106,7 +106,7 @@ class NodeDirectory:
 
 
 @dataclass(frozen=True)
-class Obstacle:
+class AbortRisk:
     """A fault that a recovery does not mend, and that may make the node abort afterwards."""
 
     cause: str  # it follows "because"
@@ -133,7 +133,7 @@ class Recovery:
     after: tuple[StoredMember, ...]  # those of the new cluster, the voter first
     losses: list[str] = field(default_factory=list)  # data that is or may be lost
     answers: MemberAnswers = field(default_factory=MemberAnswers)  # the old members' answers, once they were asked
-    obstacles: list[Obstacle] = field(default_factory=list)
+    obstacles: list[AbortRisk] = field(default_factory=list)
     corrected: list[str] | None = None  # the application's files that `carry_out` has changed; None until it has
     machine: NewMachine | None = None  # if the target is a folder of `dqshell archive`
     outdated_servers: list[str] = field(default_factory=list)  # the places of settings that name no remaining node
@@ -579,11 +579,11 @@ def _choose_target(
     )
 
 
-def _obstacles(recovery: Recovery, library: Callable[[], str]) -> list[Obstacle]:
+def _obstacles(recovery: Recovery, library: Callable[[], str]) -> list[AbortRisk]:
     """The obstacles that the source and the new addresses bring."""
     directory = recovery.source.directory
     obstacles = [
-        Obstacle(
+        AbortRisk(
             f"the database {finding.file.removeprefix('database ')!r} is damaged",
             "If you can, use an undamaged directory of another node, or a backup",
         )
@@ -598,20 +598,20 @@ def _obstacles(recovery: Recovery, library: Callable[[], str]) -> list[Obstacle]
                     f"{diagnosis.finding.what} ({snapshot.file}), and libdqlite on this machine cannot load such a "
                     "snapshot"
                 )
-                obstacles.append(Obstacle(cause, diagnosis.remedy.rstrip("."), is_avoidable=True))
+                obstacles.append(AbortRisk(cause, diagnosis.remedy.rstrip("."), is_avoidable=True))
     if recovery.machine and recovery.moved:
         objection, _ = recovery.machine.application.move_objection(recovery.source.tables)
         if objection:
             advice = "Unless you are only practising, recover without --move, so that the nodes keep their addresses"
-            obstacles.append(Obstacle(objection, advice))
+            obstacles.append(AbortRisk(objection, advice))
     for diagnosis, _ in check_deletions(directory, library):
         finding = diagnosis.finding
         if finding.file:
-            obstacles.append(Obstacle(f"{finding.what} (in {finding.file}). {diagnosis.means.rstrip('.')}"))
+            obstacles.append(AbortRisk(f"{finding.what} (in {finding.file}). {diagnosis.means.rstrip('.')}"))
         else:
             cause = f"{finding.what}, on which dqlite before 1.18.3 can fail at its next snapshot"
             advice = "If the node has dqlite before 1.18.3, upgrade dqlite before you start the node"
-            obstacles.append(Obstacle(cause, advice, is_avoidable=True))
+            obstacles.append(AbortRisk(cause, advice, is_avoidable=True))
     return obstacles
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from dqshell.driver import VOTER
@@ -26,7 +28,7 @@ def test_a_timeout_names_the_step_and_the_way_on_once(simulated, monkeypatch, li
         talk = answer_yes(simulated, line)
     error = talk.said.partition("error: ")[2]
     assert (talk.code, error) == (5, Facts("same command again", "--wait 90", "wrong id", "remove --wait 90"))
-    assert (error.count(f"make <{letter}> a voter"), error.count("15 s")) == (1, 1)
+    assert (len(re.findall(f"mak(?:e|ing) <{letter}> a voter", error)), error.count("15 s")) == (1, 1)
     assert answer_yes(simulated, f"{line} --wait 90").code == 0
     assert simulated.state().roles[letter] == VOTER
 

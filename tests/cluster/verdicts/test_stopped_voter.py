@@ -123,7 +123,11 @@ def test_a_test_write_proves_the_drain_of_a_voter_that_keeps_its_vote(simulated,
 def test_without_a_test_write_the_drain_shows_and_makes_the_quorum_check(simulated, stop, obstacle):
     stop(**obstacle)
     talk = answer_yes(simulated, "drain C --yes")
-    assert (talk.code, talk.said, simulated.leader()) == (0, Facts("dqshell will move", "can go down"), "B")
+    assert (talk.code, talk.said, simulated.leader()) == (
+        0,
+        Facts("will move the leadership to <B>", "can go down"),
+        "B",
+    )
 
 
 @pytest.mark.usefixtures("without_spares")

@@ -216,7 +216,11 @@ TLS_ALERT = bytes.fromhex("15030300020246")
         (TLS_ALERT[:5], RemoteProtocolError, "the peer speaks TLS"),
         (b"SSH-2.0-OpenSSH_9.2\r\n", RemoteProtocolError, "not a dqlite response: 'SSH-2.0-'"),
         (b"\xff" * 64, RemoteProtocolError, "not a dqlite response: "),
-        (b"\0" * 64, RemoteProtocolError, "a response of type 0 without a body"),
+        (
+            b"\0" * 64,
+            RemoteProtocolError,
+            "something replies, but not as a dqlite node does (a message of type 0 without a body)",
+        ),
         (
             b"\xff\xff\xff\x7f\1\0\0\0",
             RemoteProtocolError,

@@ -30,7 +30,6 @@ from ....errors import DataError, Error, ExitCode, IntegrityError, LocalProtocol
 from ....manual import man_command
 from ....output.console import Console
 from ....output.progress import ProgressLine
-from ....output.report import IMPORT_AGAIN
 from ....shell_command import shell_command
 from ....sqltext.quoting import fold, quoted
 from ....wording import counted, plural
@@ -59,7 +58,7 @@ ORDER_ADVICE = (
 
 def without_rollback(error: AnyError) -> AnyError:
     """The error for a user who has no transaction. If one was lost, it was the import's own, and has ended."""
-    return error.amended(advice=IMPORT_AGAIN) if error.asks_for_rollback else error
+    return error.amended(advice="Run the import again.") if error.asks_for_rollback else error
 
 
 class FileLoader:
