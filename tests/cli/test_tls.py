@@ -115,7 +115,7 @@ def test_insecure_is_refused_where_nobody_sees_it(pair: Pair, servers: str, data
     words = ["-s", servers, "-c", pair.cert, "-k", pair.key, "--insecure"]
     done = within(*words, database, "SELECT 1")
     assert (done.stdout, done.code) == ("", 7)
-    assert "--ca or --pin" in done.stderr
+    assert done.stderr == Facts("--ca or --pin", "under [clusters.NAME]", "-C NAME")
     file = tmp_path / "config.toml"
     file.write_text(
         f"[clusters.lab]\nservers = '{servers}'\ncert = '{pair.cert}'\nkey = '{pair.key}'\ninsecure = true\n"

@@ -38,7 +38,7 @@ def test_a_blank_node_at_a_member_s_address_is_no_voter(
         assert (node.is_online, str(node.error)) == (False, BLANK)
         health = Health(view, {}, None)
         assert str(health.quorum_state) == "3 voters, 2 online, quorum 2: works, tolerates 0 more failures"
-        assert health.problems == [Facts(f"{address} is lost to this cluster: {BLANK}", "Remove this member", "add")]
+        assert health.problems == [Facts(f"{address} is lost to this cluster: {BLANK}", "remove this member", "add")]
         servers = ",".join(cluster.addresses)
         for command in "drain", "remove":
             done = within("-s", servers, command, "--yes", other)

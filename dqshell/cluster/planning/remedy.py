@@ -60,9 +60,7 @@ def _undrained(member: Member) -> Member:
 
 _CURES = (
     _Cure("start {}", _is_down, lambda one: one.changed(online=True)),
-    _Cure(
-        "wait for or restart {} (perhaps busy or frozen)", lambda one: one.silent, lambda one: one.changed(online=True)
-    ),
+    _Cure("get {} to answer", lambda one: one.silent, lambda one: one.changed(online=True)),
     _Cure("find out why dqshell cannot talk to {}", lambda one: one.unusable, lambda one: one.changed(online=True)),
     _Cure(
         "fix the network between the leader and {}",
@@ -95,9 +93,13 @@ def remedy(plan: Plan) -> str:
         return ""
     text = " and ".join(action.text for action in chosen)
     text = re.sub(r"start (\S+) and undrain \1$", r"start \1 and undrain it", text)
-    if any(one.drained_by_others for one in _voters_that_matter(plan)):
-        return f"Wait, and {text} first."
-    return f"{text[0].upper()}{text[1:]} first."
+    voters = _voters_that_matter(plan)
+    if any(one.drained_by_others for one in voters):
+        text = f"wait, and {text}"
+    advice = f"{text[0].upper()}{text[1:]} first."
+    if any(one.silent for one in voters):
+        advice += " A silent node may be busy or frozen, so wait for it, or restart it."
+    return advice
 
 
 def lacks_voters(plan: Plan) -> bool:

@@ -196,8 +196,9 @@ def _is_not_listed(node: Node, view: View) -> Finding | None:
     return about(
         node,
         text,
-        f"It may be the member {old.address}, started with a new address. That member's id is {old.id:x}, or {old.id} "
-        f"in a file info.yaml. If you are sure that it is the same node, register it under the new address:\n  {steps}",
+        f"It may be the member {old.address}, started with a new address. That member's id is {old.id:x}, which "
+        f"info.yaml writes as {old.id}. If you are sure that it is the same node, register it under the new "
+        f"address:\n  {steps}",
         Fact.WRONGLY_LISTED,
     )
 

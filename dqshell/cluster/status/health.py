@@ -421,7 +421,13 @@ def _node_problem(node: Node, view: View, max_latency: float | None) -> Finding 
     if node.would_lead_alone:
         return about_lone_voter(node, view)
     if node.is_replaced:
-        step = "Remove this member from the cluster. Then add the node that now runs at its address as a new member"
+        step = "Remove this member from the cluster"
+        if not node.members:
+            step = (
+                "Check whether the node's disk is mounted. If it is not, mount it, and restart the node. If the data "
+                "is really lost, remove this member from the cluster"
+            )
+        step += ". Then add the node that now runs at its address as a new member"
         return about(node, f"{node.absence}: {node.error}", step, Fact.WRONGLY_LISTED)
     if node.error is not None:
         is_only_a_given_address = node.role is None and view.authority is not None
@@ -436,7 +442,8 @@ def _node_problem(node: Node, view: View, max_latency: float | None) -> Finding 
         return about(
             node,
             f"answers, but {node.said}, so its vote does not count. It may have just started, or be cut off from the "
-            "leader. If this lasts, check the network between the voters",
+            "leader. If this lasts, check the network between the voters, and whether the node has lost its data "
+            "directory",
         )
     if node.role == VOTER and max_latency is not None and node.latency is not None and node.latency > max_latency:
         return about(node, f"took {node.latency:.1f} ms to answer, more than your limit of {max_latency:g} ms")

@@ -111,26 +111,25 @@ def wait_until_followed(address: str, target: Target, listener: Listener, had_da
             if not problem:
                 return
         elif refill.has_passed or poller.countdown.has_passed:
-            raise _must_be_replaced(node, view)
+            raise must_be_replaced(address, view)
         problem = problem or "it has no data"
         waited = poller.countdown.elapsed
         limit = target.patience if node.is_online else target.wait
         if not poller.countdown.keep_waiting(f"waiting until {address} is back: {problem}") or waited >= limit:
-            raise TimedOut(
-                f"after {limit:g} s {address} is not back: {problem}",
-                advice=(
-                    "To wait longer for the node, use --wait. To wait longer for each of its answers, use --timeout."
-                ),
-            )
+            advice = "To wait longer for the node, use --wait. To wait longer for each of its answers, use --timeout."
+            if node.refuses_connections:
+                advice = "Start the node, unless it is starting already. To wait longer for it, use --wait."
+            raise TimedOut(f"after {limit:g} s {address} is not back: {problem}", advice=advice)
 
 
-def _must_be_replaced(node: Node, view: View) -> Refused:
-    remove = shell_command("dqshell", "remove", node.address)
+def must_be_replaced(address: str, view: View) -> Refused:
+    """The refusal to treat the node at this address as the member that the cluster lists there."""
+    remove = shell_command("dqshell", "remove", address)
     if view.application is not None:
-        name = view.names().get(node.address, "")
-        remove = view.application.remove_command(name, node.address, is_lost=True) or remove
+        name = view.names().get(address, "")
+        remove = view.application.remove_command(name, address, is_lost=True) or remove
     return Refused(
-        f"{node.address} has come back without its data, so it is no longer the same member",
+        f"{address} has come back without its data, so it is no longer the same member",
         advice="Check whether the node's disk is mounted. If it is not, mount it, and restart the node. If the data is "
         f"really lost, run `{remove}` on another member, and then add the node as a new member.",
     )

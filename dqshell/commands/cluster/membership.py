@@ -22,6 +22,7 @@ from ...cluster.status.lookup import find_node
 from ...cluster.status.node import Node, View
 from ...cluster.status.probe import probe_nodes
 from ...cluster.status.quorum import DRAINED_WEIGHT, Member
+from ...cluster.status.waiting import must_be_replaced
 from ...driver import ROLE_NAMES, SPARE
 from ...driver.routing.cluster_identity import keys
 from ...driver.transport.dial import check_address
@@ -91,6 +92,8 @@ def _assign(
         node, members = admin.wait_for_answer(node)
     plan = plans.assign(members, node, new)
     if not plan.steps:
+        if node.replaced and new != SPARE:
+            raise must_be_replaced(node.address, admin.view)
         return admin.planned(plan, f"{node.address} is a {ROLE_NAMES[new]} already", node=node.address)
     admin.check_new_role(node, new)
     plan = admin.with_quorum_check(plan, node, "you gave --no-proof" if no_proof else "")
@@ -171,10 +174,17 @@ def _probe_newcomer_again(address: str, admin: InteractiveAdmin) -> Node:
 def _known_identity(newcomer: Node, admin: InteractiveAdmin) -> int:
     """The id that the cluster or the node itself has for this address. Raises InterfaceError, or the reason why the
     node is silent."""
-    for members in (admin.view.members(), newcomer.members):
-        for found in members:
-            if found.address == newcomer.address:
-                return found.id
+    for present in admin.view.members():
+        if present.address == newcomer.address:
+            return present.id
+    for former in newcomer.members:
+        if former.address == newcomer.address:
+            # A leader may send its log to any node at a member's address. That node then answers just like the member.
+            admin.console.notice(
+                f"dqshell assumes that {former.address} still has the id of the former member at that address. If "
+                "the node has lost its data since it got that id, add it with --id and its new id instead"
+            )
+            return former.id
     if newcomer.error is not None:
         raise newcomer.error
     if not newcomer.members:

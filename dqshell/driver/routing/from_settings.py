@@ -135,7 +135,8 @@ def credentials(chosen: ChosenSettings, is_watched: bool = False) -> Tls | None:
         raise Refused(
             "--insecure is refused, because it trusts any server, and dqshell is not running at a terminal",
             advice="Name the certificate to trust with --ca or --pin. To trust any server in scripts, too, put "
-            "`insecure = true` into the configuration file (usually ~/.config/dqshell/config.toml).",
+            "`insecure = true` under [clusters.NAME] in the configuration file (usually "
+            "~/.config/dqshell/config.toml). Then use -C NAME instead of --insecure.",
         )
     return Tls(**texts, insecure=insecure)
 

@@ -99,7 +99,8 @@ def failed_search(
         tally = f"{present} of {voters} voters answered: a majority, which has not elected a leader yet"
     else:
         # "Unreachable" would be wrong if something answers at a voter's address, but cannot be used as that voter.
-        some_answer = set(outage.strangers) & set(outage.voters) or outage.absent(outage.voters).unusable
+        replaced = {*answers, *outage.strangers}.intersection(outage.voters).difference(lists)
+        some_answer = replaced or outage.absent(outage.voters).unusable
         tally = f"{voters - present} of {voters} voters {'not online' if some_answer else 'unreachable'}: no majority"
     says_it_all = headline == NO_NODE_ANSWERS and not voters and not answers
     return no_leader_error(headline if says_it_all else f"{headline}: {tally}", report, outage)

@@ -239,6 +239,6 @@ class Restart:
         else:
             advice += (
                 " If the machine is not shutting down, restart the node yourself, because the next run does not "
-                "repeat the command unasked."
+                "repeat the same command unasked. If you change --exec, it does run the new command."
             )
         return TimedOut(f"{after} has not restarted", advice=advice)

@@ -81,7 +81,7 @@ def _difference(one: str, ours: Sequence[str], other: str, theirs: Sequence[str]
         return f"{one} lists {_described(ours)}, but {other} lists {_described(theirs)}"
     both = f"Both list the voters {listed(shared)}"
     if (only_ours, only_theirs) == ([one], [other]):
-        return f"{one} and {other} each list themselves as a voter, but not each other. {both}"
+        return f"{one} and {other} each claim to be a voter, but neither lists the other as one. {both}"
     sentences = [
         f"{node} lists {listed(extra)} as {plural(len(extra), 'a voter', 'voters')}, but {rival} does not"
         for node, extra, rival in ((one, only_ours, other), (other, only_theirs, one))

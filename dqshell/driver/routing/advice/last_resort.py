@@ -36,7 +36,7 @@ def how_to_recover(
     if application.recover_options:
         advice += (
             f". This command forces the recovery, as {application.title} requires. So dqshell only warns of dangers, "
-            "and does not stop: read the plan before you confirm"
+            "instead of refusing. Read the plan before you confirm"
         )
     return advice
 

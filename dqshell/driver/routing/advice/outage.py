@@ -65,6 +65,12 @@ class Outage:
         """The voters that answer."""
         return [address for address in self.voters if address in self.lists]
 
+    @property
+    def _empty_voters(self) -> list[str]:
+        """The addresses of voters at which a node without any list answers."""
+        others = {*self.lists, *self.errors}
+        return sorted(address for address in self.voters if address not in others and not self.strangers.get(address))
+
     def is_majority(self, count: int) -> bool:
         return 2 * count > len(self.voters)
 
@@ -159,8 +165,14 @@ class Outage:
             return self._beside_empty_nodes(absent, faulty)
         if self.is_majority(len(self.present)):
             return self._why_nobody_is_elected(absent, faulty) if self.seconds >= ELECTION_SECONDS else ""
+        loss = "The last changes may be lost"
+        if not self.has_other_data:
+            loss = "A spare gets no changes, so a backup or an archive may have much newer data"
         if not (absent.possible_nodes or self.is_majority(len(self.present) + len(absent))):
-            return f"form a new cluster, because too many voters have lost their data: {self._how_to_recover()}"
+            return (
+                "Too many voters have lost their data. Check whether their disks are mounted. If the data is really "
+                f"lost, form a new cluster: {self._how_to_recover()}. {loss}."
+            )
         ready = [address for address in absent.down if address in sound]
         if ready and not absent.rejecting:  # after a rejection, start nothing: a recovery may have left these out
             return self._beside_ready_voters(ready, lost, faulty)
@@ -169,9 +181,6 @@ class Outage:
             return step
         if unheard := sorted(set(sound).difference(self.voters)):  # its data may be the newest
             return f"{step}. Before any recovery, also start {listed(unheard)}, and check again"
-        loss = "The last changes may be lost"
-        if not self.has_other_data:
-            loss = "A spare gets no changes, so a backup or an archive may have much newer data"
         they_are = plural(len(absent), "it is", "they are")
         return f"{step}. If {they_are} lost for good, {self._how_to_recover()}. {loss}"
 
@@ -265,4 +274,7 @@ class Outage:
                 f"compare copies of the data of {listed([member.address for member in remaining])} with `{inspect}`. "
                 "Recover from the newest copy, and keep only members that this copy lists"
             )
-        return how_to_recover([member.address for member in remaining], without_data)
+        cure = how_to_recover([member.address for member in remaining], without_data)
+        if empty := self._empty_voters:  # `recover` refuses while any node runs
+            return f"stop {listed(empty)}, which {plural(len(empty), 'runs', 'run')} without data. Then {cure}"
+        return cure
