@@ -334,7 +334,7 @@ class InteractiveAdmin(ClusterAdmin):
         has_test_write = self.relies_on_test_write or self._wants_test_write(plan, node, no_proof)
         database = self._known_database() if has_test_write else ""
         if database:
-            summary.append(f"First, dqshell makes a test write in {database!r}.")
+            summary.append(f"Beforehand, a test write runs in {database!r}.")
         self.approve(plan, question, summary)
         if self.relies_on_test_write:
             return self._proven_or_with_check(plan, question, node, database)
