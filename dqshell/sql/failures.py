@@ -163,7 +163,7 @@ class Failures:
                 return place, f"The input cannot be resumed after this command: {obstacle}."
             return (
                 place,
-                "First import any missing rows that you need. Then, to continue the script, run the same input with "
+                "Once you have imported any missing rows that you need, continue the script: run the same input with "
                 f"`--resume-from {position.following}`.",
             )
         if place is None or not is_resumable:

@@ -115,7 +115,8 @@ _INSTEAD_OF_FUNCTION = {
         "Only sqlite3's shell has regular expressions. Use LIKE or GLOB, as in `name GLOB '[A-Z]*'`.",
     ),
     "no such table: generate_series": "Only sqlite3's shell has generate_series. For 1 to 10, begin the statement with "
-    "`WITH RECURSIVE series(value) AS (SELECT 1 UNION ALL SELECT value + 1 FROM series WHERE value < 10)`.",
+    "`WITH RECURSIVE series(value) AS (SELECT 1 UNION ALL SELECT value + 1 FROM series WHERE value < 10)`. "
+    "Then replace generate_series(...) with the name series.",
 }
 
 

@@ -161,7 +161,9 @@ def _encoding_error(params: Sequence[Value]) -> LocalProtocolError:
     """The error for the first parameter that cannot be encoded. The quick ways to encode do not tell which it is."""
     for number, value in enumerate(params, 1):
         if type(value) not in _ENCODERS:
-            return LocalProtocolError(f"parameter {number}: a {type(value).__name__} is not an SQL value")
+            return LocalProtocolError(
+                f"parameter {number}: an object of type {type(value).__name__} is not an SQL value"
+            )
         try:
             _ENCODERS[type(value)](value)
         except LocalProtocolError as error:

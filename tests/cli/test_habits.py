@@ -74,7 +74,9 @@ def test_a_read_only_session_has_the_hint_for_show_too(run):
 
 
 def test_the_hint_for_a_series_works(run):
-    [beginning] = re.findall("`(.*?)`", run("-e", "SELECT * FROM generate_series(1, 10)").stderr)
+    said = run("-e", "SELECT * FROM generate_series(1, 10)").stderr
+    assert said == Facts("replace generate_series(...) with the name series")
+    [beginning] = re.findall("`(.*?)`", said)
     assert run("-e", f"{beginning} SELECT sum(value) FROM series").stdout == "55\n"
     assert run("-e", "SELECT sha3('a')").stderr == Facts(".backup FILE", "sqlite3")
 

@@ -122,3 +122,34 @@ def test_the_example_for_all_or_nothing_leaves_no_row_of_a_bad_file(cluster, dat
         (tmp_path / "books.csv").write_text(f"id,stock\n1,5\n2,{stock}\n3,5\n")
         assert within(*dqshell, *shlex.split(example)[2:]).code == code
         assert within(*dqshell, "SELECT count(*) FROM books").stdout == rows
+
+
+@pytest.mark.parametrize("records", ['3,"x\n5,6\n7,8\n', '3,"x\n5,"6",7\n'])
+def test_leaving_out_a_line_is_not_offered_if_more_lines_would_go(run, records):
+    done = run("import - books -H", stdin=f"id,title\n1,2\n{records}")
+    assert (done.code, done.stderr) == (1, Facts("Correct line 3", "--skip 1"))
+    assert "leave out" not in done.stderr
+
+
+def test_a_skipped_record_with_an_open_quote_is_said_to_be_the_rest_of_the_file(run):
+    said = run("import - books --on-error skip", stdin='1,2\n3,"x\n5,6\n').stderr
+    assert said == Facts("line 2 is skipped", "the rest of the file")
+
+
+def test_the_advised_update_converts_only_texts_that_come_back_unchanged(run):
+    kept = ["1.10", "-007", "12e3", "007", "+1", " 1", "1.", "-0", "x", ""]
+    rows = ", ".join(f"('{text}', 'old')" for text in [*kept, "-7", "1.5"])
+    assert run(f'"INSERT INTO books VALUES {rows}"').code == 0
+    [update] = re.findall(r"(?m)^  (UPDATE .*)", run("import - books", stdin="9,new\n").stderr)
+    assert run(shlex.quote(update)).code == 0
+    values = run("'SELECT quote(id) FROM books'").stdout.splitlines()
+    assert values == ["1", *(f"'{text}'" for text in kept), "-7", "1.5", "9"]
+
+
+@pytest.mark.parametrize("line", ["import t.csv books", "'.import --csv t.csv books'"])
+def test_a_stray_quote_that_merges_lines_gets_a_warning(run, line):
+    Path("t.csv").write_text('a,b\nc,"5 inch\nd,e\nf,"i"\ng,h\n')
+    done = run(line)
+    assert (done.code, done.stderr) == (0, Facts("warning", "lines 2 to 4", "stray quote"))
+    Path("t.csv").write_text('a,5" disk\nc,"two\r\n""lines"""\r\n\ng,"h\ni"')
+    assert "stray" not in run(line).stderr

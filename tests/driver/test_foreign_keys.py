@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sqlite3
 from contextlib import closing
 
@@ -204,3 +205,16 @@ def test_an_argument_is_read_as_sqlite_reads_it(argument):
 def test_only_one_byte_of_a_number_counts():
     # As in SQLite 3.40. Python's own SQLite cannot be the referee here, because 3.54 reads the whole number.
     assert not turns_on("256")
+
+
+@pytest.mark.parametrize(("choice", "left"), [(0, [(1,)]), (1, [])])
+def test_the_advice_works_without_a_transaction(program, cluster, database, choice, left):
+    program.executescript(SCHEMA.format("CASCADE"))
+    words = "-s", ",".join(cluster.addresses), database
+    said = within(*words, REBUILD).stderr
+    assert said == Facts("rows of orders", "directly before the DROP", "stay applied")
+    assert "transaction begins" not in said
+    advised = re.findall("`(.*?)`", said)[choice]
+    assert within(*words, f"{advised}; {REBUILD[REBUILD.index('DROP') :]}").code == 0
+    assert program.execute("SELECT * FROM orders").fetchall() == left
+    assert program.execute("SELECT * FROM users").fetchall() == [(1, "a")]

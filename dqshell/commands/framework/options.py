@@ -301,7 +301,8 @@ sql_options = together(
         "--read",
         type=FILE_OR_STREAM,
         multiple=True,
-        help="run the script in FILE, and exit. You can repeat this option. To read standard input, give - as FILE",
+        help="run the script in FILE, and exit. You can repeat this option. To read standard input, give - as FILE. "
+        "SQL that you give as a plain argument runs before FILE, even if it stands after this option",
     ),
     click.option(
         "--param",

@@ -166,7 +166,8 @@ class Command(click.Command):
             advice = f"This command reads a node's files, and connects to no server. See `{command} --help`."
         elif flag in ("-o", "--output") and "--execute" in known:
             advice = (
-                f"To write to a file, use > FILE. To export, see:\n  {shell_command('dqshell', 'export', '--help')}"
+                "To write the results of SQL to a file, use > FILE. The option -o belongs to other commands, such as "
+                f"export:\n  {shell_command('dqshell', 'export', '--help')}"
             )
         elif near:
             advice = did_you_mean(near)

@@ -32,6 +32,7 @@ from ...errors import (
     Interrupted,
     Outcome,
     ProgrammingError,
+    Refused,
     interrupted,
     interrupted_behind,
     unforeseen,
@@ -577,8 +578,18 @@ class Interpreter:
     def _report_failure(self, error: Error, place: InputPlace | None) -> bool:
         """Report an error. Returns whether to go on."""
         script_beginning = self._beginning if self.reads_script else ""
-        goes_on = self.failures.add(error, place, script_beginning)
+        goes_on = self.failures.add(self._with_read_only_setting(error), place, script_beginning)
         return goes_on and (self._in_script or not isinstance(error, Declined))  # at the prompt, a "no" ends a paste
+
+    def _with_read_only_setting(self, error: Error) -> Error:
+        """If the setting read_only has refused a statement, say where it is set, and how to override it."""
+        if not (isinstance(error, Refused) and error.statement and self.session.readonly) or self.is_on_files:
+            return error
+        statement, origin = Statement(error.statement), self.chosen.origin("read_only")
+        if statement.reads or statement.control or not self.chosen.flag("read_only") or origin == "--readonly":
+            return error
+        advice = f"The setting read_only is on ({origin}). To allow writes, start dqshell with --no-readonly."
+        return error.amended(advice=f"{error.advice} {advice}".lstrip())
 
     # The end.
 

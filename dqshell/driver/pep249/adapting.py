@@ -117,4 +117,4 @@ def _from_numpy(scalar: Any) -> Value:
 
 
 def _no_value(value: object) -> ProgrammingError:
-    return ProgrammingError(f"a {type(value).__name__} is not an SQL value")
+    return ProgrammingError(f"an object of type {type(value).__name__} is not an SQL value")

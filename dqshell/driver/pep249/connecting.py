@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ...errors import InterfaceError
+from ...errors import ConfigurationError, InterfaceError
 from ..routing.from_settings import choose, credentials, idle_limit, network_of, usable
 from ..routing.known_cluster import KnownCluster
 from ..routing.network import Limits
@@ -28,6 +28,11 @@ def connect(
     transactions that always overlap can crash a leader of dqlite 1.18.2 or later.
     """
     is_autocommit = autocommit_flag(autocommit)
+    if "isolation_level" in settings:
+        raise ConfigurationError(
+            "there is no setting 'isolation_level'",
+            advice='In place of isolation_level=None, pass autocommit=True. For any other level, pass begin="sqlite3".',
+        )
     if database is not None:
         settings["database"] = database
     chosen = choose(servers if isinstance(servers, str) else ",".join(servers), settings)

@@ -86,7 +86,7 @@ def _expression(value: Value, may_be_column: bool, exact: set[float]) -> str:
             return repr(value)
         return _exact_float_expression(value)
     if not isinstance(value, int):
-        raise LocalProtocolError(f"a {type(value).__name__} is not an SQL value")
+        raise LocalProtocolError(f"an object of type {type(value).__name__} is not an SQL value")
     if not -(1 << 63) <= value < 1 << 63:
         raise LocalProtocolError("a parameter is an integer of more than 64 bits")
     # Zero is a sum everywhere: SQLite drops the other side of `AND 0` when it parses that, even an aggregate.

@@ -118,7 +118,7 @@ class ForeignKeys:
         notice = ""
         announced, self.announced = self.announced, ()
         if statement.verb == "DROP":
-            notice = self._check_drop(connection, statement, following, announced)
+            notice = self._check_drop(connection, statement, following, announced, is_open)
         elif statement.verb == "DELETE" and self._should_be_off:
             self._check_delete(connection, statement, params)
         elif statement.verb == "ALTER":
@@ -197,7 +197,12 @@ class ForeignKeys:
         return [name for name in names if not self._copies(cascades, fold(name))]
 
     def _check_drop(
-        self, connection: Connection, statement: Statement, following: Iterable[str], announced: Sequence[str]
+        self,
+        connection: Connection,
+        statement: Statement,
+        following: Iterable[str],
+        announced: Sequence[str],
+        is_open: bool,
     ) -> str:
         """Refuse a DROP TABLE that costs rows which should stay. Returns the notice for its success, or "".
 
@@ -220,12 +225,14 @@ class ForeignKeys:
         losing = self._without_copy(cascades, reached)
         _log.info("DROP TABLE reaches %d tables by foreign keys; %d of them have no copy", len(reached), len(losing))
         if losing:
-            self._check_loss(table, losing, self._copies(cascades, table), following)
+            self._check_loss(table, losing, self._copies(cascades, table), following, is_open)
         if set(reached) <= set(announced):
             return ""
         return f"foreign keys are enforced, so DROP TABLE {table} also deleted or changed rows of {', '.join(reached)}"
 
-    def _check_loss(self, table: str, losing: list[str], copies: list[str], following: Iterable[str]) -> None:
+    def _check_loss(
+        self, table: str, losing: list[str], copies: list[str], following: Iterable[str], is_open: bool
+    ) -> None:
         """Refuse a DROP TABLE that costs rows of the tables `losing`, if the session shows that they should stay.
 
         `copies` are the tables that the session has filled from the dropped one, and that are much like it.
@@ -233,10 +240,18 @@ class ForeignKeys:
         has_successor = not self._declared.isdisjoint(copies)
         is_rebuilt = has_successor or (copies and _comes_back(table, losing, following))
         if self._should_be_off or is_rebuilt:
-            raise Refused(
-                f"dropping {table} would delete or change rows of {', '.join(losing)}: {self._why}",
-                advice=f"{_PRAGMA_ADVICE}, to keep those rows. If the rows should go, run `DELETE FROM {table}` first.",
+            rows = f"rows of {', '.join(losing)}"
+            keep = _PRAGMA_ADVICE if is_open else "Run `PRAGMA foreign_keys=OFF` directly before the DROP"
+            advice = (
+                f"{keep}, to keep the {rows}. If those {rows} should be deleted or changed, run "
+                f"`DELETE FROM {table}` directly before the DROP, and no earlier."
             )
+            if not is_open:
+                advice += (
+                    " No transaction is open, so the earlier statements stay applied. Do not repeat them: run only "
+                    "the added statement, the DROP and what follows, in one session."
+                )
+            raise Refused(f"dropping {table} would delete or change {rows}: {self._why}", advice=advice)
         if copies:  # the copy may only be an archive, so refuse only if the table comes back (`_check_return`)
             self._dropped[table] = losing
 

@@ -76,7 +76,7 @@ def plan(
         # No other name is suggested, because some servers do not survive a second database.
         advice = (
             "Nothing was restored. Add --force to replace the whole content of the database, or --table to restore "
-            "single tables."
+            "single tables. At the prompt, the form with --force is `.restore --force FILE`."
         )
         if not source.is_piped:
             look = shell_command("dqshell", "--directory", source.path)

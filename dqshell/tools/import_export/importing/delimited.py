@@ -75,6 +75,7 @@ class DelimitedRecords(RecordsInLines):
     def __init__(self, file: Readable, separators: Separators) -> None:
         super().__init__(file, separators.row.encode())
         self.has_nulls = False  # an empty field is None, unless it is quoted
+        self.merged: dict[int, int] = {}
         self._separators = separators
         self._column = separators.column.encode()
         self._quote = separators.quote.encode()
@@ -107,15 +108,27 @@ class DelimitedRecords(RecordsInLines):
             # A blank line has no field, or a single one of blanks.
             if self.keeps_empty or len(fields) > 1 or (fields and str(fields[0]).strip()):
                 break
+        if len(self._record) > 1:
+            self._note_stray_quote(line)
         if self.has_nulls and "" in fields:
             fields = self._with_nulls(fields, "".join(self._record).rstrip("\r\n"))
         if not fields:  # an empty line that is kept has one empty field
             fields = [None if self.has_nulls else ""]
         return line, fields
 
+    def _note_stray_quote(self, line: int) -> None:
+        """Note the current record, which spans lines, if text follows a closing quote. `take` never accepts one."""
+        try:
+            next(csv.reader(self._record, strict=True, **self._separators.options))
+        except csv.Error:
+            self.merged[line] = self._lines.number - 1
+
     def fields(self, record: Record) -> list[Field]:
         if isinstance(record[1], OpenFields):
-            raise DataError(f"the file ends inside quotes that begin in line {record[1].line}")
+            raise DataError(
+                f"the file ends inside quotes that begin in line {record[1].line}, so this record includes the rest "
+                "of the file"
+            )
         return record[1]
 
     def _split(self) -> Iterator[list[str]]:

@@ -260,6 +260,8 @@ class _TextRowMaker(RowMaker):
             self._line = line
             if isinstance(fields, OpenFields):
                 self._warn(fields.line, 'unterminated "-quoted field')
+            if last := self.records.merged.get(line):
+                self._warn(line, f"lines {line} to {last} are read as one record, probably because of a stray quote")
             if len(fields) != width:
                 rest = "extras ignored"
                 if len(fields) < width:

@@ -35,6 +35,7 @@ from ....shell_command import shell_command
 from ....sqltext.quoting import fold, quoted
 from ....wording import counted, plural
 from .application import restart_warning
+from .delimited import OpenFields
 from .index_pages import IndexPages
 from .json_records import UnknownKeys
 from .orphans import has_orphan
@@ -305,7 +306,8 @@ class FileLoader:
         """The advice for resuming. If a bad record has stopped the load, it begins with what to do about that record.
 
         Skipping the bad record is offered only if all good rows before it were applied. If they were not
-        (`bulk.fell_short`), `done + 1` would skip a good record instead.
+        (`bulk.fell_short`), `done + 1` would skip a good record instead. Nor is it offered for a record that may span
+        lines, because a stray quote may have merged good records into it.
         """
         done = self.done(settled)
         advice = without_rollback(error).advice
@@ -333,10 +335,10 @@ class FileLoader:
                 first_step = f"Correct line {line} of the file, or add what the table lacks:\n  {adding}\n"
                 advice = advice or "Then run the import again."
             advice = f"{first_step}{advice}".rstrip()
-            if not self.bulk.fell_short:
+            if not (self.bulk.fell_short or _may_span_lines(self.bulk.stopped_at.origin)):
                 unit = "" if done + 1 == line else " (--skip counts records, not lines)"
                 advice += f" To leave out line {line} instead, use {self._skipping(done + 1)}{unit}."
-            elif done:
+            elif done and self.bulk.fell_short:
                 advice = f"Some good rows before line {line} are not imported yet, but resuming adds them. {advice}"
         return advice.lstrip()
 
@@ -352,6 +354,13 @@ class FileLoader:
     def _skipping(self, records: int) -> str:
         """The options with which an import into the existing table goes on after so many records."""
         return f"`{shell_command(*self.missing_options, '--skip', str(records))}`"
+
+
+def _may_span_lines(record: Record) -> bool:
+    """Whether a record ends inside quotes, or has a line break in its text or in one of its fields."""
+    texts = record[1] if isinstance(record[1], list) else [record[1]]
+    has_break = any(isinstance(text, str) and ("\n" in text or "\r" in text) for text in texts)
+    return has_break or isinstance(texts, OpenFields)
 
 
 class ReadAhead:

@@ -11,7 +11,7 @@ which is faster.
 from __future__ import annotations
 
 from codecs import BOM_UTF8
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Protocol
 
 from ....driver.bulk.pack import Pack
@@ -34,6 +34,7 @@ class Records:
     """Iterates over the records of a file. Skips blank lines, unless it `keeps_empty`."""
 
     keeps_empty = False
+    merged: Mapping[int, int] = {}  # the first and the last line of each record in which a stray quote joins lines
 
     def __iter__(self) -> Iterator[Record]:
         return self
@@ -78,6 +79,7 @@ class BehindMargin(Records):
     def __init__(self, records: Records, margin: int) -> None:
         self._records = records
         self._margin = margin
+        self.merged = records.merged
 
     def __next__(self) -> Record:
         return next(self._records)

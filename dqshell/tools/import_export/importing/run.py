@@ -240,6 +240,13 @@ class Import:
         rows, table = self._rows, self._table.shown
         if rows is None or self._loader.bulk is None or not self._loader.imported:
             return
+        if merged := rows.records.merged:
+            first = min(merged)
+            others = f" The same goes for {counted(len(merged) - 1, 'later record')}." if len(merged) > 1 else ""
+            self._console.warning(
+                f"lines {first} to {merged[first]} were read as one record, probably because of a stray quote.{others} "
+                "Check the quotes in the file, because rows may be missing from the table"
+            )
         blobs, numbers = rows.hex_texts, rows.number_texts
         if self._conflicts:  # with --on-conflict, not every field is stored, so ask which ones were
             blobs, numbers = map(self._conflicts.stored_instead_of, (BLOB, NUMBER))
@@ -255,8 +262,8 @@ class Import:
             notice = (
                 f"numbers were stored as texts in the untyped {named_columns(numbers)}, where other rows have numbers"
                 f"{self._unless_rejected}. Comparisons can go wrong, because the text '9' counts as greater than the "
-                "number 10. The following SQL converts such texts, also in older rows. It skips codes such as 007, "
-                "very long numbers, and numbers with a comma:"
+                "number 10. The following SQL converts such texts, also in older rows. It skips very long numbers, "
+                "and texts that would not read the same as a number, such as 007, 1.10 or 1,000:"
             )
             repairs = [_turning_into_numbers(table, identifier(name)) for name in sorted(numbers)]
             self._console.caveat("\n  ".join([notice, *repairs]))
@@ -383,9 +390,9 @@ def _turning_into_blobs(table: str, column: str) -> str:
 
 def _turning_into_numbers(table: str, column: str) -> str:
     number = f"CAST({column} AS NUMERIC)"
-    is_number = f"typeof({column}) = 'text' AND {column} = {number}"
-    is_no_code = f"{column} NOT GLOB '0[0-9]*' AND {column} NOT GLOB '+*' AND length({column}) <= 15"
-    return f"UPDATE {table} SET {column} = {number} WHERE {is_number} AND {is_no_code};"
+    is_short_text = f"typeof({column}) = 'text' AND length({column}) <= 15"
+    comes_back = f"CAST({number} AS TEXT) = {column} COLLATE BINARY"
+    return f"UPDATE {table} SET {column} = {number} WHERE {is_short_text} AND {comes_back};"
 
 
 def _error_about_file(error: Error, bulk: Bulk) -> Error:
