@@ -91,6 +91,9 @@ def compare(
 
     If a node differs, dqshell lists the first rows that differ, with the values of both the node and the leader.
 
+    With --directory, dqshell compares two directories at the last entry that both have. A directory that only lacks
+    later entries counts as the same. A notice then says how many entries it lacks, and whether its log is damaged.
+
     Other clients may keep writing during the comparison. A node that lags behind gets --wait seconds to catch up. If a
     node does not catch up in that time, or does not answer, it is not compared.
 
@@ -128,6 +131,7 @@ def compare(
                     console.line(row)
                 console.shown()
     console.progress("")  # erase the progress line, because with --quiet no other output may replace it
+    _tell_of_left_out(call, results)
     if format is not None:
         columns = ("database", "node", "compared_with", "state", "pages", "places", "rows", "problem")
         console.show(columns, [_row(result) for result in results])
@@ -138,6 +142,12 @@ def compare(
     if states & {BEHIND, UNKNOWN}:
         return ExitCode.FAILED
     return ExitCode.OK
+
+
+def _tell_of_left_out(call: Call, results: Sequence[ComparisonResult]) -> None:
+    """Print each notice about entries that were not compared, once for all databases."""
+    for left_out in dict.fromkeys(result.left_out for result in results if result.left_out):
+        call.console.notice(left_out)
 
 
 def _compare_nodes(call: Call, database: str | None) -> Iterator[ComparisonResult]:

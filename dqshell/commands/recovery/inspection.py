@@ -310,7 +310,7 @@ def _describe_differences(inspections: Sequence[Inspection], newest: Inspection)
     """Yield the lines that say which directory is the newest, and how each other one differs from it."""
     if partings := [inspection.parting for inspection in inspections if inspection.parting]:
         surest = max(partings, key=lambda parting: parting.is_certain)
-        yield f"These logs {surest}, so each may have changes that the other lacks."
+        yield f"These logs {surest}, so each side may have changes that the other side lacks."
         yield from _own_parts(inspections, newest.place.shown)
         yield "Each side may have committed its own transactions, and the two sides cannot be merged."
         yield HOW_TO_CHOOSE

@@ -160,7 +160,8 @@ class _Copier:
         if self.store.last:
             self.copy_snapshot()
         if self.damage:
-            raise self.damaged(self.damage[0].file, f"{self.damage[0].what}. The entries before the damage were copied")
+            first = self.damage[0]
+            raise _damaged(self.shown, first.file, f"{first.what}. The entries before the damage were copied")
 
     def chain_from(self, first: int) -> Chain:
         """The node's log without the segments that end before this entry.
@@ -180,9 +181,6 @@ class _Copier:
             with suppress(OSError), self.files.source(name) as source:  # reading the log reports such an error
                 size += source.size
         return size
-
-    def damaged(self, file: str, problem: str) -> Error:
-        return Error(f"{self.shown} is damaged: {file}: {problem}", advice="Use the directory of another node.")
 
     def take(self, source: ByteSource, entry: Entry) -> None:
         """Receive the next entry of the node's log."""
@@ -344,7 +342,7 @@ class _Copier:
             ours, theirs = joined
         has_other_members = ours and theirs and ours.isdisjoint(theirs)
         if is_older or has_other_members:
-            raise _other_cluster(self.shown, self.store)
+            raise _cannot_continue(self.shown, self.files, self.store)
 
     def copy_snapshot(self) -> None:
         """Copy one of the node's snapshots if the archive's last run needs one, or has grown enough.
@@ -386,7 +384,7 @@ class _Copier:
                     else:
                         decode_snapshot_meta(source.read(0, source.size))
                 except Damaged as error:
-                    raise self.damaged(name, error.what) from None
+                    raise _damaged(self.shown, name, error.what) from None
                 progress = ByteProgress(self.progress, "copying a snapshot", source.size)
                 self.store.write(name, source.size, progress.passing(source.pieces(0, source.size)), [mark])
         _log.debug("copied the snapshot at entry %d", snapshot.index)
@@ -417,7 +415,7 @@ def _remove_uncommitted(shown: str, files: Folder, store: ArchiveStore, copied: 
     their_term, our_term = _term_after(theirs, agreed), _term_after(ours, agreed)
     # Within one cluster, only a leader of a later term replaces entries, and never committed ones.
     if agreed < committed or their_term == our_term:
-        raise _other_cluster(shown, store)
+        raise _cannot_continue(shown, files, store)
     if their_term < our_term:
         copied.notes.append(
             f"nothing was copied, because {shown} lags behind the archive. Archive this node again when it has "
@@ -480,10 +478,19 @@ def _members_of(files: Folder) -> set[tuple[int, str]]:
     return {(member.id, member.address) for member in read_directory(files).members}
 
 
-def _other_cluster(shown: str, store: ArchiveStore) -> Error:
+def _damaged(shown: str, file: str, problem: str) -> Error:
+    return Error(f"{shown} is damaged: {file}: {problem}", advice="Use the directory of another node.")
+
+
+def _cannot_continue(shown: str, files: Folder, store: ArchiveStore) -> Error:
+    """The error for a log that does not continue the archive. A damaged log may only seem to be another cluster's."""
+    directory = read_directory(files)
+    segments = {segment.file for segment in directory.segments}
+    if finding := next((finding for finding in directory.damage if finding.file in segments), None):
+        return _damaged(shown, finding.file, finding.what)
     return Error(
         f"cannot continue the archive {store.path}, because it has entries that {shown} does not have. Either the "
         "cluster was restored or recovered, or this node belongs to another cluster",
-        advice="Keep this archive, and start a new archive in another folder. Only a node that still has the same "
-        "entries as this archive can continue it.",
+        advice="Try the directory of another node that still has the same entries as this archive. If there is no "
+        "such node, keep this archive, and start a new archive in another folder.",
     )

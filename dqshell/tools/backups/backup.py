@@ -38,9 +38,9 @@ from ...system.atomic_file import AtomicFile, MachineError, close, explained
 from ...system.interrupts import raise_if_interrupted
 from ...system.log import Logger
 from ...system.progress import ReportProgress, ignore
-from ..recovery.packed import PackedFolder
+from ..recovery.packed import END_INDEX, PackedFolder
 from ..recovery.page_file import PageFile, is_machine_failure
-from ..recovery.soundness import IntegrityResult, check_file
+from ..recovery.soundness import IntegrityResult, check_file, how_to_save_rows
 from .companions import logs_of, manifest_of
 from .compressed import compress
 from .dump import CopyOptions, fetch, no_database
@@ -280,6 +280,9 @@ def extract(
                 place.files.check_base(is_backup=True)  # an archive needs a snapshot after its last gap
             with stable_files(place.files) as (files, why_running):
                 directory = read_directory(files, pages)
+            if isinstance(place.files, PackedFolder) and not directory.has_all_pages:
+                # By default, an archive shows only its newest snapshot. An older one, or the log, may replace that.
+                directory = read_directory(place.files.during(0, END_INDEX), pages)
             directory.files = place.files  # those of `stable_files` are closed now
             if database in pages.bytes and not pages.bytes[database]:
                 problem = f"{place.shown} has nothing in the database {database!r}: it was deleted, or never used"
@@ -292,7 +295,10 @@ def extract(
                 raise ProgrammingError(f"{place.shown} has no database {database!r}", advice=f"Its databases: {names}.")
             pages.copy.finish()
         check = partial(check_file, main.partial, progress, written_by=pages.copy.written_by)
-        check_copy(main, database, place.shown, check, notice, "Try another member's directory.")
+        advice = "Try another member's directory."
+        if directory.snapshot and not directory.has_all_pages:
+            advice = f"The file {directory.snapshot.file} is damaged, and no older data can replace it. {advice}"
+        check_copy(main, database, place.shown, check, notice, advice)
         member = own_member(directory, owner_of(place.files))
         node = member.address if member else place.shown
         state = "running" if why_running else "stopped"
@@ -325,7 +331,7 @@ def verify(path: str, progress: ReportProgress, notice: Notice = ignore, plain: 
     """
     manifest = compare_with_manifest(path, progress)
     integrity = check_file(plain or path, progress)
-    integrity.refuse_damage(path)
+    integrity.refuse_damage(path, f"Use another backup. {how_to_save_rows(path)}")
     for line in integrity.notices(path):
         notice(line)
     return manifest
@@ -344,7 +350,7 @@ def compare_with_manifest(path: str, progress: ReportProgress) -> Manifest:
             f"{path} is not the original backup: {problem}",
             advice="The file was changed or damaged, so use another backup. If you have changed the file yourself, "
             "for example with VACUUM, you can still restore it. First move aside its manifest, which has the old "
-            f"checksum:\n  {forget}",
+            f"checksum:\n  {forget}\n{how_to_save_rows(path)}",
         )
     for log in logs_of(path):
         if log.endswith("-wal") and os.path.isfile(log) and os.path.getsize(log):

@@ -310,7 +310,7 @@ class MemberCheck:
         if gone := [member.name for member in unpaired if not member.is_pending]:
             advice += (
                 f" The backup lists {listed(gone)}, which the cluster no longer has. If a new member has replaced an "
-                "old one, rename the new member to the old name, and run the restore again."
+                "old one, give the new member the name from the backup, and run the restore again."
             )
         advice += (
             "\nOtherwise, remove each unlisted member, run the restore, and let the member join again. To remove a "

@@ -25,7 +25,7 @@ from ...sqltext.schema import SchemaObject, SchemaReader, Table
 from ...system.atomic_file import explained
 from ...system.progress import ReportProgress
 from ..recovery.page_file import open_database
-from ..recovery.soundness import check
+from ..recovery.soundness import check, how_to_save_rows
 from .companions import beside, check_logs_are_found, check_logs_are_readable, logs_of, reading_options
 from .unfinished import staged_among
 
@@ -86,7 +86,7 @@ class SqliteFile:
         try:
             self._read("BEGIN")
             integrity = check(self._connection, name, progress)
-            integrity.refuse_damage(name, "Use another backup or copy of the data.")
+            integrity.refuse_damage(name, f"Use another backup or copy of the data. {how_to_save_rows(name)}")
             self.unchecked = integrity.notices(name)
             self._read_schema()
             if not self.tables and _lacks_wal(path):
@@ -232,7 +232,7 @@ def _open(path: str, name: str) -> sqlite3.Connection:
     # SQLite fills the rest of a last page with zeros, and its check cannot tell those from a value.
     expected = page_count(header) * page_size(header)
     if size < expected and size % page_size(header) and not logs_of(path):
-        raise Error(f"{name} is damaged: it ends after {size} of {expected} bytes")
+        raise Error(f"{name} is damaged: it ends after {size} of {expected} bytes", advice=how_to_save_rows(name))
     return _ask_sqlite(lambda: open_database(path, reading_options(path)), name)
 
 

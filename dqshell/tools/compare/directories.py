@@ -13,6 +13,7 @@ from contextlib import ExitStack, closing
 from ...data_directory.directory import read_directory
 from ...errors import ProgrammingError
 from ...system.progress import ReportProgress
+from ...wording import plural
 from ..history.btree import free_pages
 from ..history.changes import rows_at
 from ..history.log import Log, open_log
@@ -47,7 +48,22 @@ def compare_directories(
                     is_suspect = result.state == DIFFERS or _last_common(log, newest) < log.last
                     if is_suspect and _have_parted(log, newest):
                         result.state, result.problem = DIFFERS, PARTED
+                    elif result.state != UNKNOWN:
+                        result.left_out = _describe_left_out(log, newest)
                     yield result
+
+
+def _describe_left_out(log: Log, newest: Log) -> str:
+    """Say why the comparison ends early; "" if both logs were compared to their ends."""
+    index = _last_common(log, newest)
+    reasons = [f"The log of {one.place.shown} is damaged" for one in (log, newest) if one.loss]
+    if index < newest.last:
+        count = newest.last - index
+        later = f"{count:,} later {plural(count, 'entry', 'entries')}"
+        reasons.insert(0, f"{log.place.shown} lacks {later} that {newest.place.shown} has")
+    if not reasons:
+        return ""
+    return ". ".join([f"{log.place.shown} and {newest.place.shown} were compared only up to entry {index}", *reasons])
 
 
 def _have_parted(log: Log, other: Log) -> bool:

@@ -33,6 +33,7 @@ class ComparisonResult:
     places: Sequence[str] = ()  # the tables and indexes that these belong to
     changes: Sequence[Change] = ()  # the rows that differ: `before` as `other` has them, `after` as `node` does
     problem: str = ""  # why the state is not SAME, if no page tells
+    left_out: str = ""  # a notice about the later entries of two directories, which were not compared
 
 
 def describe_difference(

@@ -89,7 +89,7 @@ def write_moment(log: Log, database: str, index: int, file: BinaryIO) -> None:
                     advice=f"Choose another entry. To list the entries that changed this database, run:\n  {history}",
                 )
             raise ProgrammingError(
-                f"there is no database {database!r} after entry {index}",
+                f"there is no database {database!r} at the time of entry {index}",
                 advice=f"Known databases: {', '.join(known) or 'none'}.",
             )
         pages.finish()

@@ -31,6 +31,7 @@ from ...data_directory.pages import SizeCollector
 from ...data_directory.start import PredictedStart
 from ...driver import SPARE, VOTER
 from ...driver.quirks.releases import ABORTS_ON_WAL, READS_ONE_COMPRESSION, Releases
+from ...shell_command import shell_command
 from ...system.progress import ReportProgress, ignore
 from ...wording import readable_size
 from .app_files import check_app_files, check_both_missing, unknown_files
@@ -40,6 +41,7 @@ from .database_copies import DatabaseCopies
 from .deleted_databases import check_deletions
 from .diagnosis import ODD_ENTRY, UNCHECKED, WRONG_PAGES, Diagnosis, Diagnostician, explain_note, odd_entry
 from .disk import space_needed
+from .packed import PackedFolder
 from .parting import Parting, describe_own_part, find_parting
 from .spares import why_left_behind
 
@@ -129,7 +131,21 @@ def inspect(
             reason = why_running(place.path, [member.address])  # older nodes have no lock
             if reason:
                 running = None  # the program at that address may use another copy of this directory
-    return Inspection(place, directory, member, running, reason, sizes.bytes, damage, notes, start, owner.names)
+    found = Inspection(place, directory, member, running, reason, sizes.bytes, damage, notes, start, owner.names)
+    return _fitted_to_archive(found)
+
+
+def _fitted_to_archive(inspection: Inspection) -> Inspection:
+    """For a damaged archive, replace all advice, which is meant for a node."""
+    place, findings = inspection.place, inspection.directory.damage
+    if not (isinstance(place.files, PackedFolder) and findings):
+        return inspection
+    verify = shell_command("dqshell", "archive", "--verify", "--", place.shown)
+    means = "This folder is an archive, and not a node's data directory."
+    remedy = "To check the whole archive, and to see what to do, run:"
+    damage = [Diagnosis(finding, means, remedy, [verify]) for finding in findings]
+    notes = [note for note in inspection.notes if note.finding.kind == UNCHECKED]
+    return replace(inspection, damage=damage, notes=notes)
 
 
 def _note_if_left_behind(why: str) -> Iterator[Diagnosis]:

@@ -569,8 +569,8 @@ def _choose_target(
             return home
     if packed := next((home for home in homes if home.id in ids), None):
         raise InterfaceError(
-            f"{packed.shown} is in an archive, which stays as it is",
-            advice="Unpack the archive, and name the unpacked directory instead.",
+            f"{packed.shown} is in a tar file, which dqshell does not change",
+            advice="Unpack the tar file, and name the unpacked directory instead.",
         )
     raise InterfaceError(
         "none of the directories belongs to a node that is kept",

@@ -20,6 +20,7 @@ A failure of this machine says nothing about the database, and raises MachineErr
 
 from __future__ import annotations
 
+import os
 import re
 import sqlite3
 from collections.abc import Sequence
@@ -27,6 +28,7 @@ from contextlib import closing
 from dataclasses import dataclass, field
 
 from ...errors import Error, Interrupted
+from ...shell_command import shell_command
 from ...sqltext.schema import SchemaObject
 from ...system.atomic_file import MachineError
 from ...system.interrupts import forget, raise_if_interrupted
@@ -83,6 +85,12 @@ class IntegrityResult:
             raise Error(
                 f"{path} is damaged, and fails SQLite's integrity check: {'; '.join(self.flaws)}", advice=advice
             )
+
+
+def how_to_save_rows(name: str) -> str:
+    """Advice for a damaged SQLite file. `name` may also be that of a pipe, which cannot be read again."""
+    dump = shell_command("dqshell", "--directory", name if os.path.isfile(name) else "FILE", "-e", ".dump")
+    return f"If you have no undamaged copy, print the rows that are still readable as SQL:\n  {dump}"
 
 
 def is_damaged_page(error: sqlite3.Error) -> bool:

@@ -178,5 +178,5 @@ def test_a_first_node_that_was_set_up_anew_is_a_side_of_its_own(tmp_path, term):
         node.fill(2)
         node.save()
     assert within("inspect", str(anew.path), str(grown.path)).stdout == Facts(
-        "each may have changes that the other lacks"
+        "each side may have changes that the other side lacks"
     )

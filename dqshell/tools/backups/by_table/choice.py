@@ -158,7 +158,12 @@ class TableComparison:
         taken = [item for item in self._live_objects if (item.kind == "trigger", fold(item.name)) in needed]
         if not taken:
             return
-        names = listed([repr(item.name) for item in taken])
+        steps = [  # SQLite can rename only tables
+            f"rename {the_table(item.name)}"
+            if item.kind == "table"
+            else f"drop the {item.kind} {item.name!r} and create it under another name"
+            for item in taken
+        ]
         users = [
             f"the {item.kind} {item.name!r}" + (f" on {the_table(item.table)}" if item.table != item.name else "")
             for item in taken
@@ -174,8 +179,8 @@ class TableComparison:
         raise refusal(
             f"{the_table(table)} cannot be restored, because the restore must create {listed(created)}, but "
             f"{self._database} already has {listed(users)}",
-            f"If {table!r} was renamed{renamed} after the backup, rename it back. Otherwise, rename {names} in "
-            f"{self._database}. Then run the restore again.",
+            f"If {table!r} was renamed{renamed} after the backup, rename it back. Otherwise, in {self._database}, "
+            f"{', and '.join(steps)}. Then run the restore again.",
         )
 
     def _columns(self, table: FileTable) -> list[str]:

@@ -1,0 +1,86 @@
+"""A message about a damaged archive, directory or backup names the right cause, and its advice works."""
+
+from __future__ import annotations
+
+import shutil
+import sqlite3
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from tests.cli.program import within
+from tests.data_directory.build import flip
+from tests.facts import Facts
+from tests.tools.archive.recorded_node import RecordedNode
+from tests.tools.history.recorded import rows_of
+
+
+@pytest.fixture
+def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> RecordedNode:
+    """A node with 42 entries. Its archive, `to`, has all of them, and a snapshot."""
+    monkeypatch.chdir(tmp_path)
+    node = RecordedNode(tmp_path)
+    for first in (1, 21):
+        node.fill(20)
+        node.save(first)
+        assert within("archive", "node", "to").code == 0
+    return node
+
+
+def damage(folder: str, pattern: str) -> None:
+    file = max(Path(folder).glob(pattern))
+    flip(file, file.stat().st_size // 2)
+
+
+@pytest.mark.parametrize("pattern", ["snapshot-*[0-9].packed", "0*.packed"])
+def test_inspect_gives_no_advice_for_a_node_about_an_archive(node: RecordedNode, pattern: str) -> None:
+    damage("to", pattern)
+    done = within("inspect", "to")
+    assert (done.code, done.stdout) == (1, Facts("dqshell archive --verify to"))
+    assert not [words for words in ("this node", "dqshell recover", "not compressed") if words in done.stdout]
+    assert "Move the damaged file" in within("archive", "--verify", "to").stderr
+
+
+def test_a_backup_from_an_archive_does_without_a_damaged_snapshot(node: RecordedNode) -> None:
+    damage("to", "snapshot-*[0-9].packed")
+    assert within("backup", "library", "x.db", "--directory", "to").code == 0
+    with closing(sqlite3.connect("x.db")) as connection:
+        assert rows_of(connection) == node.states[-1]
+
+
+@pytest.mark.parametrize("is_damaged", [False, True])
+def test_compare_tells_of_the_entries_that_it_leaves_out(node: RecordedNode, is_damaged: bool) -> None:
+    node.save()
+    shutil.copytree("node", "other")
+    words = "compare", "--directory", "other", "--directory", "node"
+    assert within(*words).stderr == ""
+    if is_damaged:
+        damage("other", "0*")
+    else:
+        Path("other/open-1").unlink()
+    done = within(*words)
+    assert (done.code, done.stdout) == (0, "library: other has the same data as node\n")
+    last = 31 if is_damaged else 35
+    assert done.stderr == Facts(f"only up to entry {last}", f"other lacks {node.last - last} later entries")
+    assert ("log of other is damaged" in done.stderr) == is_damaged
+
+
+def test_a_damaged_node_is_not_taken_for_another_cluster(node: RecordedNode) -> None:
+    node.save(31)
+    shutil.copytree("node", "other")
+    damage("other", "0*")
+    done = within("archive", "other", "to")
+    assert (done.code, done.stderr) == (1, Facts("other is damaged", "directory of another node"))
+    assert within("archive", "node", "to").code == 0
+
+
+@pytest.mark.parametrize("has_manifest", [False, True])
+def test_the_readable_rows_of_a_damaged_backup_can_be_saved(node: RecordedNode, has_manifest: bool) -> None:
+    assert within("backup", "library", "x.db", "--directory", "node").code == 0
+    if not has_manifest:
+        Path("x.db.json").unlink()
+    content = Path("x.db").read_bytes()
+    Path("x.db").write_bytes(content[:-8192] + b"\xff" * 8192)
+    assert "dqshell --directory x.db -e .dump" in within("backup", "--verify", "x.db").stderr
+    assert "INSERT INTO" in within("--directory", "x.db", "-e", ".dump").stdout
