@@ -80,6 +80,16 @@ def _names(test: str) -> set[str]:
 
 DIFFERENCES = [
     Difference(
+        "Only wording: hints have their steps in the order in which to take them, and a refused restore has only the "
+        "advice for its file. The work that was done before an error is told in sentences.",
+        {
+            "de4d7f1": """test_a_voter_with_a_damaged_log_is_a_voter_again_after_the_repair
+                test_the_users_own_table_gets_no_column_but_the_advice_works
+                test_what_cannot_be_restored_is_said_at_once_and_comes_back_from_an_archive
+                test_an_amended_error_is_a_copy_that_says_all_its_facts_in_one_order""",
+        },
+    ),
+    Difference(
         "Only wording: a reason of `profiles`, an error of `settle`, a step of `recover` and a hint are now sentences.",
         {
             "de4d7f1": """test_profiles_shows_what_is_there_and_why_others_are_not
