@@ -301,8 +301,8 @@ def _extract(console: Console, directory: str, database: str, path: str, examine
         caveats = caveats_if_left_behind(place, inspection.members)
     if has_several_voters(inspection):
         caveats.append(
-            f"the backup includes this node's log up to entry {inspection.last.index}. The backup is usable, but may "
-            "contain a few last changes that the cluster has not committed"
+            f"the backup includes this node's log up to entry {inspection.last.index}, so it may contain a few last "
+            "changes that the cluster has not committed"
         )
     caveats += unused_files(inspection, database)
     return _Copy(manifest, caveats, lacks_of_a_backup(inspection, database))

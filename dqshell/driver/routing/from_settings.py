@@ -134,8 +134,8 @@ def credentials(chosen: ChosenSettings, is_watched: bool = False) -> Tls | None:
     if insecure and not is_watched and not chosen.is_configured("insecure"):
         raise Refused(
             "--insecure is refused, because it trusts any server, and dqshell is not running at a terminal",
-            advice="Name the certificate to trust with --ca or --pin. To trust any server in scripts, too, put "
-            "`insecure = true` under [clusters.NAME] in the configuration file (usually "
+            advice="Instead, name the certificate to trust with --ca or --pin. To trust any server in scripts, too, "
+            "put `insecure = true` under [clusters.NAME] in the configuration file (usually "
             "~/.config/dqshell/config.toml). Then use -C NAME instead of --insecure.",
         )
     return Tls(**texts, insecure=insecure)

@@ -246,6 +246,8 @@ class ForeignKeys:
                 f"{keep}, to keep the {rows}. If those {rows} should be deleted or changed, run "
                 f"`DELETE FROM {table}` directly before the DROP, and no earlier."
             )
+            if self._should_be_off:
+                advice += " In that case, leave the PRAGMA out."
             if not is_open:
                 advice += (
                     " No transaction is open, so the earlier statements stay applied. Do not repeat them: run only "

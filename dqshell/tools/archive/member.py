@@ -331,7 +331,7 @@ def _loss(old: SavedMember, new: SavedMember) -> str:
 def _would_lack(loss: str, path: str, do_keys_help: bool = False) -> Error:
     advice = f"To save this member's files anyway, move {path} out of the archive, and run this command again."
     if do_keys_help:
-        advice = f"To replace the files in {path} with this member's files and keys, add --with-keys to this command."
+        advice = f"To replace the files in {path} with this member's files and keys, run again with --with-keys."
     return Error(f"they would replace those from an earlier run, and the archive would lose {loss}", advice=advice)
 
 

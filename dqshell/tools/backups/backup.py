@@ -128,7 +128,7 @@ def check_copy(
     _log.debug("checked the copy of %s: %d flaws", database, len(integrity.flaws))
     if integrity.flaws:
         main.publish()  # what is left of the database may be all that the user has
-        salvage = shell_command("sqlite3", "--", main.path, ".recover")
+        salvage = shell_command("dqshell", "--directory", main.path, "-e", ".dump")
         raise Error(
             f"the copy of {database} from {source} is damaged: {'; '.join(integrity.flaws)}",
             advice=f"{advice} The damaged copy was kept as {main.path}. To print its readable rows as SQL, "
@@ -287,6 +287,11 @@ def extract(
             if database in pages.bytes and not pages.bytes[database]:
                 problem = f"{place.shown} has nothing in the database {database!r}: it was deleted, or never used"
                 raise ProgrammingError(problem)
+            if database not in pages.bytes and directory.snapshot and not directory.has_all_pages:
+                problem = (
+                    f"{database!r} cannot be read from {place.shown}, because {directory.snapshot.file} is damaged"
+                )
+                raise ProgrammingError(problem, advice="Try another member's directory, or an earlier entry with --at.")
             if database not in pages.bytes and directory.lost:
                 problem = f"the log in {place.shown} is damaged, and its readable part has no database {database!r}"
                 raise ProgrammingError(problem, advice="Try another member's directory.")

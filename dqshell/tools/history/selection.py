@@ -427,8 +427,8 @@ def entry_of(log: Log, database: str, text: str) -> tuple[int, str]:
         changes = "the newest changes" if _is_now(text) else f"changes from before the time {text!r}"
         raise InterfaceError(
             f"the log is damaged, so {changes} may be missing",
-            advice=f"Only the entries {log.first} to {log.last} have survived the damage. For the state after the "
-            f"last of them, use `--at {log.last}`",
+            advice=f"Only the entries {log.first} to {log.last} have survived the damage. To use the last of them, "
+            f"give its number, {log.last}, in place of the time.",
         )
     return index, warning_if_later(log, database, index, time)
 

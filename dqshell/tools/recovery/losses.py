@@ -238,7 +238,7 @@ def lacks_of_a_backup(directory: DataDirectory, database: str) -> list[str]:
         if database in dropped.transactions
     ]
     if directory.snapshot and any(finding.file == directory.snapshot.file for finding in directory.damage):
-        lacks.append(f"perhaps pages of {directory.snapshot.file}")
+        lacks.append(f"the original content of any damaged pages in {directory.snapshot.file}")
     return lacks
 
 

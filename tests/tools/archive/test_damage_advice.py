@@ -49,6 +49,16 @@ def test_a_backup_from_an_archive_does_without_a_damaged_snapshot(node: Recorded
         assert rows_of(connection) == node.states[-1]
 
 
+def test_a_damaged_snapshot_that_nothing_replaces_is_named(node: RecordedNode) -> None:
+    for segment in Path("to").glob("0*.packed"):
+        segment.unlink()
+    for snapshot in Path("to").glob("snapshot-*[0-9].packed"):
+        flip(snapshot, snapshot.read_bytes().index(b"\n\n") + 30)  # so that no page can be unpacked
+    done = within("backup", "library", "x.db", "--directory", "to")
+    assert (done.code, done.stderr) == (1, Facts("snapshot", "is damaged", "--at"))
+    assert "no database" not in done.stderr
+
+
 @pytest.mark.parametrize("is_damaged", [False, True])
 def test_compare_tells_of_the_entries_that_it_leaves_out(node: RecordedNode, is_damaged: bool) -> None:
     node.save()

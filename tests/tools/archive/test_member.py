@@ -179,7 +179,7 @@ def test_a_complete_copy_is_not_replaced_by_an_incomplete_one(lxd: Machine, acci
     code, said = (0, "not the member's certificates and settings") if accident == "another member" else (1, accident)
     assert (done.code, done.stderr, lxd.kept) == (code, Facts(said, MEMBER), before)
     if accident == "another member":
-        assert done.stderr == Facts("add --with-keys")
+        assert done.stderr == Facts("run again with --with-keys")
         assert (lxd.archive("--with-keys").code, lxd.kept != before) == (0, True)
 
 

@@ -41,7 +41,7 @@ from .plans import CONTAINERS
 from .references import stem_of, volume_of
 from .steps import WriteAction
 
-_FURTHER_BACK = "To undelete from older data, add --directory with a node's data directory, an archive or a backup."
+_FURTHER_BACK = "To undelete from older data, use --directory with a node's data directory, an archive or a backup."
 _EARLIER = "Use data from before the deletion: give an earlier time with --at, or an older backup with --directory."
 _MAX_NAMED_OBJECTS = 20
 # Finalizers that only wait, and so have done nothing yet.
