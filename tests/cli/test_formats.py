@@ -162,7 +162,7 @@ def test_the_options_of_a_mode_go_with_f(servers: str, database: str) -> None:
 def test_a_mistake_in_the_options_of_a_mode_is_bad_usage(servers: str, database: str) -> None:
     done = within("-s", servers, "-f", "csv --nul x", database, "SELECT 1")
     assert (done.code, done.stdout) == (2, "")
-    assert "the output format has no option --nul" in done.stderr
+    assert ".mode has no option --nul" in done.stderr
 
 
 def test_a_large_result_is_refused_by_the_formats_of_tabulate_with_a_way_out(servers: str, database: str) -> None:

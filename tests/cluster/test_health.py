@@ -257,8 +257,7 @@ def test_a_marked_node_is_to_be_restarted_and_only_a_lost_commit_casts_doubt_on_
     cluster = voters(3)
     cluster.nodes[number - 1].restart_mark = mark
     [problem] = judge(cluster).problems
-    restart = "Then restart" if number == 1 and mark is RestartMark.CUT_RESULT else "Restart"
-    assert problem == Facts("must be restarted", f"{restart} n{number}.invalid:1")
+    assert problem == Facts("must be restarted", f"Restart n{number}.invalid:1")
     assert ("dqshell transfer" in problem) == (number == 1)
     assert ("dqshell compare" in problem) == (mark is RestartMark.LOST_COMMIT)
     assert ("integrity_check" in problem) == (number == 1 and mark is RestartMark.LOST_COMMIT)

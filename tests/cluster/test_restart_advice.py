@@ -62,7 +62,7 @@ def test_an_absent_member_that_has_lost_its_vote_comes_back_before_a_restart():
 def test_one_of_two_voters_is_drained_before_its_restart():
     cluster = voters(2)
     cluster.nodes[1].restart_mark = RestartMark.CUT_RESULT
-    before, _, _ = Health(cluster.view, {}, None).problems[-1].rpartition("Then restart n2")
+    before, _, _ = Health(cluster.view, {}, None).problems[-1].rpartition("Restart n2")
     assert before == Facts("dqshell drain n2.invalid:1")
 
 

@@ -483,8 +483,7 @@ def _how_to_restart(node: Node, view: View) -> str:
     steps += _before_a_restart(node, view)
     if sum(bool(other.restart_reason) for other in view.nodes) > 1:
         steps.append("Take only one node down at a time.")
-    restart = "Then restart" if steps and steps[-1].endswith("`.") else "Restart"  # "Then" follows a command
-    steps.append(how_to_mend(node.address) if may_be_damaged else f"{restart} {node.address}")
+    steps.append(how_to_mend(node.address) if may_be_damaged else f"Restart {node.address}")
     advice, application = " ".join(steps), view.application
     if application is None or not application.home:  # `home` tells how the application is installed
         return advice

@@ -339,8 +339,6 @@ class InteractiveAdmin(ClusterAdmin):
         if self.relies_on_test_write:
             return self._proven_or_with_check(plan, question, node, database)
         if database and (obstacle := check_writes_without(node.address, database, self.target, self.console)):
-            if repr(database) in obstacle:
-                obstacle += " (the setting `database` chooses where to write)"
             self.console.caveat(f"{_NOT_CHECKED} {obstacle}. {_GOES_AHEAD}")
         return plan
 

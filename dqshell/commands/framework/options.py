@@ -376,9 +376,9 @@ def choose_format(settings: Settings, text: str) -> None:
     """`choose` for the value of -f. If the user has left the value out, -f has taken the next option for it."""
     try:
         choose(settings, text)
-    except InterfaceError as error:
+    except InterfaceError:
         if not (text.startswith("-") and len(text) == 2):
-            raise error.amended(reason=error.reason.replace(".mode has", "the output format has", 1)) from None
+            raise
         raise InterfaceError(
             f"-f needs a format, not the option {text}", advice="Put a format after -f, as in `-f csv`."
         ) from None
