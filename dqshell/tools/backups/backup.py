@@ -291,7 +291,8 @@ def extract(
                 problem = (
                     f"{database!r} cannot be read from {place.shown}, because {directory.snapshot.file} is damaged"
                 )
-                raise ProgrammingError(problem, advice="Try another member's directory, or an earlier entry with --at.")
+                advice = "Try another member's directory. If there is an older snapshot, --at can choose its entry."
+                raise ProgrammingError(problem, advice=advice)
             if database not in pages.bytes and directory.lost:
                 problem = f"the log in {place.shown} is damaged, and its readable part has no database {database!r}"
                 raise ProgrammingError(problem, advice="Try another member's directory.")

@@ -197,8 +197,18 @@ class Log:
                     return configuration.members
         return None
 
+    def check_survivors(self) -> None:
+        """Raise InterfaceError if damage has left no entry."""
+        if self.last < self.first and (self.loss or self.follows_damage):
+            inspect = shell_command("dqshell", "inspect", self.place.shown)
+            raise InterfaceError(
+                "no entry of the log can be used, because files are damaged or missing",
+                advice=f"Try the data of another member. To see what is wrong with these files, run:\n  {inspect}",
+            )
+
     def check(self, index: int) -> int:
         """Return an entry's index. Raises InterfaceError if the log does not have it."""
+        self.check_survivors()
         if self.last < self.first and not isinstance(self.files, PackedFolder):  # an archive may have other runs
             raise InterfaceError("the log has no entries, only a snapshot")
         if not self.first <= index <= self.last:

@@ -94,3 +94,19 @@ def test_the_readable_rows_of_a_damaged_backup_can_be_saved(node: RecordedNode, 
     Path("x.db").write_bytes(content[:-8192] + b"\xff" * 8192)
     assert "dqshell --directory x.db -e .dump" in within("backup", "--verify", "x.db").stderr
     assert "INSERT INTO" in within("--directory", "x.db", "-e", ".dump").stdout
+
+
+@pytest.mark.parametrize("moment", ["35", "now"])
+def test_an_archive_that_has_lost_its_only_snapshot_names_no_empty_range(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, moment: str
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    node = RecordedNode(tmp_path)
+    node.fill(40)
+    node.save(first=21)
+    assert within("archive", "node", "to").code == 0
+    for snapshot in Path("to").glob("snapshot-*[0-9].packed"):
+        snapshot.unlink()  # as the hint about a damaged file advises
+    done = within("backup", "library", "x.db", "--directory", "to", "--at", moment)
+    assert (done.code, done.stderr) == (2, Facts("no entry", "missing", "dqshell inspect to"))
+    assert within("inspect", "to").stdout == Facts("Entries 1 to 20", "cannot be found")
