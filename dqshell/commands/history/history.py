@@ -329,7 +329,7 @@ class _Caveats:
         Returns FAILED if damage has made it shorter. Raises Error if damage has made rows unknown.
         `selection.reaches_back` tells whether entries before the first one of the log may be selected, too."""
         log = self._log
-        if self._is_empty:
+        if self._is_empty and log.first <= log.last:
             console.notice(f"no changes in entries {log.first} to {log.last} match")
         if self._has_masked:
             console.notice("secrets are masked; --show-secrets shows them")

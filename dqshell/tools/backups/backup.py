@@ -291,8 +291,7 @@ def extract(
                 problem = (
                     f"{database!r} cannot be read from {place.shown}, because {directory.snapshot.file} is damaged"
                 )
-                advice = "Try another member's directory. If there is an older snapshot, --at can choose its entry."
-                raise ProgrammingError(problem, advice=advice)
+                raise ProgrammingError(problem, advice="Try another member's directory.")
             if database not in pages.bytes and directory.lost:
                 problem = f"the log in {place.shown} is damaged, and its readable part has no database {database!r}"
                 raise ProgrammingError(problem, advice="Try another member's directory.")

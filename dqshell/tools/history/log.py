@@ -197,20 +197,22 @@ class Log:
                     return configuration.members
         return None
 
-    def check_survivors(self) -> None:
-        """Raise InterfaceError if damage has left no entry."""
-        if self.last < self.first and (self.loss or self.follows_damage):
+    def check_has_entries(self) -> None:
+        """Raise InterfaceError if damage has left no entry, or if there is only a snapshot."""
+        if self.first <= self.last:
+            return
+        if self.loss or self.follows_damage:
             inspect = shell_command("dqshell", "inspect", self.place.shown)
             raise InterfaceError(
                 "no entry of the log can be used, because files are damaged or missing",
                 advice=f"Try the data of another member. To see what is wrong with these files, run:\n  {inspect}",
             )
+        if not isinstance(self.files, PackedFolder):  # an archive may have other runs
+            raise InterfaceError("the log has no entries, only a snapshot")
 
     def check(self, index: int) -> int:
         """Return an entry's index. Raises InterfaceError if the log does not have it."""
-        self.check_survivors()
-        if self.last < self.first and not isinstance(self.files, PackedFolder):  # an archive may have other runs
-            raise InterfaceError("the log has no entries, only a snapshot")
+        self.check_has_entries()
         if not self.first <= index <= self.last:
             raise InterfaceError(
                 f"the log does not have entry {index}", advice=f"The log has the entries {self.extent()}."

@@ -410,7 +410,7 @@ def entry_of(log: Log, database: str, text: str) -> tuple[int, str]:
     if text.isdecimal():
         return log.check(int(text)), ""
     time = inf if _is_now(text) else time_span(text, now())[0]
-    log.check_survivors()
+    log.check_has_entries()
     # The files tell which segments had ended by then. In the next one, the estimates for its entries decide.
     index = max(_written_by(log, time), log.first - 1)
     segment_end = min([end for end in log.ends if end > index], default=log.last)

@@ -55,7 +55,7 @@ def test_a_damaged_snapshot_that_nothing_replaces_is_named(node: RecordedNode) -
     for snapshot in Path("to").glob("snapshot-*[0-9].packed"):
         flip(snapshot, snapshot.read_bytes().index(b"\n\n") + 30)  # so that no page can be unpacked
     done = within("backup", "library", "x.db", "--directory", "to")
-    assert (done.code, done.stderr) == (1, Facts("snapshot", "is damaged", "--at"))
+    assert (done.code, done.stderr) == (1, Facts("snapshot", "is damaged", "another member"))
     assert "no database" not in done.stderr
 
 
@@ -110,3 +110,12 @@ def test_an_archive_that_has_lost_its_only_snapshot_names_no_empty_range(
     done = within("backup", "library", "x.db", "--directory", "to", "--at", moment)
     assert (done.code, done.stderr) == (2, Facts("no entry", "missing", "dqshell inspect to"))
     assert within("inspect", "to").stdout == Facts("Entries 1 to 20", "cannot be found")
+    done = within("history", "library", "--directory", "to")
+    assert (done.code, "1 to 0" in done.stderr, done.stderr) == (1, False, Facts("incomplete", "lost entries 1 to 42"))
+
+
+@pytest.mark.parametrize("moment", ["35", "now"])
+def test_a_directory_with_only_a_snapshot_names_no_empty_range(node: RecordedNode, moment: str) -> None:
+    node.save(first=41, log=False)
+    done = within("backup", "library", "x.db", "--directory", "node", "--at", moment)
+    assert (done.code, done.stderr) == (2, Facts("no entries, only a snapshot"))
