@@ -178,15 +178,16 @@ def test_one_notice_names_the_columns_in_which_numbers_became_texts_and_its_sql_
     tables, separator, options
 ):
     random = Random(separator + str(options))
+    converted = {"8": 8, "-3": -3, "2.5": 2.5, "2.50": "2.50"}  # the last would lose a digit, so it stays a text
     first = [0, 5, 0.5, "5"]
     fill(tables, '(id INTEGER PRIMARY KEY, "my qty", words, texts)', [first])
-    fields = random.choices(["8", "-3", "2.50"], k=9)
+    fields = random.choices([*converted], k=9)
     rows = [[id, field, random.choice(["a", "1.2.3", "2027-01-04"]), "6"] for id, field in enumerate(fields, 1)]
     said = load(tables, separator, [["id", "my qty", "words", "texts"], *rows], "-q", "--batch", "4", *options)
     notice, repair = said.splitlines()
     assert (notice, content(tables)) == (Facts("texts", "column 'my qty'"), shown([first, *rows]))
     tables.sql(repair)
-    assert content(tables) == shown([first, *([id, NUMBERS[field], *rest] for id, field, *rest in rows)])
+    assert content(tables) == shown([first, *([id, converted[field], *rest] for id, field, *rest in rows)])
 
 
 def test_the_sql_of_that_notice_leaves_codes_alone(tables):

@@ -168,6 +168,8 @@ def test_the_pragma_after_a_query_holds_for_the_next_write(program, between):
 
 @pytest.mark.parametrize("returned", ["*", "id, ?"])
 def test_a_delete_with_returning_is_stopped_after_an_ignored_pragma(program, returned):
+    if not program.has_returning:
+        pytest.skip("this server cannot return the rows that it changes")
     program.executescript(SCHEMA.format("CASCADE"))
     program.execute("INSERT INTO users VALUES (2, 'b')")
     with pytest.warns(RuntimeWarning, match="no effect"):

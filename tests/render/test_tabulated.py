@@ -64,7 +64,7 @@ def test_what_is_too_much_is_refused_and_nothing_of_it_shown(monkeypatch: pytest
     renderer.rows([(1,)] * tabulated.MAX_RESULT_ROWS)
     with pytest.raises(InterfaceError, match=r"10,000 rows.*not shown") as caught:
         renderer.rows([(1,)])
-    assert "streams" in caught.value.advice
+    assert "a mode for large results" in caught.value.advice
     renderer.finish()
     assert written == []
     monkeypatch.setattr(tabulated, "MAX_RESULT_CHARACTERS", 100)

@@ -101,8 +101,8 @@ def test_a_nan_is_sent_as_it_is() -> None:
         (-(2**63) - 1, "parameter 2: .* more than 64 bits"),
         ("cut\0off", "parameter 2: the text has a NUL"),
         ("\ud800", "parameter 2: the text has a lone surrogate"),
-        (bytearray(b"no"), "parameter 2: a bytearray is not"),
-        ([1], "parameter 2: a list is not"),
+        (bytearray(b"no"), "parameter 2: an object of type bytearray is not"),
+        ([1], "parameter 2: an object of type list is not"),
     ],
 )
 def test_what_cannot_be_sent_is_named_by_its_position(value: Value, complaint: str) -> None:

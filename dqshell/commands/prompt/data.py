@@ -51,10 +51,8 @@ def _import(shell: Shell, file: str, table: str, **options: Any) -> None:
     options, such as --types, use that command.
 
     In a script without -H or --columns, .import detects nothing, and works as in sqlite3. It then uses the separators
-    of the current .mode, or those that you choose with --csv or --ascii.
-
-    Only this sqlite3 style of import has the options --ascii, --schema and -v. So if you give one of them, .import
-    works as in sqlite3 even at the prompt.
+    of the current .mode, or those that you choose with --csv or --ascii. With --ascii, --schema or -v, .import works
+    as in sqlite3 even at the prompt.
 
     Examples:
       .import -H people.csv people

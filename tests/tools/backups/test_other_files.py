@@ -20,7 +20,7 @@ def test_verify_judges_a_file_without_a_manifest(tmp_path, pack):
     for length in len(whole), len(whole) - 1, 8192, 0:
         path.write_bytes(pack(whole[:length]))
         done = within("backup", "--verify", str(path))
-        assert (done.code, "undamaged" in done.stderr) == (1, length == len(whole)), done
+        assert (done.code, "itself is undamaged" in done.stderr) == (1, length == len(whole)), done
 
 
 @pytest.mark.parametrize("name", ["a dump.sql", "dump.sql.gz"])
