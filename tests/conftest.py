@@ -124,6 +124,14 @@ def _no_object_in_a_message(_messages_with_objects: list[str]) -> Iterator[None]
     assert _messages_with_objects == []
 
 
+@pytest.fixture(autouse=True)
+def _no_query_of_an_earlier_test() -> None:
+    """While a process discards the result of an interrupted query, its commands leave out the quorum check."""
+    from dqshell.driver.node import cut_results
+
+    cut_results._unfinished.clear()
+
+
 def _ports() -> range:
     """Those below the ones that the kernel gives to clients, if there are enough: no connection takes one meanwhile."""
     clients = int(Path("/proc/sys/net/ipv4/ip_local_port_range").read_text("ascii").split()[0])

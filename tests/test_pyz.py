@@ -115,4 +115,4 @@ def test_an_older_python_is_told_so(archive: Path) -> None:
 @pytest.mark.skipif(not (shutil.which("man") and shutil.which("unzip")), reason="man or unzip is missing")
 def test_the_command_in_its_help_shows_the_man_page(archive: Path) -> None:
     command = run(sys.executable, archive, "backup", "--help").splitlines()[-1]
-    assert "BACKUP AND RESTORE" in subprocess.check_output(command, shell=True, text=True, env=surroundings())
+    assert "INTEGRITY CHECKS" in subprocess.check_output(command, shell=True, text=True, env=surroundings())

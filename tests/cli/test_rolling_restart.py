@@ -281,7 +281,8 @@ def test_while_it_waits_nobody_else_takes_a_node_down_or_fools_it(site: Site, tm
     site.reboot = reboot
     done = site.roll(node, "--no-proof")
     assert (done.code, done.stderr, site.asked) == (0, Facts("warning", "no longer marked as drained"), [node]), done
-    assert [(one.code, one.stderr) for one in others] == [(7, Facts("rolling restart", "Wait"))] * 4
+    hints = "Wait", "Wait", "Try again when", "Wait"
+    assert [(one.code, one.stderr) for one in others] == [(7, Facts("rolling restart", hint)) for hint in hints]
 
 
 @slow

@@ -51,7 +51,7 @@ class User:
 
     def is_told(self, guess):
         done = self.types(guess)
-        hint = re.search(r"hint: (?:Type: dqshell (.*)|Did you mean (.*?)\?)", done.stderr)
+        hint = re.search(r"hint: (?:(?:Type:|To list the \w+, run:\n ) dqshell (.*)|Did you mean (.*?)\?)", done.stderr)
         assert (done.code, bool(hint)) == (2, True), (guess, done)
         return hint[1] or hint[2]
 
