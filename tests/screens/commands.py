@@ -12,7 +12,7 @@ _PROGRAMS = "apt-get|chmod|chown|cp|etcdctl|journalctl|mkdir|mv|openssl|rm|scp|s
 _NAMES = "dqshell|sudo|ssh|snap|find|sqlite3|kubectl|juju|k8s|lxc|lxd|incus|micro[a-z0-9]+"
 _VERBS = "admin|apply|cluster|dbctl|delete|get|restart|sql|start|stop|[a-z]+-(?:node|machine|unit)"
 _BEGINNINGS = (
-    rf"(?:{_PROGRAMS}) \S",
+    rf"(?:{_PROGRAMS}) (?!file\b)\S",  # "that tar file" is no command
     rf"(?:{_NAMES}) (?:[-/'\"]|\S+[=@]|(?:{_VERBS}|{_NAMES}|{_PROGRAMS})\b)",
     rf"dqshell (?:(?:{'|'.join(COMMANDS)})\b|\S+ ['\"])",
     rf"\.(?:{'|'.join(map(re.escape, DOT_COMMANDS))}) (?:[-\d]|[A-Z]{{2}}|on\b|off\b)",
