@@ -138,7 +138,7 @@ def test_a_copy_that_is_cut_off_leaves_nothing_behind(
     monkeypatch.setattr(Wire, "start", lambda wire: (wire.arm(Cut("server", 400_000, way)), start(wire)))
     with through([address]), Network(1.0).connect(address) as connection, pytest.raises(ReadCutOff) as caught:
         dump(connection, database, str(tmp_path), silence)
-    assert caught.value.message == Facts("incomplete", "was deleted")
+    assert f"{caught.value.message} {caught.value.advice}" == Facts("incomplete", "was deleted")
     assert caught.value.node == address
     assert caught.value.exit_code is ExitCode.NOT_APPLIED
     assert os.listdir(tmp_path) == []
