@@ -98,6 +98,10 @@ DIFFERENCES = [
         },
     ),
     Difference(
+        "Only wording: for `dqshell tables` and `dqshell databases`, the hint has its command on a line of its own.",
+        {"de4d7f1": "test_a_question_gets_its_answer"},
+    ),
+    Difference(
         "Only wording: if the nodes reject our certificate, the dates and fingerprints of both need -v.",
         {"de4d7f1": "test_a_refusal_ends_with_three_and_names_both_certificates"},
     ),
