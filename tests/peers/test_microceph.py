@@ -62,6 +62,16 @@ def check_that_it_grows(member: Machine, new: Machine, *others: Machine) -> None
     assert set(member.roles()) == {machine.name for machine in (member, new, *others)}
 
 
+def check_that_it_cannot_grow(member: Machine) -> None:
+    """MicroCeph compares its lists of members again and again for 5 s. If that time ends in the middle of a comparison,
+    the error does not give the reason, so the question is repeated."""
+    for _ in range(3):
+        refusal = member.run("microceph cluster add m4").stderr
+        if "Failed to gather membership data" not in refusal:
+            break
+    assert refusal == Facts("membership is inconsistent")
+
+
 def remove_all(machine: Machine, advice: str) -> None:
     for command in commands_in(advice):
         if "cluster remove" in command:
@@ -110,7 +120,7 @@ def test_a_member_that_dqlite_lacks_is_a_problem_until_the_advised_cure(machines
     m3.kill()
     m1.succeed("dqshell -C microceph remove --force --yes m3")
     wait_until(lambda: m1.roles()["m3"] == "", "no heartbeat empties the role", PATIENCE_SECONDS)
-    assert m1.run("microceph cluster add m4").stderr == Facts("membership is inconsistent")
+    check_that_it_cannot_grow(m1)
     done = m1.dqshell("health")
     assert (done.code, done.stdout) == (6, Facts("MicroCeph lists m3", "dqlite does not"))
     m1.succeed(command_in(done.stdout, "cluster remove"))
@@ -120,7 +130,7 @@ def test_a_member_that_dqlite_lacks_is_a_problem_until_the_advised_cure(machines
 def test_a_member_that_only_dqlite_lists_is_removed_as_advised(machines: list[Machine]) -> None:
     m1, m2, m3, m4, m5 = machines
     m1.succeed(f"dqshell -C microceph add --id 5 --force --yes {m5.address}")
-    assert m1.run("microceph cluster add m4").stderr == Facts("membership is inconsistent")
+    check_that_it_cannot_grow(m1)
     m1.succeed(command_in(m1.dqshell("health").stdout, "remove --yes"))
     check_that_it_grows(m1, m4, m2, m3)
 
@@ -146,6 +156,6 @@ def test_the_former_members_in_a_backup_can_be_removed_as_restore_says(machines:
     wait_for_health(m1, "green")
     said = m1.succeed("dqshell -C microceph restore --force --yes three.db db.bin").stderr
     wait_until(lambda: m1.roles()["m3"] == "", "no heartbeat empties the role", PATIENCE_SECONDS)
-    assert m1.run("microceph cluster add m4").stderr == Facts("membership is inconsistent")
+    check_that_it_cannot_grow(m1)
     remove_all(m1, said)
     check_that_it_grows(m1, machines[3], *others)
