@@ -38,7 +38,11 @@ _ESCAPES = re.compile(r"\x1b\[[\d;?]*[A-Za-z]")
 _RESTART = re.compile(r"(?<!no )(?<!with a single voter, )\brestart\b|must be restarted", re.IGNORECASE)
 # The conditions of this advice never hold here: nobody else writes, and each statement at the prompt has an end. So a
 # user would not restart the node, and it must be sound without that.
-_ONLY_IN_CASE = re.compile(r"If (one of them is a write|a write stays open|(it|the \w+) never ends), restart [\w ]+")
+_ONLY_IN_CASE = re.compile(
+    r"If (one of them is a write|a write stays open|(it|the \w+) never ends), restart [\w ]+"
+    r"|or you know of one, restart .+ at once"  # an open write
+    r"|wait for the statement to end, or restart the node"
+)
 _MESSAGE_BEGINS = re.compile(rf"^(?=error:|warning:|notice:)|{shop.DATABASE}@\S+>", re.MULTILINE)  # or a prompt
 
 
