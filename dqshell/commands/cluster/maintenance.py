@@ -14,10 +14,14 @@ themselves, a quorum check does, by moving the leadership through these voters. 
 write, which changes no row, takes the place of that check. `undrain` also uses a test write, to see that a node has
 caught up.
 
-A member `is_managed` if its application chooses the roles. `plan.meanwhile` has the members while the node is down.
-`record.roles` has each member's role before and after the drain, by id. `admin.conditions` collects what a dry run must
-assume, because only a real run checks it. An undrain `is_early` if the node has not restarted since it was drained. The
-node `may_lag` if only a test write can show that it has caught up.
+The decisions depend on these attributes:
+
+    node.is_managed      its application chooses the roles
+    plan.meanwhile       the members while the node is down
+    record.roles         each member's role before and after the drain, as a pair, by id
+    admin.conditions     what a dry run must assume, because only a real run checks it
+    undraining.is_early  the node has not restarted since it was drained
+    undraining.may_lag   only a test write can show that the node has caught up
 """
 
 from __future__ import annotations
@@ -123,7 +127,8 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> CommandRe
     _warn_of_offline_members(admin, node)
     MemberVersions(admin.view, admin.target, admin.console).warn_if_half_done([node.address])
     condition = _warn_of_uncertain_voters(admin, plan)
-    is_marked = node.marker is not None or (node.drained and not node.answers)  # if it is down, its record is the mark
+    # The marker of a node that is down cannot be read, so its drain record counts instead.
+    is_marked = node.marker is not None or (node.drained and not node.answers)
     marking = [] if is_marked else [f"mark {node.address} as drained"]
     if admin.dry_run:
         planned = [one.changed(drained=True) if one.id == node.id else one for one in plan.after]
@@ -161,8 +166,9 @@ def _probe_before_drain(admin: InteractiveAdmin, wanted: str) -> tuple[Member, M
 def _question(admin: InteractiveAdmin, plan: Plan, node: Member) -> str | None:
     """The question before a drain; None if there is none.
 
-    A drain without steps and without a test write changes nothing but the marker. A person is still asked if the node
-    is an online voter. A script is not, because without --yes, a question would end it with a refusal.
+    A drain that has steps, or that relies on a test write, always has a question. Any other drain only sets the marker.
+    For such a drain of an online voter, a person is still asked, because the cluster may tolerate one failure less. A
+    script is not asked, because without --yes, a question would end it with a refusal.
     """
     lowers_tolerance = node.role == VOTER and node.online
     if plan.steps or admin.relies_on_test_write or (lowers_tolerance and admin.console.environment.interactive):
@@ -204,6 +210,7 @@ def _show_drain(admin: InteractiveAdmin, plan: Plan, node: Member, no_proof: boo
 
 
 def _report_lost_tolerance(admin: InteractiveAdmin, plan: Plan, node: Member) -> None:
+    """If the cluster tolerates fewer failures while this voter is down, say why no other node takes its vote."""
     before = QuorumState(plan.before)
     meanwhile = QuorumState(plan.meanwhile)
     has_substitute = any(isinstance(step, AssignStep) and step.role == VOTER for step in plan.steps)
@@ -240,8 +247,8 @@ def _warn_of_offline_members(admin: InteractiveAdmin, node: Member) -> None:
 def _warn_of_uncertain_voters(admin: InteractiveAdmin, plan: Plan) -> str:
     """Warn of voters that may be shutting down, and return the condition under which the drained node can go down.
 
-    These were undrained a short while ago without having restarted. They matter only if the quorum depends on them
-    while the drained node is down; otherwise there is no condition.
+    Such voters were undrained a short while ago without having restarted. They matter only if the quorum depends on
+    them while the drained node is down; otherwise the condition is "".
     """
     doubts = draining.perhaps_shutting_down(plan.before)
     uncertain = [one.address for one in plan.meanwhile if one.role == VOTER and one.online and one.address in doubts]
@@ -345,7 +352,7 @@ def _approve_undrain(admin: InteractiveAdmin, undraining: Undrain, check: CatchU
 
 
 def _result_of(admin: InteractiveAdmin, undraining: Undrain) -> tuple[str, bool | None]:
-    """The text of the result, and whether the node has caught up; None if that is unknown."""
+    """The text of the result, and whether the node has caught up: True, False if it lags, or None if unknown."""
     node, role, caught_up = undraining.node, undraining.role, undraining.has_caught_up
     if node.is_managed:  # the application may have changed the role meanwhile
         role = still_present(admin.probe_with_leader().members(), node.id, node.address).role
@@ -432,12 +439,13 @@ def _show_undrain(admin: InteractiveAdmin, undraining: Undrain, check: CatchUpCh
         _report_changed_roles(admin, undraining.record, undraining.plan)
     if undraining.plan.steps or admin.dry_run:
         admin.show_plan(undraining.plan)
+    # `may_lend_vote` is false if the application keeps its own copy of the roles, and would not notice a returned vote.
     if undraining.plan.steps and not plans.may_lend_vote(undraining.node, undraining.members):
         admin.tell(
             "the application does not know of the roles that the drain has changed, so dqshell lets the "
             "application choose the next voter"
         )
-    for address in undraining.unaware:
+    for address in undraining.unaware:  # voters whose application may not know that they vote
         admin.warn_of_unknown_vote(address)
     if check is not None:
         admin.explain(f"to check that {check.address} has caught up, {about_test_write(check.database)}")
@@ -468,7 +476,8 @@ def _choose_check(
 def _report_changed_roles(admin: InteractiveAdmin, record: DrainRecord, plan: Plan) -> None:
     """Name the members that do not get back the role which they had before the drain, and say why.
 
-    One whose role is neither that before the drain nor that after it was changed by somebody else.
+    There are two reasons. If a member's role is not one of its two recorded roles, somebody else has changed it since
+    the drain. Otherwise, the plan leaves the member a voter, because the cluster needs its vote.
     """
     roles = record.to_restore(plan.before)
     for found in plan.after:
@@ -504,7 +513,7 @@ def _about_untested(admin: InteractiveAdmin, undraining: Undrain, database: str 
 
 
 def _report_lost_vote(admin: InteractiveAdmin, record: DrainRecord, undraining: Undrain) -> None:
-    """Say so if the node may have been a voter before a drain that the `record` does not cover."""
+    """Tell the user if the node stays without a vote, but may have had one before a drain that `record` lacks."""
     node, role = undraining.node, undraining.role
     before = record.roles.get(node.id)  # older releases of dqshell did not record a role that stayed the same
     # If the record is old, another machine may have drained the node since, and taken its vote.

@@ -154,7 +154,10 @@ def add(call: Call, address: str, *, id: str | None, role: str | None) -> Comman
 
 
 def _probe(address: str, admin: InteractiveAdmin) -> Node:
-    """What the node at this address says. The members that it lists may be long gone, so nothing waits for them."""
+    """Ask the node at this address for its state.
+
+    The members that it lists may be long gone. So once the node has answered, the probe waits 0 more seconds for them.
+    """
 
     def once_it_has_answered(heard: Sequence[Node], _waiting: Sequence[Node]) -> float | None:
         return 0.0 if any(node.address == address for node in heard) else None
@@ -172,8 +175,10 @@ def _probe_newcomer_again(address: str, admin: InteractiveAdmin) -> Node:
 
 
 def _known_identity(newcomer: Node, admin: InteractiveAdmin) -> int:
-    """The id that the cluster or the node itself has for this address. Raises InterfaceError, or the reason why the
-    node is silent."""
+    """The id for the node's address: from the cluster's list of members, or else from the node's own list.
+
+    Raises InterfaceError if the id cannot be found, or the node's error if the node does not answer.
+    """
     for present in admin.view.members():
         if present.address == newcomer.address:
             return present.id
@@ -195,8 +200,9 @@ def _known_identity(newcomer: Node, admin: InteractiveAdmin) -> int:
 def _identity_before_move(newcomer: Node, admin: InteractiveAdmin) -> int:
     """The id of a node that has data, but does not list its present address. Raises InterfaceError.
 
-    The node may have been moved to a new address. The `candidates` are the entries in its own list that it may be:
-    those whose old address does not answer, or was removed.
+    The node may have been moved to a new address, so its own list of members may have it under the old one. The
+    `candidates` are the entries of that list whose address does not answer, or was removed from the cluster. The id is
+    used only if there is exactly one candidate, and that candidate is no longer a member.
     """
     members = keys(admin.view.members())
     if members.isdisjoint(keys(newcomer.members)):

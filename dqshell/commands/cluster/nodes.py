@@ -75,7 +75,7 @@ def nodes(call: Call, *, watch: float | None, exec: str | None) -> None:
         return
     from ...monitoring.watch import watch as show
 
-    # At the prompt, .connect may have left the servers of the settings.
+    # At the prompt, the settings may describe another cluster than the one to which .connect has gone.
     name = None if call.at_prompt else call.chosen.name or call.chosen.text("servers")
     try:
         show(call, watch, exec, name or ",".join(call.target.addresses))
@@ -129,7 +129,8 @@ def leader(call: Call, *, id: bool, expected: str | None, fresh: bool, wait: flo
         try:
             leadership = Leadership(wait_for_confirmed_leader(target, console, patient))
         except NoLeader as error:
-            # If no node lists any members, the address may be wrong, which the exit code alone would not show.
+            # With --is, a script gets only the exit code. But if no node lists any members, the address may be wrong,
+            # so the error is shown.
             if expected is None or call.at_prompt or not leadership.has_members:
                 raise
             console.detail(error.message)
@@ -153,7 +154,7 @@ def leader(call: Call, *, id: bool, expected: str | None, fresh: bool, wait: flo
 
 
 def _leader_result(address: str, id: int | None, is_confirmed: bool | None, shows_id: bool) -> CommandResult:
-    """`is_confirmed`: a majority of the voters names it; None if they were not asked."""
+    """`is_confirmed`: whether a majority of the voters names this node as the leader; None if they were not asked."""
     return CommandResult.record(str(id) if shows_id else address, address=address, id=str(id), confirmed=is_confirmed)
 
 

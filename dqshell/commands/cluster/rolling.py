@@ -215,7 +215,7 @@ def _allows_checks(admin: InteractiveAdmin, members: Members, named: list[str]) 
 def _options(call: Call, admin: InteractiveAdmin, checks: bool) -> RollingOptions:
     values = call.values
     wait = values["wait"]
-    if not wait:  # --wait 0 can only be meant for elections, because every restart takes some time
+    if not wait:  # no --wait, or --wait 0, which can only be meant for elections, because every restart takes some time
         wait = max(call.target.wait, _REBOOT_WAIT_SECONDS)  # the default --wait is too short for a reboot
     return RollingOptions(
         command=values["exec"] or "",

@@ -3,7 +3,7 @@
 The database may be left out if one is configured, and arguments are easily swapped. The error for such a mistake shows
 the corrected command, with the options that the user has typed. For `dqshell restore shop shop.db`:
 
-    there is no file 'shop', but 'shop.db' is one
+    the arguments seem to be in the wrong order: there is no file 'shop', and 'shop.db' is in the place of the database
     Type:
       dqshell restore shop.db shop
 """
@@ -58,7 +58,7 @@ def is_database(call: Call, word: str) -> bool:
 
 
 def typed_options(call: Call, *names: str) -> list[str]:
-    """The words of those of these options that the user has typed, for a corrected command."""
+    """The words that repeat the options `names` in a corrected command. Options that were not typed are left out."""
     words = []
     for name in names:
         if name in call.values.get(ORDER, ()):  # the names of the options that were typed

@@ -57,8 +57,10 @@ def dump_files(
 def from_leader(console: Console, target: Target, copy: Callable[[Connection], Copied]) -> Copied:
     """Copy from the leader, again if the leadership moves during that.
 
-    It is also tried once more if the network loses the copy, or if the leader dies during the routine requests that
-    come before the one for the copy.
+    Two other failures get one more attempt each, because the request for the copy cannot have caused them:
+
+    - The network loses the request or its answer in the first attempt (ConnectionDropped).
+    - The leader dies during the routine requests that come before the one for the copy (`died_in_routine`).
     """
     has_lost_leader = False
     for attempt in range(1, _MAX_ATTEMPTS + 1):

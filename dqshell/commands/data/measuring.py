@@ -114,7 +114,7 @@ def _measure_copy(session: Session, console: Console, pages: int, free: int) -> 
         options = CopyOptions(console, session.readonly)
         leader.open(database)  # it exists, so the copy need not look for it
         try:
-            [(path, _), _] = dump(leader, database, directory, console.progress, options=options)
+            [(path, _), _] = dump(leader, database, directory, console.progress, options=options)  # main file, WAL
         except DumpUnsafe:
             console.notice(
                 "dqshell cannot safely copy the pages of this database, so it measures a copy of the rows. The sizes "

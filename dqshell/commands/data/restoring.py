@@ -108,8 +108,8 @@ def restore_tables(
 def _is_backup(source: SqliteFile, file: str) -> bool:
     """Whether to treat the file as one of our backups: it has a manifest, comes through a pipe, or is compressed.
 
-    `is_piped` is true for a compressed file, too. A pipe brings no manifest, and what `backup -` has written must come
-    back as it was.
+    A pipe counts because `backup -` writes no manifest, and its output must still be restored as it was. `is_piped` is
+    true for a compressed file, too.
     """
     return source.is_piped or backup.has_manifest(file)
 
@@ -133,9 +133,10 @@ def _announce(console: Console, plan: restore.Restore, replaced: str, dry_run: b
 def _confirm(
     console: Console, session: Session, plan: restore.Restore, is_backup: bool, may_be_mistyped: bool = False
 ) -> None:
-    """Ask before content is replaced. If somebody can answer, also ask about lesser doubts.
+    """Ask before content is replaced.
 
-    These are a new database whose name may be mistyped, and `harmful` values: those on which a server may crash.
+    If a terminal or --yes can give an answer, also ask in two less serious cases: the database is new, so its name may
+    be mistyped, or the file has `harmful` values, on which a server may crash.
     """
     # The values in a backup were in a cluster before; those of another file may be a new danger.
     is_doubtful = may_be_mistyped or (plan.contents.harmful and not is_backup)
@@ -186,7 +187,10 @@ def _result(text: str, plan: restore.Restore, file: str, dry_run: bool, saved: s
 
 
 def clean_up(call: Call, database: str, dry_run: bool) -> CommandResult:
-    """Drop the tables of unfinished restores. None of them is the user's, so nobody is asked."""
+    """Drop the tables of unfinished restores. None of them is the user's, so nobody is asked.
+
+    `markers` has one name for each unfinished restore.
+    """
     with _session(call, database) as session:
         markers, tables = restore.unfinished_restores(session), restore.content_of(session)
         if markers and not dry_run:

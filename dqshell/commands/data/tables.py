@@ -320,7 +320,7 @@ def _is_readable(path: str) -> bool:
 
 
 def _may_be_two_files(call: Call, words: Sequence[str], lacks_table: bool) -> bool:
-    """Whether DATABASE FILE may come from a pattern such as part-*. Such a database is never created.
+    """Whether the words DATABASE FILE may be two files from a pattern like part-*. Such a database is never created.
 
     Both words must name existing files. If a table was named, they must also have the same ending, or the first word
     must end with .txt.
@@ -508,7 +508,7 @@ def _ends_with_file(call: Call, words: Sequence[str], has_source: bool) -> bool:
     """
     if not words or not (words[-1] == "-" or exporting.is_file_name(words[-1])):
         return False
-    without_database = 1 if has_source else 2
+    without_database = 1 if has_source else 2  # the number of words in FILE or TABLE FILE, if no database is named
     if len(words) != without_database:
         return len(words) > without_database
     if words[-1] == "-":
@@ -527,7 +527,7 @@ def _check_last_word(
 ) -> None:
     """Raise InterfaceError if the table or database is missing, and the last word looks like a file, as sales.csv does.
 
-    The advice has the command with that word in its other role: as the file, or as the table.
+    The word may have been misread, so the advice shows how to give it as the output file, or as the table.
     """
     if not words or not {".", "/"}.intersection(words[-1]):
         return
@@ -562,7 +562,7 @@ def _check_last_word(
 def _database_and_table(
     call: Call, words: Sequence[str], table: str | None, query: str | None, options: Sequence[str]
 ) -> tuple[str | None, str | None]:
-    """Read the arguments of an export. Each of the two is None if it was not named. Raises InterfaceError."""
+    """The database and the table of an export. Each is None if it was not named. Raises InterfaceError."""
     if table is not None and query is not None:
         raise InterfaceError("--table and --query exclude each other")
     has_source = table is not None or query is not None

@@ -72,7 +72,8 @@ class Call:
     named    whether the command's name was typed; the name "sql" may be left out
     changes  the command's name if it may change a cluster, or else "". Read-only settings refuse such a command
 
-    Everything else is made on first use, and may raise Error.
+    Everything else is made on first use, and may raise Error. `environment.choices` records the cluster and the
+    database that the user has chosen, so that the commands which messages suggest go to the same ones.
     """
 
     at_prompt = False
@@ -178,7 +179,8 @@ class Call:
             if name := self._offered(file):
                 chosen = select({**self.values, "cluster": name}, variables, file)
                 self.environment.choices.options["cluster"] = name
-        if self.environment.choices.settings is None:  # do not replace them: .connect may still fail
+        # .connect makes a second Call. It replaces the recorded settings itself, once it has succeeded.
+        if self.environment.choices.settings is None:
             self.environment.choices.settings = chosen
         self._check_readonly(chosen)
         return chosen
@@ -189,8 +191,8 @@ class Call:
         Returns None if no cluster is known. Raises Refused if the user declines. Raises ConfigurationError if several
         clusters are known, if nobody can be asked, or if we may not read the files.
 
-        A cluster is known from the configuration file, or from an application that is installed `here`. `denied` has
-        the applications whose files we may not read.
+        A cluster is known from the configuration file, or from an application that is installed on this machine
+        (`here`). `denied` has the applications whose files we may not read.
         """
         from ...applications import find_installed
 
@@ -284,7 +286,7 @@ class Call:
 
     @cached_property
     def must_be_fresh(self) -> bool:
-        """Whether results that no majority confirms are a failure."""
+        """Whether a result that may be a stale read counts as a failure, as with --fresh."""
         return self.chosen.flag("fresh")
 
     @cached_property
@@ -292,7 +294,7 @@ class Call:
         return self.chosen.flag("exactly_once")
 
     def has_database(self) -> bool:
-        """Whether `database` is one to work on without being asked: it is configured, or known to exist."""
+        """Whether a command may use `database` by default: it is configured or, at the prompt, known to exist."""
         return self.database is not None
 
     def admin(self) -> InteractiveAdmin:
@@ -323,7 +325,7 @@ class Call:
         return self.values["cluster"] or self.environment.variables.get(settings.NAME) or None
 
     def data_directories(self) -> list[str]:
-        """Those of the application on this machine that -C names."""
+        """The data directories on this machine of the application that -C names."""
         from ...applications import data_directories
 
         return data_directories(self.environment.variables, self.application)
@@ -368,14 +370,14 @@ class Call:
     def known_databases(self, is_asked_for: bool = False) -> Databases:
         """The names of known databases: those found earlier, and the configured one.
 
-        Merely opening a wrong name can harm some releases of dqlite, so a name is normally checked first. The
-        configured name may be left over from another cluster, unless the user wants to work in that very database
-        (`is_asked_for`). This decides whether it is put into two lists:
+        Merely opening a wrong name can harm some releases of dqlite, so a name is normally checked first. Only the
+        names that applications use, such as "k8s", count as existing. The configured name can be an exception to either
+        rule. `is_asked_for` means that the user wants to work in that very database.
 
-        vouched  It is opened without a check. For that, it must be asked for, and creating it must be allowed. It must
-                 not come from --database, where it may be mistyped like any argument.
-        doubted  It is checked even if an application uses that name, which otherwise counts as existing. That applies
-                 if it is not asked for, and does not come from a profile, which has found the application itself.
+        vouched  The configured name is opened without a check if it is asked for, and may be created. A name from
+                 --database is still checked, because it may be mistyped like any argument.
+        doubted  If the configured name is not asked for, it may be left over from another cluster. It is then checked
+                 even if an application uses it. A profile's name is exempt: the profile has found the application.
         """
         usual = [self.database] if self.database else []
         is_meant = is_asked_for and self.chosen.origin("database") != "--database"
@@ -458,7 +460,7 @@ class PromptCall(Call):
         return self.database is not None and not self._session.is_new()
 
     def known_databases(self, is_asked_for: bool = False) -> Databases:
-        """As on the command line, but the name of the session's database is checked, because it may be mistyped."""
+        """As on the command line, but the session's database is never `vouched`, because its name may be mistyped."""
         return Databases(settings.databases(), [self.database] if self.database else [])
 
     def policy(self) -> Policy:

@@ -38,7 +38,7 @@ _WRITING = {Action.LOCK, Action.WRITE}
 _CREATING = {*_WRITING, Action.CREATE}
 _HANDING_OVER = {Action.LOCK, Action.LEADERSHIP}  # a handover takes the lock, to wait for a running write
 _CATCHING_UP = {*_WRITING, Action.COPY}  # see cluster/readiness/catch_up.py
-_TAKING_A_VOTE = {*_HANDING_OVER, Action.ROLE, Action.WRITE}  # a test write, if the voter is stopped
+_TAKING_A_VOTE = {*_HANDING_OVER, Action.ROLE, Action.WRITE}  # demoting a voter; if it is stopped, with a test write
 _DRAINING = {*_TAKING_A_VOTE, Action.WEIGHT}
 
 
@@ -49,8 +49,8 @@ class CommandEntry(NamedTuple):
     short     its shortest abbreviation as a dot-command. Without one, the prompt does not get the command
     may       its footprint. The help and the manual show it, and tests/tools/backups/test_footprint.py fails on any
               request that is not declared
-    may_with  the footprint that replaces `may` if an option is given, by option. --dry-run only reads, unless it has an
-              entry here
+    may_with  maps an option to the footprint that replaces `may` if the option is given. With --dry-run, a command only
+              reads, unless that option has an entry here
     """
 
     group: str

@@ -2,9 +2,9 @@
 
 The settings busy_timeout (how long to wait for another writer) and idle_timeout (how long an open transaction may be
 idle) are meant for the user's statements. They may be very short, so that these statements never queue behind the
-application, or hold it up. A restore would then fail beside any writer, or between two of its own statements. So the
-settings can only give a command more time. To make it wait less for a writer, --busy-timeout must be given to that very
-command:
+application, or hold it up. With such limits, a restore would fail whenever another client writes, or even between two
+of its own statements. So the settings can only give a command more time. To make a command wait less for a writer,
+--busy-timeout must be given to that very command:
 
     busy timeout comes from            the user's SQL waits   a restore waits
     the configuration, as 0.1          0.1 s                  5 s, the default

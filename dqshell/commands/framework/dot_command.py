@@ -43,8 +43,16 @@ from .words import split_words
 class Shell(Protocol):
     """The parts of the interpreter that a command may use.
 
-    `is_on_files` means that the database was opened from files, and not on a cluster. `use` switches to another
-    session. `run` and `run_lines` run statements and commands, and return False if an error has stopped them.
+    chosen            the settings of the session's cluster
+    is_on_files       the database was opened from files, and not on a cluster
+    chosen_exit_code  the exit code that the user has given to .quit, if any
+    position          how far the input has come
+    options           the switches of .echo, .timer, .changes, .eqp and .bail
+    recent            the last statements, with their outcomes
+    script            the path of the script that is running; "" if it has none
+
+    `use` switches to another session. `run` and `run_lines` run statements and commands, and return False if an error
+    has stopped them. `execute` runs one statement, and raises its error.
     """
 
     chosen: ChosenSettings
@@ -96,7 +104,7 @@ class DotCommandSpec:
     offline    the command does not use the session's connection, so it runs immediately, whatever the cluster does
     changes    the command may change a cluster or its data
 
-    A script can be resumed behind a command only if that is listed in commands/sql/resumable.py.
+    A script can be resumed after a command only if commands/sql/resumable.py lists that command.
     """
 
     def __init__(

@@ -13,12 +13,16 @@ the leadership through the voters that remain (see cluster/leadership/quorum_che
 a test write, which changes no row, takes its place. If a check is needed and cannot be made, the user is told that the
 quorum is "not proven".
 
-`is_proven` is False in that case. `plan.leaves` is the id of a member that goes down after the steps, as in a drain. A
-member `keeps_role` if its application would not learn of a role that we give it. An application `manages` the members
-if it reverts a change by another program, or is broken by it.
+The decisions depend on these attributes:
 
-`plan.before` and `plan.after` are the members before and after the steps. `plan.dangers` are the reasons to refuse the
-plan unless it is forced. `former_leaders` and `next_leaders` are the addresses that give up and get the leadership.
+    self.is_proven           False if the quorum is not proven
+    plan.before, plan.after  the members before and after the steps
+    plan.leaves              the id of a member that goes down after the steps, as in a drain; or None
+    plan.meanwhile           the members while that one is down
+    plan.dangers             the reasons to refuse the plan unless it is forced
+    plan.former_leaders      the addresses that give up the leadership; `next_leaders` are those that get it
+    member.keeps_role        its application keeps its own copy of the role, and would not learn of one that we give
+    application.manages      it reverts another program's change of the members, or is broken by such a change
 
 With --dry-run, nothing is performed, and the result names the `conditions` that only a real run can check.
 """
@@ -107,6 +111,9 @@ class InteractiveAdmin(ClusterAdmin):
 
         `declined`: why the user wants no check, such as "--no-proof". If the check is declined or impossible, this says
         so, and returns the same plan.
+
+        If `node` is stopped, any write that commits may prove as much as the check (`write_suffices`). The plan then
+        stays the same, and `relies_on_test_write` is set, so that `approve_loss` makes a test write.
         """
         if plan.dangers:  # the plan will be refused or forced, so it gets no check
             self.is_proven = False
@@ -162,7 +169,7 @@ class InteractiveAdmin(ClusterAdmin):
         """Whether the voters that hand over for the check can get the write lock that they need. If not, say so.
 
         `checked` is the plan with the quorum check. The lock can only be taken in a database that is known to exist.
-        `node` is left out, because its own handover is not optional: that goes ahead even without the lock.
+        `node` is left out, because it must hand over in any case, even without the lock.
         """
         staying = [address for address in checked.former_leaders if address != node.address]
         lack = without_database(staying, self.view, self.target.network, self.policy)
@@ -240,7 +247,8 @@ class InteractiveAdmin(ClusterAdmin):
             self.console.warning(
                 "until you run `undrain`, the application sends no heartbeats, and shows both members as offline"
             )
-        elif gets_unknown_vote and member.address not in plan.next_leaders:  # a next leader gets a lent vote back
+        elif gets_unknown_vote and member.address not in plan.next_leaders:
+            # A next leader needs no warning, because it only gets back the vote that it has lent during a drain.
             self.warn_of_unknown_vote(member.address)
         if member.avoided and member.address in plan.next_leaders:
             self.console.notice(f"{member.address} {member.avoided}, but no other voter can take the leadership")
@@ -323,8 +331,8 @@ class InteractiveAdmin(ClusterAdmin):
     def approve_loss(self, plan: Plan, question: str | None, node: Member, no_proof: bool) -> Plan:
         """`approve` for a plan that may take the vote from `node`. If that node is stopped, a test write follows.
 
-        Returns the plan to carry out. If the test write was to replace a quorum check and has proved nothing, that plan
-        has the check after all.
+        Returns the plan to carry out. That is `plan`, unless the test write stands in for a quorum check and proves
+        nothing. In that case, the quorum check is added after all.
 
         `check_writes_without` makes the test write, and raises Refused if that fails. It returns "" if the write has
         committed, and otherwise the `obstacle` that kept it from being tried. An obstacle does not stop the change.
@@ -375,8 +383,8 @@ class InteractiveAdmin(ClusterAdmin):
     def carry_out(self, plan: Plan, question: str, node: Member, no_proof: bool) -> bool:
         """Show a plan that changes `node`, ask, and perform it. Returns False if that was only a dry run.
 
-        The result of `approve_loss` is not needed here. It is another plan only if a stopped voter keeps its vote,
-        which happens in a drain, but not in `assign` or `remove`.
+        The plan that `approve_loss` returns can be ignored here. It differs from `plan` only if a stopped voter keeps
+        its vote, which happens in a drain, but not in `assign` or `remove`.
         """
         self.show_plan(plan)
         if not self.dry_run:
@@ -456,6 +464,7 @@ class InteractiveAdmin(ClusterAdmin):
 
     @property
     def _guarded_application(self) -> Application | None:
+        """The application to protect from our changes; None if there is none, or with --force."""
         return None if self.force else self.target.network.application
 
     def check_addition(self) -> None:
@@ -526,7 +535,8 @@ class InteractiveAdmin(ClusterAdmin):
     def warn_if_taken_back(self, roles: Iterable[tuple[str, int]]) -> None:
         """Say if the application will take one of these new roles away again. Each is an address with a role.
 
-        An application `has_roles` if it gives its members roles of its own, which may rule out those of dqlite.
+        An application `has_roles` if it gives its members roles of its own. Such a role may keep a member from being a
+        voter or a stand-by.
         """
         new = [address for address, role in roles if role != SPARE]
         application = self.target.network.application
@@ -545,7 +555,7 @@ class InteractiveAdmin(ClusterAdmin):
 
 
 def _state(members: Members) -> Row:
-    """The members for a result. It does not say which are online, because a change hardly waits for non-voters."""
+    """The members for a result. Who is online is left out, because a change barely waits for non-voters to answer."""
     return {
         "leader": next((one.address for one in members if one.leads), None),
         **QuorumState(members).numbers,

@@ -42,7 +42,7 @@ class _Suggestion(NamedTuple):
     takes: Container[str | None]  # the names of all options that the command has
     own: Mapping[str, Any]  # the options that the suggestion already has, with their values
     arguments: Sequence[str]
-    repairs: bool  # a read-only session would refuse it, and it does not merely load the user's data
+    repairs: bool  # it changes the cluster, so a read-only session would refuse it; `import` does not count
 
 
 @lru_cache  # parsing takes milliseconds, and thousands of messages may suggest the same command
@@ -65,11 +65,13 @@ def missing_options(choices: UserChoices, words: Sequence[str]) -> list[str]:
     """The options to add to the words of a command of dqshell.
 
     `choices` has what the user has chosen in this run. `choices.connected` are the servers that `.connect` has gone to,
-    if any. A suggested command that does not take "servers" reads only files. `wanted` collects the values by option.
-    Of these, the options are added that the command `takes`, and that are not among the suggestion's `own`.
+    if any. A suggested command that does not take "servers" reads only files.
 
-    A command of _DIRECTORY_WORDS needs a data directory. If there is no --directory to repeat, and -C names no
-    application whose directory it would find, it gets only the placeholder DATA_DIR, for the user to fill in.
+    `wanted` collects the options that are worth repeating, with their values. Each is added if the command accepts it
+    (`takes`), and the suggestion does not have it yet (`own`).
+
+    A command of _DIRECTORY_WORDS needs a data directory: either the user's --directory, or that of the application that
+    -C names. If there is neither, the command gets only the placeholder DATA_DIR, for the user to fill in.
     """
     name, takes, own, arguments, repairs = _parse(tuple(words))
     if "--help" in words or name.startswith("config"):
@@ -116,7 +118,8 @@ def _way_to_cluster(choices: UserChoices) -> dict[str, Any]:
 def _way_to_files(choices: UserChoices, suggested: str, own: Mapping[str, Any]) -> dict[str, Any]:
     """The user's --directory and --at, if the `suggested` command is to read the same files.
 
-    If the running command has no option --directory, its --at is about an argument, and is not repeated.
+    --at is repeated only along with --directory. In a command without --directory, such as `kube restore FILE --at
+    02:10`, it refers to an argument.
     """
     options = choices.options
     if "directory" in options and "directory" not in own and _reads_same_files(choices.command, suggested, own):

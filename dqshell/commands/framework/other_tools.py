@@ -80,8 +80,9 @@ _PORT = ("-p", "-P", "--port")
 def our_command(words: Sequence[str], databases: Callable[[], Sequence[str]] = list) -> list[str]:
     """The command and arguments that these words probably stand for; empty if there is no good guess.
 
-    A guess that could create a database named like the first word is made only if that word is one of the known
-    `databases`, of which there are none by default. In `test restore x.db`, "test" may be no database at all.
+    A wrong guess must not create a database: in `test restore x.db`, "test" may be no database at all. So if the
+    guessed command could create one that is named like the first word, that word must be among the known `databases`.
+    By default, none is known.
     """
     if ours := our_phrase(words):
         return ours
@@ -190,7 +191,7 @@ def with_servers(words: Sequence[str], known: Container[str]) -> list[str]:
     """The words with -s in place of the options for a host and a port. The command has the `known` flags itself."""
     words = [part for word in words for part in _without_equals(word)]
     port_at = _place(words, [flag for flag in _PORT if flag not in known], r"\d+")
-    # -h and -H are options of ours, too. So without a port, the next word must not look like a database or a file.
+    # -h and -H are options of ours, too. So without a port, they name a host only if the next word clearly is one.
     host_at = _place(words, _HOST, r"[\w.:\[\]][\w.:\[\]-]*")
     if host_at is not None and port_at is None and words[host_at] in known and not is_host(words[host_at + 1]):
         host_at = None
@@ -223,7 +224,7 @@ def _place(words: Sequence[str], flags: Container[str], value: str) -> int | Non
 
 
 def with_our_meanings(words: Sequence[str]) -> list[str]:
-    """The words without the uses of our own options that mean something else in other tools."""
+    """Replace options that were typed with the meaning that another tool gives them: `-c SQL` becomes `-e SQL`."""
     words = [part for word in words for part in (("-F", ",") if word == "-F," else (word,))]
     for place, (flag, value) in enumerate(pairwise(words)):
         if flag == "-c" and (is_to_be_run(value) or is_for_other_shell(value)):

@@ -33,7 +33,7 @@ Values = dict[str, Any]  # of options, by name
 
 Decorator = Callable[[Callable[..., Any]], Callable[..., Any]]
 
-ORDER = "order"  # among the values: the name of each option that was given, in the order of the command line
+ORDER = "order"  # a key of `call.values` and of a context's `meta`: the names of the given options, in their order
 OVERRIDDEN = "overridden"  # in a context's `meta`: a notice for each option of which only the last value is used
 
 

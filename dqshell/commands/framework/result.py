@@ -32,7 +32,7 @@ class CommandResult(NamedTuple):
     text     the lines that are shown without -f; None to show the rows in that case, too
     wraps    the text consists of sentences, which are fitted to a terminal
     would    only of a dry run: what a real run would do, such as "go ahead"
-    warns    `would` is a refusal that no other message has reported, so a script gets it, too
+    warns    show `would` even without a terminal, because it is a refusal that no other message has reported
     red      a pattern for what a terminal shows in red, if the text `wraps`
     """
 
@@ -76,7 +76,7 @@ class CommandResult(NamedTuple):
         return self._replace(would=outcome, rows=[{**row, "would": outcome} for row in self.rows])
 
     def real_run_is_refused(self, reason: str) -> CommandResult:
-        """Give a dry run a refusal as its answer, which a script gets, too."""
+        """Give a dry run a refusal as its answer. That answer is shown even without a terminal."""
         return self.real_run_would(f"be refused, because {reason}")._replace(warns=True)
 
     def with_exit_code(self, code: ExitCode) -> CommandResult:

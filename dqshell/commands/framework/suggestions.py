@@ -50,7 +50,8 @@ _ALIASES = {
     "timeout": ("command-timeout", "connect-timeout", "dial-timeout", "request-timeout"),
     "expect_leader": ("leader", "master", "primary"),
 }
-_DATABASE = ("d", "D", "db", "dbname", "database")  # these five tuples have names of other tools' options, too
+# More options of other tools, by what their value is.
+_DATABASE = ("d", "D", "db", "dbname", "database")
 _LOGIN = ("u", "U", "user", "username", "password")  # dqlite has no users
 _FORMAT = ("fmt", "mode", "o", "out", "output", "output-format", "to", "w", "write-out")
 _NODE = ("address", "id", "member", "node")
@@ -96,8 +97,11 @@ def mistaken_words(
     """The error for words that are not a database and SQL, if they probably mean something else.
 
     `words` are the arguments, and `typed` is the whole command line, whose options stay in the line that is suggested.
-    `databases` looks up the names of the databases that the user may mean. Returns None if the words are to be run as
-    a database and SQL all the same.
+    `databases` looks up the names of the databases that the user may mean.
+
+    If `our_command` has a guess (`better`), the error suggests a whole command line. Without a guess, the error says
+    what the second word seems to be: a file, or a command in the wrong place. Returns None if it may simply be mistyped
+    SQL, as in `shop comit`. The words are then run as a database and SQL all the same.
     """
     better = our_command(words, databases)
     first, second = words[:2]
@@ -118,10 +122,11 @@ def mistaken_words(
         names_command = first in FOREIGN_COMMANDS or probable_command(first)
         is_meant_as_sql = not names_command and len(words) == 2  # the server explains one mistyped word better
         return None if is_meant_as_sql else ConfigurationError(message, advice=_NO_GUESS)
-    keeps_first = first in better  # as the name of the database, which is wrong for `rollback x.sql`
+    keeps_first = first in better  # the guess takes it for a database, which is wrong for `rollback x.sql`
     if keeps_first and first.upper() in (*VERBS, "SCHEMA"):
         return ConfigurationError(message, advice=_NO_GUESS)
-    options = list(reversed(typed))  # from the end, because an option before a word may have the same value
+    # Remove the arguments, so that the options remain. Search from the end: an option's value may equal an argument.
+    options = list(reversed(typed))
     for word in words:
         options.remove(word)
     line = _repaired_or_help([*reversed(options), *better], _MAX_REPAIRED_MISTAKES) or better
@@ -294,8 +299,8 @@ def _is_an_argument(command: Command, name: str) -> bool:
 def _our_options(name: str, value: str) -> tuple[list[str], str]:
     """The names of our options that another tool's option may stand for, and its value as they take it.
 
-    The aliases of "servers" count only if the value consists of addresses. Those of "output" serve only
-    `_is_an_argument`, for a command that takes the file to write as an argument.
+    The aliases of "servers" count only if the value consists of addresses. The aliases of "output" do not count here.
+    `_is_an_argument` uses them, for a command that takes the file to write as an argument.
     """
     if value in MODE_NAMES and name in _FORMAT:
         return ["format"], value

@@ -76,8 +76,9 @@ def _closest(word: str, known: Iterable[str], similarity: float = 0.75) -> str:
 def is_no_sql(argument: str) -> bool:
     """Whether this argument is a single word that cannot be a whole statement.
 
-    A dot-command or a verb of SQL, such as COMMIT, may be a whole statement. `is_to_be_run` recognizes these, and
-    " x" is appended so that it accepts every verb. SELECT, UPDATE and DELETE are exceptions: they cannot stand alone.
+    That is true of "list" and "copy.db". It is false for a dot-command, and for a verb of SQL such as COMMIT, except
+    for SELECT, UPDATE and DELETE, which cannot stand alone. `is_to_be_run` recognizes most verbs only if another word
+    follows, so " x" is appended.
     """
     if argument.upper() in ("SELECT", "UPDATE", "DELETE"):  # forgotten quotes, or as in `member update`
         return True

@@ -166,8 +166,8 @@ def archive(
 def _folders(words: tuple[str, ...], directory: str | None, copies: bool) -> tuple[str, ...]:
     """The arguments, with --directory as the first. Raises InterfaceError.
 
-    If the command `copies`, --directory alone is not enough, because it would be taken for the archive, and be written
-    to.
+    If the command `copies`, the archive must be named as an argument. Otherwise, the data directory of --directory
+    would be taken for the archive, and be written to.
     """
     folders = words if directory is None else (directory, *words)
     if len(folders) not in (1, 2) or (copies and not words):
@@ -189,7 +189,8 @@ def _archive_regularly(
 ) -> NoReturn:
     """Copy what is new `every` so many seconds, until the user stops it. Raises InterfaceError.
 
-    A run is skipped while the node's files are as they were `seen` before the last run.
+    A run is skipped if the node's files have not changed. `seen` is their state from before the last run, or None if
+    the next run must not be skipped.
     """
     console = call.console
     seen: object = None
@@ -215,9 +216,11 @@ def _archive_regularly(
 def _archive(call: Call, directory: str, to: str, keep: float | None, every: int | None) -> ArchiveRun:
     """Copy what is new, and remove what is older than `keep` seconds. Raises Error.
 
-    `copied.lacks` has the warnings about entries that could not be copied. The run `is_left_behind` if the node gets no
-    changes, as a spare. It `is_stalled` if nothing was new, although the cluster may have gone on. `note_run` records
-    the time of the run in the archive, for monitoring.
+    `note_run` records the time of the run in the archive, for monitoring. The result, `copied`, has these attributes:
+
+        lacks           the warnings about entries that could not be copied
+        is_left_behind  the node gets no changes, as is the case for a spare
+        is_stalled      the node is left behind and had nothing new, although the cluster may have gone on
     """
     console = call.console
     with ExitStack() as stack:
@@ -296,7 +299,7 @@ def _accept_gaps(console: Console, to: str) -> None:
     if not overview.gaps:
         console.notice(f"{to} has no gap")
         return
-    if overview.parts[-1].base is None:
+    if overview.parts[-1].base is None:  # no state after the last gap can be rebuilt
         again = shell_command("dqshell", "archive", "DIR", to)
         raise Error(
             f"the gap was not accepted: {to} has no snapshot after the gap, so the current state cannot be restored",
@@ -345,9 +348,9 @@ def _describe(console: Console, to: str, form: str | None, copied: ArchiveRun | 
 def _summary_line(overview: ArchiveSummary) -> str:
     """Describe the part of an archive after its last gap in one line.
 
-    Its entries may begin earlier than the moments that can be rebuilt. `part.base` is the first entry whose state can
-    be rebuilt, usually that of a snapshot. `since` is the time of that entry, and `begun` and `until` are the times of
-    the part's first and last entry.
+    The part's first entries may be good only for reading the history. `part.base` is the first entry whose state can be
+    rebuilt, usually that of a snapshot; None if there is none. `since` is the time of that entry, and `begun` and
+    `until` are the times of the part's first and last entry.
     """
     part = overview.parts[-1]
     if part.base:
@@ -463,7 +466,12 @@ def _tell_member_is_saved(call: Call, path: str, application: Application, addre
 
 
 def _verify_member(call: Call, path: str, problems: ArchiveProblems) -> Row | None:
-    """Say whether the application could be brought back. Returns None if none is known. Raises OSError."""
+    """Say whether the application could be brought back from the member's files in the archive. Raises OSError.
+
+    That is impossible if a file that it needs is missing or flawed, or if the files belong to a node that is not among
+    the cluster's members (`problems.addresses`). Returns the facts for the result. Returns None if the archive has no
+    such files, and the application is none that dqshell knows (PLAIN).
+    """
     saved = None
     try:
         if saved := read_member(path):

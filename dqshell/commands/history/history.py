@@ -195,6 +195,7 @@ def _list_changes(
             _show_table(console, entries)
         else:
             _show_lines(console, entries, with_database=database is None)
+        # The table of --table is known to exist if any entry has changed it, whether that entry is shown or hidden.
         was_table_seen = hidden.has_table or hidden.near or caveats.transactions
         if table is not None and not was_table_seen and not is_damaged:
             _check_table(console, log, database, table)
@@ -326,8 +327,10 @@ class _Caveats:
     def tell(self, console: Console, selection: Selection, directory: str) -> ExitCode:
         """Say what the list lacks.
 
-        Returns FAILED if damage has made it shorter. Raises Error if damage has made rows unknown.
-        `selection.reaches_back` tells whether entries before the first one of the log may be selected, too."""
+        Returns FAILED if damage has made the list shorter, or if an entry cannot be read. Raises Error if damage has
+        made rows unknown. `selection.reaches_back` is true if the user's filters may also match entries from before the
+        beginning of the log.
+        """
         log = self._log
         if self._is_empty and log.first <= log.last:
             console.notice(f"no changes in entries {log.first} to {log.last} match")

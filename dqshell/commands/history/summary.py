@@ -37,7 +37,7 @@ class _Writes:
 
 
 def show_summary(console: Console, entries: Iterable[HistoryEntry], *, with_database: bool) -> None:
-    """Show a row for each table, and then those of the busiest rows, which have a key."""
+    """Show a line for each table, and then a line for each of the busiest rows. Only the latter fill the column key."""
     tables: defaultdict[_TableName, _Writes] = defaultdict(_Writes)
     rows: defaultdict[tuple[_TableName, Key], _Writes] = defaultdict(_Writes)
     for entry in entries:

@@ -64,6 +64,7 @@ def print_undo(
             lines = undo(log, undone, partial=True)
         else:
             lines = undo_with_advice(log, undone, lambda *options: _command(undone.database, spans, options))
+        # `runs` splits an archive's segments at its gaps. If the last run begins after what was read, a gap follows.
         has_gap = isinstance(log.files, PackedFolder) and log.files.runs()[-1][0].first > log.last
         if log.loss or has_gap:
             console.warning(
@@ -87,6 +88,7 @@ def _warn_of_restart(console: Console, undone: UndoneChanges, directory: str) ->
     application = application_of(undone.tables)
     if application is None or not any(map(application.caches, {row.table for row in undone.rows})):
         return
+    # The folder that holds the data directory tells how the application is installed, and so how it is restarted.
     home = next((home for home in application.directories if f"{home}/" in os.path.realpath(directory)), "")
     restart = replace(application, home=home).how_to_restart_all()
     console.warning(f"{application.title} {application.in_memory}. Right after you have run this SQL, {restart}")

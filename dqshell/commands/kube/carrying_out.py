@@ -180,8 +180,9 @@ def _advise(call: Call, lines: Iterable[str]) -> None:
 def _advice_after(error: Error, kine: Kine, volumes: list[RetainedVolume]) -> list[str]:
     """What to tell about the volumes that were set to Retain, after an error.
 
-    The usual advice has a command that sets their old policy again. That is known to be safe only if their claims can
-    be read once more, which is tried only after an interrupt. In all other cases, the advice only names the volumes.
+    The usual advice has a command that sets their old policy again. To know that this is safe, dqshell must read their
+    claims once more. It tries that only after an interrupt. After another error, or if the read fails, the advice only
+    names the volumes.
     """
     if isinstance(error, Interrupted):  # after other errors, the cluster may not answer
         with suppress(Cancelled, Error):

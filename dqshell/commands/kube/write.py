@@ -118,8 +118,9 @@ def _undeletion_from(call: Call, kine: Kine, path: str, words: Sequence[str]) ->
     (`has_earlier`), the next attempt reads four times as many. `is_last` tells `undeletion` that none will follow.
     ProgrammingError also leads to another attempt, because `_key` raises it for a resource that the source lacks.
 
-    Kubernetes' compaction removes old rows from the table. `removals` has those that were recovered from the log, and
-    `complete_after` returns the revision after which no row is missing. For a running cluster, `kine.mark` does that.
+    Kubernetes' compaction removes old rows from the table. `removals` has the removed rows that were recovered from the
+    log. `complete_after` returns the revision (the id of a row) after which no row is missing. For a running cluster,
+    `undelete` passes `kine.mark` in its place.
     """
     entries = _RECENT_ARCHIVE_ENTRIES
     while True:

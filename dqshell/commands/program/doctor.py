@@ -228,8 +228,8 @@ def _check_profiles(call: Call) -> CheckResult:
 def _check_cluster(call: Call) -> CheckResult:
     """Whether the cluster can be reached, and its health.
 
-    An unhealthy cluster is only a warning as long as any node answers. For a healthy one, the user is told where to
-    read more only if `line` says more than the summary, as about a check that could not be made.
+    An unhealthy cluster is only a warning as long as any node answers. For a healthy one, `line` may add something to
+    the plain summary, such as a check that could not be made. Only then is the user pointed to `dqshell health`.
     """
     try:
         target = call.target

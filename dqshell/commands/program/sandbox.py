@@ -224,8 +224,10 @@ def start(call: Call, number: str, *, address: str | None, dir: str | None) -> C
 def _act_on_node(call: Call, name: str, number: str, directory: str | None, *more: str | None) -> CommandResult:
     """Call the sandbox's method `name` for a node.
 
-    `number` may also be the node's address. `more` has further arguments for the method. Under sudo, `start` and `wipe`
-    are refused if the sandbox is in a directory of the user who ran sudo, and its owner (`st_uid`) is not root.
+    `number` may also be the node's address. `more` has further arguments for the method.
+
+    Under sudo, `start` and `wipe` would leave root's files in the user's own sandbox. So they are refused if the
+    sandbox is in a directory of the user who ran sudo (`is_of_caller`), unless it belongs to root (`st_uid` is 0).
     """
     if ":" in number and number in (addresses := _open_sandbox(call, directory).addresses):
         number = str(addresses.index(number) + 1)
@@ -246,7 +248,7 @@ def _act_on_node(call: Call, name: str, number: str, directory: str | None, *mor
     if call.at_prompt:  # on the command line, what works is silent
         call.console.notice(f"node {node} ({sandbox.addresses[node - 1]}) {_DONE[name]}")
     after = sandbox.states()
-    was_paused = name == "pause" and before == after
+    was_paused = name == "pause" and before == after  # the node was frozen already
     return _result(sandbox, "" if was_paused else f"{name} node {node}", before, after)
 
 

@@ -58,8 +58,8 @@ def _connect_by_address(shell: Shell, addresses: str, database: str | None) -> N
 def _connect_by_name(shell: Shell, name: str, database: str | None) -> None:
     """Go to a configured cluster with its own settings, as -C does. Options such as --readonly stay in force.
 
-    This makes the Call that `dqshell sql -C NAME` would get, and takes the session from it. That already ties the
-    console to the new cluster, so a failure ties it to the old one again.
+    This makes the Call that `dqshell sql -C NAME` would get, and takes the session from it. `call.session` also
+    switches the console to the new cluster, so the console must be switched back if the connection fails.
     """
     console, old = shell.console, shell.session
     values = read(options_of(sql_options), [f"--cluster={name}"]).params

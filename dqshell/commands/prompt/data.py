@@ -1,4 +1,8 @@
-"""Dot-commands about data: imports, dumps and backups, where results go, and what is said about statements."""
+"""Dot-commands about data: imports, dumps and backups, where results go, and what is said about statements.
+
+`shell.position` records how far the input has come (`InputPosition` in dqshell/sql/failures.py). The commands add to it
+what the interpreter needs if the script stops, so that it can say what was done, and where to resume.
+"""
 
 from __future__ import annotations
 
@@ -76,7 +80,7 @@ def _import_like_sqlite3(shell: Shell, file: str, table: str, options: dict[str,
     from ...tools.import_export.importing.like_sqlite3 import DotImport
 
     importing = DotImport(shell.session, shell.console, file, table, options)
-    shell.position.if_interrupted = importing.interrupted
+    shell.position.if_interrupted = importing.interrupted  # makes the error for Ctrl-C, with how far the import got
     importing.run()
 
 
@@ -273,7 +277,7 @@ def send_results(
     shell.console.send_to(None)
     if path:
         output = OutputFile(path, lasts, adds, settings)
-        shell.position.outputs.append(output)
+        shell.position.outputs.append(output)  # to find out later whether a resumed script would write to it twice
         shell.console.send_to(output)
 
 
@@ -347,7 +351,9 @@ def _changes(shell: Shell, flag: str) -> None:
     """
     options = shell.options
     options.changes = on_off(flag)
-    if not (options.changes and options.is_behind):  # is_behind: we have not counted the rows of combined writes
+    # dqshell counts the changed rows itself, except for statements of a script that it sends together in one request.
+    # After such a batch, `is_behind` is true, and the counts must be fetched from the server.
+    if not (options.changes and options.is_behind):
         return
     try:
         [(changed, total)] = shell.session.run("SELECT changes(), total_changes()").fetchall()

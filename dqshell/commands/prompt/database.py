@@ -88,13 +88,14 @@ def known_names(session: Session) -> list[str]:
 def is_known(session: Session) -> bool:
     """Whether the name of the session's database needs no check. False means that it may be wrong.
 
-    No node is asked, because a node may have to copy the whole database to show that it exists. `session.databases` is
-    the cache of names that were found earlier. A session without it opens any name unchecked, and `creation.is_settled`
-    means that the session needs no further check.
+    No node is asked, because a node may have to copy the whole database to show that it exists. The name needs no check
+    in these cases:
 
-    Otherwise the name must be cached or configured: `session.known_databases` has the configured names even before the
-    session has connected, and `known_names` the cached ones. `databases.has` also accepts the databases of
-    applications, which always exist.
+    - The session has no cache of names that were found earlier (`session.databases`), and so opens any name unchecked.
+    - The session has no check left to make (`creation.is_settled`).
+    - The name is configured or cached. Before the session has connected, `session.known_databases` has the configured
+      names, and `known_names` has the cached ones.
+    - It is the database of an application, which always exists (`databases.has`).
     """
     if session.databases is None or session.creation.is_settled:
         return True

@@ -55,7 +55,10 @@ def is_of_mysql(sql: str) -> bool:
 
 
 def _phrases(words: list[str]) -> tuple[str, str]:
-    """The command for these words, and the one for which the last word is a name; "" if there is none."""
+    """Look the words up twice: as they are, and with NAME in place of the last one. "" stands for no match.
+
+    `show tables` gives (".tables", ""), and `use shop` gives ("", ".use").
+    """
     keywords = ["from" if word.lower() == "in" else word.lower() for word in words]  # MySQL allows either
     return _MYSQL_PHRASES.get(" ".join(keywords), ""), _MYSQL_PHRASES.get(" ".join([*keywords[:-1], "NAME"]), "")
 
@@ -69,7 +72,7 @@ def from_mysql(shell: Shell, sql: str) -> str:
     name = unquoted(words[-1])
     fits_a_line = "\n" not in name  # otherwise the rest of the name would be run as the next line
     if command in ("\\d", ".schema", ".indexes") and ask(shell.session, columns_query(name)) == []:
-        # Both fail if nothing has this name, as MySQL does.
+        # No table or view has this name. Return input that fails for an unknown name, as MySQL's command would.
         return f"\\d {identifier(name)}" if fits_a_line else f"SELECT * FROM {identifier(name)};"
     if command == "\\d":
         if fits_a_line and shell.console.is_for_a_person:

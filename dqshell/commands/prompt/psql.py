@@ -183,7 +183,7 @@ def _views(shell: Shell, pattern: str = "*", *, notices: Sequence[str] = ()) -> 
 
 
 def _show(shell: Shell, columns: Sequence[str], rows: Page) -> None:
-    r"""Show rows as those of a statement, although there is none that \g could repeat."""
+    r"""Show rows like the result of a statement. No statement is recorded, so \g does not repeat this."""
     renderer = shell.console.renderer()
     renderer.columns(columns)
     renderer.rows(rows)

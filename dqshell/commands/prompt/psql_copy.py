@@ -51,8 +51,8 @@ _STREAMS = (*_RESULTS, "pstdin", "pstdout", "-", "'-'")
 def run_copy(shell: Shell, arguments: str) -> None:
     """Copy in either direction. Raises Error.
 
-    With the setting `lossless`, a header is written even if there are no rows, as in psql, and csv writes blobs so that
-    they can be read back. tsv without a header does not need it, because tsv always writes blobs in hex.
+    The setting `lossless` has two effects: a header is written even if there are no rows, as in psql, and csv writes
+    blobs so that they can be read back. tsv without a header needs neither, because tsv always writes blobs in hex.
     """
     copy = re.fullmatch(_ARGUMENTS, arguments.rstrip("; "))
     if copy is None:

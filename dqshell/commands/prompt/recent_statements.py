@@ -72,7 +72,7 @@ def _lines(recent: Sequence[RecentStatement], texts: Sequence[str], width: int) 
 
 
 def abridged(statements: Sequence[str]) -> list[str]:
-    """Each statement on one line. A long one keeps its ends, and the place where it first differs from each other."""
+    """Each statement on one line. A long one keeps its ends, and its first difference from each other statement."""
     texts = [re.sub(r"\n\s*", " ", statement) for statement in statements]
     return [text if len(text) <= _MAX_UNABRIDGED_CHARACTERS else _abridge(text, texts) for text in texts]
 
@@ -82,7 +82,7 @@ def _abridge(text: str, others: Sequence[str]) -> str:
     for other in others:
         place = _first_difference(text, other)
         kept.update(range(max(place - _CONTEXT_CHARACTERS, 0), min(place + _CONTEXT_CHARACTERS, len(text))))
-    # Neighbouring positions have the same distance from their number in the list.
+    # Group consecutive positions, such as 0 1 2 and 7 8. Within a group, position minus list index is constant.
     runs = groupby(enumerate(sorted(kept)), lambda pair: pair[1] - pair[0])
     return " ... ".join("".join(text[position] for _, position in run) for _, run in runs)
 

@@ -30,7 +30,7 @@ from .watching import watch
 
 _command = partial(dot_command, "Session")
 
-# The order in which `.set` has always listed these. Newer settings follow them.
+# `.set` lists these settings first, in this fixed order. All other settings follow them.
 _FIRST_SETTINGS = ("confirm", "exactly_once", "history", "idle_timeout", "keys", "mode", "pager", "theme", "toolbar")
 
 
@@ -108,7 +108,8 @@ def _use(shell: Shell, database: str | None = None) -> None:
     session = shell.session.elsewhere(juju_models.for_session(database, shell.session, shell.console))
     shell.use(session)
     is_model = session.database != database
-    if not (shell.reads_script or is_model or is_known(session)):  # a script's next statement shows a wrong name
+    # A script needs no notice, because its next statement reveals a wrong name.
+    if not (shell.reads_script or is_model or is_known(session)):
         shell.console.notice(f"{database!r} is not known to exist. {which_databases(known_names(session), database)}")
 
 

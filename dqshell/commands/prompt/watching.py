@@ -62,7 +62,7 @@ class WatchedStatement:
     def run_once(self) -> None:
         """Show the result, or an error that the next round may not meet. Raises any other Error."""
         try:
-            # If nobody led after the last failure, the statement could not be judged then.
+            # Check that the statement may be sent again. After its last failure, there may have been no leader to ask.
             if objection := self._attempts.objection():
                 raise Refused(".watch has stopped", advice=objection)
             self._shell.execute(self._sql, self._values)

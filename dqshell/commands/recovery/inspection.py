@@ -214,7 +214,8 @@ def _damage_and_losses(inspection: Inspection) -> Iterator[str]:
     ]
     if inspection.parting:
         findings.append(Finding(str(inspection.parting), fact=Fact.CONFLICT))  # see `_describe_differences`
-    for (first, *more), chosen in zip(described, choose(findings), strict=False):  # omits the finding of a parting
+    # The finding about parted logs belongs to no file. It comes last, so `zip` drops it.
+    for (first, *more), chosen in zip(described, choose(findings), strict=False):
         yield ""
         yield from _describe_damage(first, len(more), chosen.step)
     if len(by_file) > _MAX_DESCRIBED_FILES:
@@ -243,7 +244,7 @@ def _snapshot_rows(inspection: Inspection) -> list[tuple[str, str, str]]:
 
 
 def _describe_node(inspection: Inspection) -> str:
-    """Say which node the directory belongs to, and whether it runs."""
+    """Say which node the directory belongs to, and whether it runs. `inspection.running` is None if that is unclear."""
     known = "unknown"
     if inspection.member:
         known = f"{inspection.member.address}, {ROLE_NAMES[inspection.member.role]}"
@@ -332,8 +333,11 @@ def _describe_differences(inspections: Sequence[Inspection], newest: Inspection)
 def _own_parts(inspections: Sequence[Inspection], newest: str) -> Iterator[str]:
     """Yield what each directory has on its own. `newest`: how to call the one with the highest term.
 
-    A directory has a `parting` if its log has parted from another at a recovery. It is `strange` if it has no member in
-    common with the newest one, and `alone` has the first and last entry that only it has.
+    These attributes of an inspection decide what is said:
+
+        parting  where its log has parted from another at a recovery; `own_part` describes what follows there
+        strange  it has no member in common with the newest directory
+        alone    the first and the last of its entries that the newest directory lacks
     """
     for inspection in inspections:
         shown = inspection.place.shown

@@ -20,7 +20,7 @@ from ...tools.recovery.recovery import Recovery
 
 
 def outdated_servers(recovery: Recovery, name: str | None, variables: Mapping[str, str]) -> list[str]:
-    """Describe each setting `servers` that names members, but none that remains. `name`: the cluster that was named."""
+    """Describe each setting `servers` whose members are all dropped by the recovery. `name`: the value of -C."""
     places = []
     for chosen in _settings(variables):
         text, origin = chosen.text("servers") or "", chosen.origin("servers")
@@ -35,7 +35,10 @@ def outdated_servers(recovery: Recovery, name: str | None, variables: Mapping[st
 
 
 def _settings(variables: Mapping[str, str]) -> Iterator[ChosenSettings]:
-    """Those of the environment, and of each configured cluster. Broken ones must not keep anybody from a recovery."""
+    """Yield the settings of the environment, and of each configured cluster.
+
+    Broken settings are skipped, because they must not keep anybody from a recovery.
+    """
     with suppress(ConfigurationError):
         if not variables.get(settings.NAME):
             yield select({}, variables, None)

@@ -15,13 +15,15 @@ A "drill" is the recovery of a copy, for practice, which becomes a separate clus
 In the code, a "home" is a `NodeDirectory`. Its name in messages is `shown`. Of a `Recovery`, this module mostly uses:
 
     before, after  the members of the old and of the new cluster
+    kept           the members that remain
     dangers        the reasons to refuse it unless it is forced
-    objection      the reason against it that follows from the answers of the members, if there is one
+    objection      the danger that follows from the answers of the members, if there is one
+    doubts         warnings about the other machines, which are no reason to refuse it
     obstacles      the reasons why the node may fail to start even afterwards
     is_written     an earlier run has already made the target what this plan would make it
 
-Beside a working cluster, a dry run usually only warns that a real run would be refused. It exits with 7 only if a
-member listens on this machine, or if the directory is that of this machine's node, and the members can be asked.
+While the cluster works, a dry run usually only warns that a real run would be refused. It exits with 7 in two cases: a
+member listens on this machine; or the directory is that of this machine's node, and the members can be asked.
 
 The members and databases that dqshell remembers are reset only for this user on this machine. Other clients keep their
 old lists, even after --move.
@@ -241,8 +243,8 @@ def _show_plan(call: Call, recovery: Recovery, dry_run: bool) -> None:
 def _check_dangers(console: Console, recovery: Recovery, dry_run: bool, force: bool) -> list[str]:
     """Raise Refused if the plan has dangers, unless it is forced.
 
-    A dry run tolerates some dangers, because people rehearse with a copy while the cluster is in use. These are
-    returned, so that it can say that a real run would be refused.
+    A dry run tolerates some dangers (`later`), because people rehearse with a copy while the cluster is in use. Those
+    dangers are returned, so that the caller can say that a real run would be refused.
     """
     later = recovery.dangers_of_a_real_run if dry_run and not force else []
     dangers = [danger for danger in recovery.dangers if danger not in later]
@@ -272,7 +274,8 @@ def _read_home(console: Console, place: DataPlace) -> NodeDirectory:
 def _read_settled_home(console: Console, place: DataPlace, dry_run: bool) -> NodeDirectory:
     """Read a directory, but first finish an interrupted undo of it, or take back an interrupted recovery.
 
-    A second recovery on top of the first one would know neither the lost members nor the losses.
+    An interrupted recovery is taken back because a second one on top of it would know neither the lost members nor the
+    losses. It stays if the node has run since then. A dry run changes nothing.
     """
     home = _read_home(console, place)
     if not place.path or running([home]):  # a tar file or a running node: nothing may be changed
@@ -370,8 +373,12 @@ def _explain_steps(console: Console, recovery: Recovery) -> None:
 def _undo(call: Call, directory: str, dry_run: bool) -> None:
     """Restore a directory as it was before its last recovery.
 
-    `put_back` repairs a directory that an interrupted run has left half exchanged. A dry run may not do that, and so
-    has to give up on such a directory.
+    An earlier run may have been interrupted in two ways:
+
+    - It was in the middle of swapping the names of two directories. `put_back` repairs that. A dry run may not, and so
+      has to give up on such a directory.
+    - It was an undo that had already put the old data back. `recovered` is then the path of the recovered data, and
+      this run only finishes that undo, without a question.
     """
     console = call.console
     if not dry_run:
@@ -498,8 +505,14 @@ def _warn_shell(console: Console, old: str) -> None:
 def _remedy(recovery: Recovery) -> str:
     """The advice for a recovery that is refused because of its dangers.
 
-    If the cluster has only one member, and that is `running` on this machine, the advice is not about a split: it is
-    enough to stop that node.
+    The first danger that applies decides, in this order:
+
+    1. The cluster still works, so a recovery would split it (`splits_the_cluster`). A cluster whose only member is
+       `running` on this machine falls under 3 instead, because it is enough to stop that node.
+    2. Members may be running, but cannot be asked (`objection`).
+    3. A node is `running` on this machine.
+    4. The application does not allow --move. `move_objection` returns the reason, and what to do instead.
+    5. The source is damaged. A finding has a `proper_name` if its file merely has a wrong name or place.
     """
     if recovery.splits_the_cluster and any(new.address in recovery.answers.answering for _, new in recovery.moved):
         return "If this recovery was already done on another machine, follow the steps that were printed there."

@@ -113,9 +113,9 @@ class Interpreter:
         self._depth = 0  # level of nested scripts
         self._progress: ProgressLine | None = None
         self._input: BinaryIO | Iterable[bytes] = ()  # the script that is being read
-        self._beginning = ""  # of the input, to recognize scripts for other databases
+        self._beginning = ""  # the first part of the input, to recognize scripts for other database systems
         self._held_interrupt: tuple[Error, InputPlace | None] | None = None  # reported only if more than .quit follows
-        self._had_unconfirmed_reads = False  # before the current item
+        self._had_unconfirmed_reads = False  # results from before the current item may be stale reads
 
     @property
     def session(self) -> Session:
@@ -288,7 +288,7 @@ class Interpreter:
     def _run_item(self, item: Item, batch: CombinedStatements | None, file: str | None, behind: Sequence[Item]) -> bool:
         """Run one item, or the `batch` that begins with it. Returns whether to go on.
 
-        Ctrl-C raises Cancelled. Its `doubt` is the error about an unknown outcome, if the item has left one.
+        Ctrl-C raises Cancelled. If the item's outcome is then unknown, `cancelled.doubt` is the error that says so.
         """
         place = self._begin_item(item, file, has_more=bool(behind))
         interrupts = times_interrupted()
@@ -347,9 +347,9 @@ class Interpreter:
         return True
 
     def _may_be_cut_off(self) -> bool:
-        """Whether a Ctrl-C from now on could make an incomplete input look complete, so that --transaction commits it.
+        """Whether --transaction is in use, and a program is still writing the input into our pipe.
 
-        Ctrl-C also ends the program that writes to our pipe. The end of the input then proves nothing.
+        Ctrl-C also ends that program. A script that is cut off would then look complete, and be committed.
         """
         return self._one_transaction is not None and has_writer(self._input)
 
@@ -482,11 +482,11 @@ class Interpreter:
         `retry_rule.suspect` is an earlier statement that may have hung its node. While that node is missing, a script
         that goes on after errors may not run another long statement.
 
-        If a typed statement was never sent, the error may be about a query of our own before it. `not_run` removes what
-        it says about that query, so that the user does not take it for the fate of the statement.
+        A typed statement may stay unsent because one of our own queries has failed before it. `not_run` then removes
+        what the error says about that query, so that the user does not take it for the outcome of the statement.
         """
         session = self.session
-        # They help to decide whether a missing database is created. A read-only session would refuse their CREATE.
+        # A CREATE among the next items may be a reason to create a missing database, unless the session is read-only.
         session.creation.behind = () if session.readonly else behind
         before = self.recent.latest
         try:
@@ -565,8 +565,8 @@ class Interpreter:
         """Report an error, and return whether to go on.
 
         An interrupt after what seems to be the last statement of a script is held back instead. If nothing follows, it
-        came too late to matter, and the script has succeeded. That does not hold for an error that `stays`, which means
-        that only a part of the work was done, such as a write whose result was not shown.
+        came too late to matter, and the script has succeeded. An interrupt is always reported if only a part of the
+        work was done (`error.stays`), as when a write was applied, but its result was not shown.
         """
         was_done = isinstance(error, Interrupted) and error.outcome is Outcome.APPLIED and not error.stays
         may_be_last = self._in_script and not behind and self._depth < 2  # more may follow a nested script

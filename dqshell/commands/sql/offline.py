@@ -214,6 +214,8 @@ def _ask_the_others(console: Console, cluster: str | None, unsafe: bool, home: N
 
     With --unsafe, this is only a warning. The same holds if no member has an address of this machine, because the
     directory is then a copy. `home` is the directory that is about to be changed.
+
+    If the answers give no reason to refuse, the user is still told of each member that is not known to be stopped.
     """
     members = home.directory.members
     application = application_of(home.owner, home.directory, home.shown, cluster)

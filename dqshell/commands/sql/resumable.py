@@ -59,7 +59,7 @@ class Treatment(Enum):
     REPEAT = auto()  # it sets something that follows from its text
     RECOMPUTE = auto()  # it sets something that depends on the data or the time
     ENTER = auto()  # it runs other items, each of which has its own treatment
-    REFUSE = auto()  # none of these is known to be exact
+    REFUSE = auto()  # none of the above is known to give the same result as an uninterrupted run
 
 
 class CommandUse:
@@ -119,11 +119,12 @@ def prepare_transaction(
 ) -> None:
     """Prepare the transaction of --transaction for a dot-command that is about to run in it.
 
-    The transaction is begun if the command works in it. An `offline` command does not, because it never uses the
-    session's connection. Nor does `.read`, which only runs other items.
+    The transaction is begun for a command that works in it, such as `.import`. An `offline` command never uses the
+    session's connection, and `.read` only runs other items, so these two do not begin it.
 
-    If the transaction is lost, a second attempt would repeat only its statements, and not this command.
-    `run_only_once` forbids that second attempt where the result could then differ.
+    If the transaction is lost, a second attempt would repeat only its statements, and not this command. The result
+    could then differ if the command works in the transaction, computes a setting after the transaction has begun
+    (RECOMPUTE), or has unknown effects (REFUSE). In these cases, `run_only_once` forbids the second attempt.
     """
     treatment = describe(CommandUse(shell, Ledger(), command, words, shell.script))
     if treatment is Treatment.RECOMPUTE and transaction.has_begun:
@@ -176,7 +177,7 @@ def _does_nothing(use: CommandUse) -> Treatment:
 
 
 def _changes(use: CommandUse) -> Treatment:
-    """It changes a cluster or a database through a connection of its own."""
+    """The command changes a cluster or a database through a connection of its own."""
     use.ledger.changes()
     return _shows(use)
 
@@ -231,7 +232,8 @@ def _copy(use: CommandUse) -> Treatment:
 def _exports(use: CommandUse, path: str) -> None:
     """Note where a command sends its rows: to a file, to a |COMMAND, or with "" to the usual output.
 
-    The `pipe` is noted because its command may get the rows twice. That does no harm if it only replaces a file.
+    In a resumed script, a |COMMAND may get the rows a second time, so it is noted in `use.pipe`. A command that only
+    replaces a file, such as `|gzip > rows.gz`, is not noted, because a second run does no harm.
     """
     if path.startswith("|"):
         use.pipe = "" if shell_lines.replaces_file(path[1:]) else path[1:]
@@ -295,7 +297,7 @@ def _sets_report(use: CommandUse) -> Treatment:
 
 
 def _switches(use: CommandUse) -> Treatment:
-    """It switches to another database or cluster, except inside a transaction."""
+    """The command switches to another database or cluster, except inside a transaction."""
     if use.command.name == "connect" and not use.words:  # it only connects now, instead of later
         return Treatment.REPEAT
     if not use.ledger.began:  # `began` is 0 outside a transaction; inside one, the command is refused

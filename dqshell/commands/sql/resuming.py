@@ -58,9 +58,11 @@ class ResumeTracker:
            further items, as .read does
 
     `skips_transactions` is true with --transaction, which skips the script's own BEGIN and COMMIT. `_sources` are the
-    scripts that are being read. A resumed run has *caught up* once it has reached item N and repeated the settings of
-    the skipped items, which the ledger keeps as `repeats`. While it `_is_translating`, the shell runs our commands in
-    place of one from another shell. They are parts of the current item, so `begin` and `end` ignore them.
+    scripts that are being read. `_has_caught_up` becomes true once a resumed run has reached item N, and has repeated
+    the settings of the skipped items, which the ledger keeps as `repeats`.
+
+    `_is_translating` is true while our commands run in place of one from another shell, as `.tables` does for SHOW
+    TABLES. Those commands are parts of the current item, so `begin` and `end` ignore them.
 
     `_first` is the N of --resume-from, or 1. The ledger and `shell.position` know items by their numbers:
 
@@ -86,7 +88,7 @@ class ResumeTracker:
         self._point = _ResumePoint(self._ledger, shell.position.outputs)
         self._identity: object = None  # identifies the input and its database in the record of withheld numbers
         self._withheld: dict[int, str] = {}  # numbers that a later run must refuse, each with the reason
-        self._gone_past: dict[int, str] = {}  # numbers to withhold as soon as the input changes anything more
+        self._gone_past: dict[int, str] = {}  # numbers to withhold once a later item changes something; see `went_on`
         self._has_failed = False
         self._entered_at = 0  # the last item that is known to run other items, as .read does
         self._generators: dict[int, str] = {}  # the places of the items like `.read |COMMAND`, by number
@@ -138,6 +140,7 @@ class ResumeTracker:
             return False
         if place.number == self._first and not self._has_caught_up and not self._catch_up(item):
             return False
+        # No transaction is open, so this item becomes the latest one at which the script could be resumed.
         if shell.position.began == place.number and place.number >= self._first:
             ledger.needs.forget_uses()  # no run will be resumed before this item any more
             if ledger.output is not None or not self._point.is_blank:
@@ -294,6 +297,7 @@ class ResumeTracker:
             return f"the transaction that begins with statement {ledger.began} has ended before its COMMIT"
         if reason := self._obstacle_in_files(first):
             return self._withhold(first, reason)
+        # The resumed run would skip the current item, although that has not written all of its rows to the output.
         if first > ledger.number and not is_done and ledger.output is not None and ledger.rows_at == ledger.number:
             return f"the result of this statement would be missing in {ledger.output.path}"
         for number, where in self._generators.items():
@@ -302,7 +306,7 @@ class ResumeTracker:
         return self._missing_state(first)
 
     def _obstacle_in_files(self, first: int) -> str:
-        """What has become of the files that such a run would read or write, if that makes a difference; or ""."""
+        """Why the state of a script, an imported file or an output keeps a run from beginning at `first`; or ""."""
         ledger = self._ledger
         for path in ledger.scripts_before(first):
             if self._fingerprints.get(path) != _fingerprint(path):
@@ -349,7 +353,7 @@ class _ResumePoint:
         self._outputs = outputs  # the commands add those that they open
         outputs[:] = outputs[-1:] if ledger.output is not None else []
         self._is_continued = bool(outputs) and ledger.output is not None and ledger.output.has_results
-        self._written = self._outputs[0].written if self._outputs else 0
+        self._written = self._outputs[0].written if self._outputs else 0  # what the open output had got by this point
 
     @property
     def is_blank(self) -> bool:
@@ -359,8 +363,9 @@ class _ResumePoint:
     def written_twice(self) -> str:
         """A file or command that would get results a second time; or "".
 
-        An output that had results before this point (`_is_continued`) is appended to, so whatever it has got since
-        would be doubled. Any other file is written anew, so only a command can get its results twice.
+        A resumed run appends to an output that had results before this point (`_is_continued`), so whatever that output
+        has got since would be doubled. It writes every other file anew. Among those other outputs, only a |COMMAND can
+        therefore get its results twice.
         """
         from ...sql.resuming.shell_lines import replaces_file
 

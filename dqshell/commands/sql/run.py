@@ -12,9 +12,19 @@ its first word means:
 A mistake must end with an error that says what to type, and must not create a database. Once the database is known,
 `feed` gives the input to an Interpreter, or opens the prompt.
 
-`words` are the arguments that are not options, and `call.values` has the options by name. `call.database` is the
-configured database. `call.names_cluster` is true if an option or the environment names a cluster, whereas
-`call.chosen["servers"]` has the servers wherever they come from.
+`words` are the arguments that are not options. Three tests tell what such a word is:
+
+    is_to_be_run   it is SQL or a dot-command, and so no database: "SELECT 1", ".tables"
+    resembles_sql  it looks like a statement, perhaps with a mistake or for another shell: "SELCT 1", "SHOW TABLES"
+    is_no_sql      it is a single word that cannot be a whole statement: "list", "copy.db"
+
+The decisions also depend on these parts of the `Call`:
+
+    call.values             the options, by name
+    call.named              the user has typed the word "sql", so the first word is not a mistyped command
+    call.database           the configured database
+    call.names_cluster      an option or an environment variable names a cluster
+    call.chosen["servers"]  the servers, wherever they come from; also those of a cluster that dqshell has offered
 """
 
 from __future__ import annotations
@@ -88,7 +98,6 @@ def sql(call: Call, *words: str) -> int:
     _check_for_a_variable(call, words)
     if _is_offline(call, words):
         return _run_offline(call, words)
-    # `call.named`: the word "sql" was typed. A word `is_to_be_run` if it is SQL or a dot-command, and so no database.
     if words and not call.named and _is_server(call, words):
         _check_behind_server(words)
         call.values["servers"] = call.environment.choices.options["servers"] = words[0]
@@ -109,9 +118,9 @@ def sql(call: Call, *words: str) -> int:
 def _run_on_cluster(call: Call, database: str | None, statements: Sequence[str], may_be_command: bool) -> int:
     """Run the input on the cluster, and return the exit code.
 
-    With `may_be_command`, the name of a database that does not exist may be a mistyped command or statement. That is
-    checked before the run for a prompt, or if no argument is SQL. Whether stdin has any SQL shows only by reading it,
-    so a script that has run nothing is checked afterwards.
+    With `may_be_command`, the name of the database may really be a mistyped command or statement. The name is checked
+    before the prompt opens, and before `statements` of which none looks like SQL. Whether stdin has any SQL shows only
+    by reading it, so the name is also checked after a script that has run nothing.
     """
     chosen = call.chosen
     call.console = output = console(call, statements)
@@ -142,8 +151,9 @@ def _run_on_cluster(call: Call, database: str | None, statements: Sequence[str],
 def _check_for_a_variable(call: Call, words: Sequence[str]) -> None:
     """Raise InterfaceError for psql's `-v NAME=VALUE`, which would be run as SQL, or create a database of that name.
 
-    `values["typed"]` has the words of the whole command line. NAME=VALUE is accepted only in the place of the database,
-    and only if the word "sql" was typed, files are opened, or the cluster has such a database.
+    `values["typed"]` has the words of the whole command line. A database may really have a name like a=b. So the word
+    is accepted if it stands in the place of the database, and one of these holds: the word "sql" was typed, files are
+    opened in place of a cluster, or the cluster has such a database.
     """
     for flag, word in pairwise(call.values["typed"]):
         if flag == "-v" and word in words and re.match(r"\w+=", word):
@@ -155,7 +165,7 @@ def _check_for_a_variable(call: Call, words: Sequence[str]) -> None:
 
 
 def _has_database(call: Call, name: str) -> bool:
-    """Whether the cluster has this database. Raises Error."""
+    """Whether the cluster has this database: by the cache of names, or else by asking the nodes. Raises Error."""
     databases, target = call.known_databases(), call.target
     search = Search(target.addresses, target.network, cluster=target.cluster)
     with search.run(target.wait, at_most=target.patience) as leader:
@@ -175,8 +185,8 @@ def _reads_file(call: Call) -> bool:
 def _is_server(call: Call, words: Sequence[str]) -> bool:
     """Whether the first word names servers.
 
-    If an option or the environment names a cluster already, a word that looks like an address is taken for a database,
-    unless the second word can be the database.
+    The word must look like an address or a URL. If an option or the environment names a cluster already, such a word
+    might be a database of that cluster. It then names servers only if a database follows, as in `10.0.0.1:9001 shop`.
     """
     if not (is_address(words[0]) or words[0].startswith(("dqlite://", "file://"))):
         return False
@@ -239,11 +249,15 @@ def _is_offline(call: Call, words: Sequence[str]) -> bool:
 
 
 def _check_for_a_file(call: Call, word: str) -> None:
-    """Raise ConfigurationError if the first word can only mean a file, which `_is_offline` could not use."""
+    """Raise ConfigurationError if the first word is meant as a file, but is no readable SQLite file.
+
+    A word that looks like a path is meant as a file if no cluster is selected. Otherwise, it is a database, with one
+    exception: only the environment names the cluster, and the word has a slash and names a file that we may not read.
+    `_is_offline` may have turned that file down merely for lack of permission.
+    """
     if is_to_be_run(word) or not ("/" in word or os.path.isfile(word) or os.path.islink(word)):
         return
     if call.names_cluster:
-        # The word is a database, except for a path that `_is_offline` would have accepted if it were readable.
         has_cluster_option = call.values["cluster"] or call.values["servers"]
         is_unreadable = "/" in word and os.path.isfile(word) and not os.access(word, os.R_OK)
         if has_cluster_option or not is_unreadable:
@@ -348,9 +362,17 @@ def _usual_databases(call: Call) -> list[str]:
 def _check_database_is_meant(call: Call, session: Session, *, is_prompt: bool = False, is_idle: bool = False) -> None:
     """Raise ConfigurationError if the database does not exist and its name probably means something else.
 
-    `mistaken_database` returns that error, or None if the name is not suspect. A missing database whose name is not
-    suspect gets a notice at the prompt. It is an error, too, if the run `is_idle`, which means that it got no input at
-    all. An idle run also raises Error if the cluster cannot be asked.
+    A name is suspect if `mistaken_database` returns an error for it, as for "helth". `is_prompt` means that the prompt
+    is about to open, and `is_idle` that dqshell got no input at all. If the database exists, nothing happens.
+    Otherwise, the first row that applies decides:
+
+                             the database is missing       the cluster cannot be asked
+        the name is suspect  the error about the name      the error about the name
+        `is_idle`            the error `nothing_to_do`     the error of the cluster
+        `is_prompt`          a notice                      nothing
+        any other run        nothing                       nothing
+
+    A name that is not suspect is accepted without asking in the last row, and whenever any cluster is known to have it.
     """
     name = session.database
     databases = session.databases or call.known_databases()
@@ -376,6 +398,7 @@ def _check_database_is_meant(call: Call, session: Session, *, is_prompt: bool = 
             raise
         return
     others = call.which_databases(name)
+    # The database is missing. Its name is also suspect if it resembles that of another database of this cluster.
     if error := mistaken_database(name, databases.names(members)):
         needs_database = "DATABASE" in probable_command(name) or (resembles_sql(name) and not call.database)
         raise error.amended(advice=f"{error.advice}\n{others}") if needs_database else error
