@@ -53,7 +53,10 @@ class Chain:
 
 
 def chain(files: Folder, snapshot: int, without: Collection[str] = ()) -> Chain:
-    """Choose the segments of the log among the files, `without` some. `snapshot`: its index, or 0. Raises OSError."""
+    """Choose the segments of the log among the files. Raises OSError.
+
+    `snapshot` is the index of the snapshot's last entry, or 0. The files that are named in `without` are ignored.
+    """
     names = [name for name in files.names() if name not in without]
     segments = closed_segments(names)
     chosen = _disjoint(files, [segment for segment in segments if _is_segment(files, segment)], snapshot)
@@ -61,15 +64,16 @@ def chain(files: Folder, snapshot: int, without: Collection[str] = ()) -> Chain:
     older: list[ClosedSegment] = []
     used: list[ClosedSegment] = []
     cut_off: list[ClosedSegment] = []
+    # A run is a series of segments without a gap. The log is the last run that leaves no gap after the snapshot.
     for run in runs(chosen):
-        if run[0].first <= snapshot + 1:  # the last one of these connects to the snapshot
+        if run[0].first <= snapshot + 1:  # it replaces any earlier such run
             older, used = older + used, run
         else:  # entries before it are missing
             cut_off += run
     opened = open_segments(names)
     unplaced: list[str] = []
-    # If the closed segments end before the snapshot, they count only if the open ones close that gap.
-    # With `cut_off`, the open ones cannot close it, because they come after those later segments.
+    # If `used` ends before the snapshot, it stays the log only if the open segments continue it up to the snapshot.
+    # That is impossible if there are `cut_off` segments, because the open segments come after those.
     if used and used[-1].last < snapshot:
         if not cut_off and not _lead_to_snapshot(files, opened, used[-1].last, snapshot):
             unplaced, opened = [name for name in opened if read_contents(files, name).items], []
@@ -107,7 +111,7 @@ def _disjoint(files: Folder, segments: Sequence[ClosedSegment], covered: int) ->
 class _Path:
     """A series of segments whose entries agree where they overlap: one candidate for the log.
 
-    It is a linked list that is read backwards. Each link adds a run of sound entries from one segment.
+    It is a linked list that is read backwards. Each link adds consecutive undamaged entries from one segment.
     """
 
     segment: ClosedSegment  # the last segment of the series
@@ -158,9 +162,9 @@ class _Path:
 
 
 def _paths_in(files: Folder, segment: ClosedSegment, covered: int) -> Iterator[_Path]:
-    """Yield a path for each run of sound entries in a segment. The first one may be empty.
+    """Yield a path for each stretch of undamaged entries in a segment. The first path may be empty.
 
-    Damage to entries that the snapshot covers does not end a run, because nobody needs them.
+    Damage to entries that the snapshot covers does not end a stretch, because nobody needs them.
     """
     contents = read_contents(files, segment.file)
     count = segment.last - segment.first + 1
@@ -168,7 +172,7 @@ def _paths_in(files: Folder, segment: ClosedSegment, covered: int) -> Iterator[_
     is_sound = not contents.error and len(contents.items) == count
     first = segment.first
     end = segment.first + len(items)
-    # A damaged entry ends a run. The None that is added ends the last one.
+    # A damaged entry ends a stretch. The None that is added ends the last stretch.
     for index, item in enumerate([*items, None], segment.first):
         if item is None and (index > covered or index == end):
             if index > first or first == segment.first:
@@ -195,12 +199,11 @@ def _link(paths: Sequence[_Path]) -> None:
 
 
 def _best_of(files: Folder, group: Sequence[ClosedSegment], covered: int, *, goes_on: bool) -> list[ClosedSegment]:
-    """The best log that overlapping segments form. `goes_on`: other segments follow them.
+    """The best log that overlapping segments form. `goes_on` says that other segments follow this group.
 
-    A candidate without a gap comes first, then the one with the most committed transactions. Among equals, the later
-    term wins, as in an election.
-
-    A file `is_padded` if its name has the leading zeros that nodes write.
+    A candidate is best if it leaves no gap before it (`joins_earlier`) or after it (`joins_later`). Next, the one with
+    the most committed transactions wins, and then the one with the later term, as in an election. The rest of `rank`
+    breaks ties. For example, a file `is_padded` if its name has the leading zeros that nodes write.
     """
     paths = [path for segment in group for path in _paths_in(files, segment, covered)]
     _link(paths)
@@ -217,7 +220,8 @@ def _best_of(files: Folder, group: Sequence[ClosedSegment], covered: int, *, goe
 
     best = max(paths, key=rank)
     chosen = [path.segment.part(path.own_first, path.last) for path in best.steps()][::-1]
-    # What follows is damaged, or after a gap. Include it, so that log.py notices that before it reads open segments.
+    # Any entries of the group beyond the best path are damaged, or come after a gap. Include them, so that log.py
+    # notices the problem before it reads the open segments.
     chosen[-1] = best.segment.part(best.own_first, best.segment.last)
     for path in paths:
         if path.segment.last > chosen[-1].last and best.agrees_with(path):

@@ -39,7 +39,7 @@ class ReadEntry:
     entry: Entry
     fingerprint: Fingerprint
     database: str | None  # the one that it changes; None if it is no transaction
-    header: bytes = b""  # that of the database, if it writes the first page
+    header: bytes = b""  # the database's SQLite header, if the entry writes page 1
 
 
 @dataclass
@@ -47,7 +47,7 @@ class SegmentContents:
     """What can be read of one file if it is taken for a segment."""
 
     items: list[ReadEntry | None] = field(default_factory=list)  # its entries in order; None for each damaged one
-    error: Damaged | OSError | None = None  # the first one; the zeros that end an open segment count, too
+    error: Damaged | OSError | None = None  # the first error; the zeros at the end of an open segment cause one
     size: int = 0  # in bytes
     is_blank: bool = False  # the file has only zeros, or nothing
 
@@ -79,6 +79,7 @@ def read_contents(files: Folder, name: str) -> SegmentContents:
 
 
 def _read_batches(source: ByteSource, contents: SegmentContents) -> None:
+    """Add the entries of all batches to `contents`. Their indexes are unknown, so each batch is numbered from 0."""
     offset = FIRST_BATCH_OFFSET
     damaged = 0
     while damaged <= MAX_DAMAGED_BATCHES:

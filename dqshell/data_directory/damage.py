@@ -85,7 +85,7 @@ class FileFinding:
     at: int | None = None
     first: int = 0
     last: int = 0
-    proper_name: str = ""  # the name that the file should have, if it has another one and that is known
+    proper_name: str = ""  # for a file with a wrong name: the right name, if that is known
     missing_bytes: int = 0  # if a segment is cut off: how many bytes its last batch of entries lacks
 
 

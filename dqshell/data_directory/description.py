@@ -70,7 +70,7 @@ class DataDirectory:
     notes: list[FileFinding] = field(default_factory=list)  # facts that are no damage
     incomplete: set[str] = field(default_factory=set)  # the databases with pages that no transaction has written
     deleted: list[str] = field(default_factory=list)  # the databases that are deleted after the last entry
-    is_whole: bool = False  # the log has everything from the first entry on, so a damaged snapshot is not needed
+    is_whole: bool = False  # all snapshots are damaged, but the log has every entry, and so needs none
 
     @property
     def path(self) -> str:

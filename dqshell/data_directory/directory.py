@@ -56,8 +56,8 @@ def read_directory(files: Folder | str, collector: Collector | None = None, *, t
     `files`: the path of a stopped node's directory, or see files.py. Uses little memory, whatever they contain. Raises
     OSError if the directory itself cannot be read, and PermissionError if one of dqlite's files may not be read.
 
-    `to_start`: a node is to start from these files. A snapshot that no release loads then counts as damaged, even if
-    its data can be read.
+    `to_start` says that a node is to start from these files. A snapshot then counts as damaged if no release of dqlite
+    would load it, even if dqshell can read its data.
     """
     if isinstance(files, str):
         files = Folder(files)
@@ -90,8 +90,8 @@ class _FirstPages(Collector):
         self.collector = collector
         self.pages: dict[str, bytes] = {}  # the latest header of each database
         self.longer: set[str] = set()  # the databases of which a page other than page 1 was seen
-        self.is_watching = False  # the pages come from an open segment, which may be stale
-        self.went_back = False  # while it was watching, a header was older than the one before
+        self.is_watching = False  # set by the caller while the pages come from an open segment, which may be stale
+        self.went_back = False  # while `is_watching`, a database got an older header than it had before
         self.is_wanted = False  # the other collector wants the page 1 that `take` gets next
 
     def deleted(self) -> list[str]:
@@ -124,7 +124,11 @@ class _FirstPages(Collector):
 
 
 class _DirectoryReader:
-    """One attempt to read a directory. Its steps fill in `directory`."""
+    """One attempt to read a directory. Its steps fill in `directory`.
+
+    The step `read_log` also sets `covered`, and `reader`, which is the LogReader that later steps ask for the lost
+    entries.
+    """
 
     def __init__(self, files: Folder, collector: _FirstPages, stale: dict[str, str], to_start: bool) -> None:
         self.files = files
@@ -159,7 +163,7 @@ class _DirectoryReader:
                 continue
             try:
                 with self.files.open(name) as file:
-                    copies.append(decode_metadata(file.read(64)))
+                    copies.append(decode_metadata(file.read(64)))  # more than its 32 bytes, to notice a longer file
             except CutOff as error:
                 # This is no damage: a node removes such a file, and uses the other one.
                 self.note(name, error.kind, error.what, error.at)
@@ -170,7 +174,7 @@ class _DirectoryReader:
         self.directory.metadata = max(copies, key=lambda metadata: metadata.version, default=None)
 
     def check_term(self) -> None:
-        """Check the term, which a node writes before the first entry of that term."""
+        """Report metadata with an older term than the log. A node records a term before it writes entries of it."""
         term, file = 0, "metadata1"
         if metadata := self.directory.metadata:
             term, file = metadata.term, metadata.file
@@ -180,15 +184,15 @@ class _DirectoryReader:
             self.damaged(file, Damaged(what, at=16, kind="behind"))
 
     def read_snapshots(self) -> None:
-        """Read the snapshots, newest first, and take the pages of the first undamaged one.
+        """Read the snapshots, newest first, and take the pages of the first one that is `sound`, or undamaged.
 
-        A snapshot is `sound` if it is undamaged. If none is sound, the log can stand in for them, provided that it has
-        all entries from entry 1 up to the newest snapshot. `directory.is_whole` is then set to whether it has them.
-        `has_whole_log(0)` only asks whether the log is undamaged and begins with entry 1.
+        If all are damaged, the log can stand in for them if it has all entries from entry 1 up to the newest snapshot.
+        `directory.is_whole` records whether it has them.
         """
         snapshots = self.directory.snapshots
         names = snapshot_names(self.names)
         complete = [name for name in names if name.file + META in self.names]
+        # Every snapshot lacks its .meta file, and no undamaged log from entry 1 on can stand in for them.
         if names and not complete and not self.has_whole_log(0):
             complete = names[-1:]  # no node starts from a snapshot without its .meta file, but it has the data
         for name in reversed(names):
@@ -230,6 +234,7 @@ class _DirectoryReader:
             if not has_meta:
                 raise Damaged("the file is missing", 0, "missing")
             with self.files.open(name.file + META) as file:
+                # The file has a header of 32 bytes before the list of members.
                 configuration = decode_snapshot_meta(file.read(MAX_MEMBER_LIST_BYTES + 32))
         except (Damaged, OSError) as error:
             self.damaged(name.file + META, error)
@@ -251,13 +256,14 @@ class _DirectoryReader:
         return snapshot
 
     def with_databases(self, snapshot: Snapshot) -> Snapshot:
-        """Add what the collector has just seen of a snapshot's databases.
-
-        Releases up to 1.18.2 load a deleted database only from a WAL (vfs.c, VfsRestore). Later ones load it only if it
-        has a single page, because SQLite's check finds the others unused (fsm.c, restoreDatabase).
+        """Return the snapshot with the headers and the deleted databases that the collector has just seen in it.
 
         A database is deleted if its header says that it has no pages. It is *half deleted* if the snapshot has more of
-        its pages all the same, and then no release loads it without a WAL.
+        its pages all the same. Unless the snapshot has a WAL, no release of dqlite loads such a database:
+
+        - Releases up to 1.18.2 load a deleted database only from a WAL (vfs.c, VfsRestore).
+        - Later releases load it only if it has a single page, because SQLite's check finds any further pages unused
+          (fsm.c, restoreDatabase).
         """
         deleted = self.collector.deleted()
         half_deleted = [database for database in deleted if database in self.collector.longer]
@@ -288,8 +294,9 @@ class _DirectoryReader:
         return chosen.strays
 
     def check_incomplete_snapshots(self) -> None:
-        """Count the lost entries. Even the name of an incomplete snapshot shows how far the log once went.
+        """Report an incomplete snapshot that goes beyond the log, and set `directory.lost`.
 
+        Even the name of such a snapshot shows how far the log once went, so the entries up to its index count as lost.
         A HeldFolder has the files of a running node. `reader.next` is the index of the entry that would follow the log.
         """
         directory = self.directory
@@ -356,11 +363,13 @@ class _DirectoryReader:
     def take(self, source: ByteSource, entry: Entry) -> None:
         """Take in the next entry of the log: its members, its pages, and its position. Raises _Stale, Damaged.
 
-        Only open segments are taken for stale. In a closed one, the term also falls after dqlite's own recovery.
+        Only an open segment can count as stale. In a closed segment, a term that falls may be from dqlite's own
+        recovery.
         """
         directory = self.directory
         is_open = self.reader.file.startswith("open-") and entry.index > self.covered
-        # A falling term shows a stale open segment, unless the metadata show that the node has forgotten its term.
+        # A term that falls shows a stale open segment. The exception is a node that has forgotten its term: its
+        # metadata then have an older term than its log.
         if is_open and directory.metadata and entry.term < directory.last.term <= directory.metadata.term:
             why = (
                 f"it is an outdated file, whose entries (term {entry.term}) are older than the end of the log (term "
@@ -386,8 +395,11 @@ class _DirectoryReader:
     def take_members(self, source: ByteSource, entry: Entry) -> None:
         """Take in an entry with members, and note if a recovery seems to have written it. Raises Damaged.
 
-        The signs are that it begins a term with a single voter, that it changes several voters at once, or that its
-        term falls, or jumps by at least TERM_STEP, which is what our own recovery adds.
+        Each of these is a sign of a recovery:
+
+        - The entry begins a term, and lists a single voter.
+        - It changes several voters at once.
+        - Its term falls, or jumps by at least TERM_STEP, which is what dqshell's recovery adds.
         """
         directory, old = self.directory, self.directory.configuration
         is_latest = not old or entry.index > old.index  # if False, the snapshot has a later list of members
@@ -397,6 +409,7 @@ class _DirectoryReader:
             if not is_latest:
                 return
             raise Damaged(error.what, entry.at + error.at, error.kind) from None
+        # `step` is how far the term has risen since the previous entry.
         step = entry.term - (directory.terms[-1] if directory.terms else directory.last).term
         begins_term_alone = step > 0 and len(new.voters) == 1
         changes_several_voters = is_latest and old and len(old.voters ^ new.voters) > 1

@@ -56,7 +56,11 @@ class LogComparison:
         return LeftOut(name, lacking, is_certain=bool(first) or not self._covered)
 
     def _ends_before_snapshot(self, items: Sequence[ReadEntry]) -> bool:
-        """Whether these entries are older than the snapshot: it has a later term, or one of its databases is larger."""
+        """Whether these entries are older than the snapshot.
+
+        They are if the snapshot has a later term than the last of them, or if a database has grown since they wrote its
+        header.
+        """
         snapshot = self._snapshot
         if not (snapshot and items):
             return False

@@ -55,9 +55,9 @@ class Segment:
 
 
 class LogReader:
-    """Passes each entry to `take`, in order, until a required one cannot be read. The rest is only checked.
+    """Passes each entry to `take`, in order, until a needed entry cannot be read. Later entries are only checked.
 
-    Damage to entries that a snapshot covers does not end the log.
+    An entry is needed unless the snapshot covers it. Damage to covered entries goes to `report` all the same.
     """
 
     def __init__(self, files: Folder, chain: Chain, report: Callable[[FileFinding], None], take: Take) -> None:
@@ -69,18 +69,18 @@ class LogReader:
         self.next = 0  # the index of the next entry
         self.term = 0  # the term of the last entry that was read
         self.ended = False  # while True, entries do not go to `take`; it stays True once a needed entry is lost
-        self.segments: list[Segment] = []
+        self.segments: list[Segment] = []  # the segments that were read, apart from `chain.older`
         self.before: list[Segment] = []  # the segments of `chain.older`
         self.file = ""  # the segment that is being read
         self.repeats = RepeatFinder(files)
         self.lost: Counter[str] = Counter()  # transactions after the end of the readable log, by database
-        self.recognised = 0  # how many entries after that end could be decoded
+        self.recognised = 0  # how many entries after the end of the readable log could be decoded
         self.may_go_on = False  # whether an open segment has an unknown number of further entries
 
     def loss(self, last: int, end: int) -> LostEntries | None:
         """The entries after `last`, the last readable one; None if there are none.
 
-        `end` is the last index that is known from elsewhere, such as the name of a snapshot.
+        `end` is the last index that is known from elsewhere, such as the name of a snapshot; 0 if there is none.
         """
         end = max(end, self.next - 1)
         if end <= last:
@@ -124,10 +124,13 @@ class LogReader:
             self.ended = True
 
     def read_closed(self, segment: ClosedSegment) -> None:
-        """Read a closed segment. Unlike an open one, it has no zeros at its end. It is damaged if it has more or fewer
-        entries than its name says.
+        """Read a closed segment, and report its damage.
 
-        `segment` may be only a part of its file: `skipped` entries come before it, and if it `is_cut`, others follow.
+        Unlike an open segment, it has no zeros at its end. It is damaged if it has more or fewer entries than its name
+        says.
+
+        `segment` may be only a part of its file: `skipped` entries come before the part, and if it `is_cut`, more
+        entries follow it.
         """
         self.file, self.next = segment.file, segment.first - segment.skipped
         # Surplus entries in the last closed segment are still taken, because the open segments continue after them.

@@ -54,7 +54,7 @@ class FrameHeader:
         # The checksum of the header is the second byte of its XXH32.
         if (digest(self.header[4:-1]) >> 8 & 0xFF) != self.header[-1]:
             raise Damaged("the checksum of the header is wrong", 4)
-        self.block_size = 1 << 8 + 2 * (size >> 4)
+        self.block_size = 1 << 8 + 2 * (size >> 4)  # 2 to the power of (8 + 2 * code)
 
 
 def decompress(source: ByteSource) -> Iterator[bytes]:
@@ -272,6 +272,7 @@ class XXH32:
         p1, lanes, twice = _P1, _LANES, _DUPLICATING_FACTOR
         order: Iterator[Literal["little"]] = repeat("little")
         for words in map(int.from_bytes, split.unpack(products.to_bytes(len(spread), "little")), order):
+            # In each lane: do the multiplication that was put off, add the word times _P2, and rotate left by 13 bits.
             registers = (registers * p1 + words & lanes) * twice >> 19 & lanes
         self._registers = registers
 

@@ -32,15 +32,18 @@ from .segments import CONFIGURATION, FIRST_BATCH_OFFSET, Entry, read_batch
 def find_misnumbered(files: Folder, chosen: Chain, snapshot: Snapshot) -> list[FileFinding]:
     """A finding for each segment that is named as if it came before the snapshot, but comes after it.
 
-    `chosen.used` are the segments of the log, and `chosen.older` those before a gap that the snapshot covers. A run is
-    a series of segments without a gap. Of a misnumbered run, usually only those segments are reported whose names begin
-    within the snapshot. But if the run has a false entry 1, and writes no header that is older than the snapshot's, the
-    whole run comes after the snapshot, and all its segments are reported. If it has no term older than the snapshot's
-    either, it is taken to begin right after the snapshot (`is_placed`), which gives each segment its proper name.
+    `chosen.used` are the segments of the log, and `chosen.older` those before a gap that the snapshot covers. They are
+    judged by runs, which are series of segments without a gap. For a misnumbered run:
+
+    - Usually, only the segments whose names begin within the snapshot are reported (`named_before`).
+    - All segments are reported if the whole run comes after the snapshot (`is_all_later`). The signs are that its
+      "entry 1" cannot be the first of a log, and that none of its headers is older than the snapshot's.
+    - If, in addition, its terms are at least that of the snapshot, the run is taken to begin right after the snapshot
+      (`is_placed`). That gives each segment its proper name.
     """
     findings = []
     for run in runs([*chosen.older, *chosen.used]):
-        # The usual case: the run reaches the snapshot's end, and has no false entry 1. Its entries are not read.
+        # Usually, the run reaches the snapshot's end, and any entry 1 in it is genuine. Then it is not examined.
         if run[-1].last >= snapshot.index and (run[0].first > 1 or _begins_a_log(files, run[0])):
             continue
         named_before = [segment for segment in run if segment.first <= snapshot.index]
@@ -56,8 +59,9 @@ def find_misnumbered(files: Folder, chosen: Chain, snapshot: Snapshot) -> list[F
 def is_misnumbered(items: Sequence[ReadEntry | None], first: int, snapshot: Snapshot) -> bool:
     """Whether entries that are numbered from `first` on seem to be in the snapshot, but are not.
 
-    A newer header than the snapshot's proves that. A false entry 1 counts only if no entry writes an older header,
-    which would show that it does come before the snapshot.
+    The proof is an entry that writes a newer header than the snapshot has. A weaker sign is an "entry 1" that cannot be
+    the first of a log. That sign is ignored if an entry writes an older header than the snapshot has, because such an
+    entry does come before the snapshot.
     """
     covered = items[: max(snapshot.index + 1 - first, 0)]
     if any(is_older(in_snapshot, written) for written, in_snapshot in _headers(covered, snapshot)):

@@ -56,7 +56,8 @@ class MisplacedFiles:
         self._read = read
         self._comparison = LogComparison(directory.entries, directory.snapshot)
         covered = directory.snapshot.index if directory.snapshot else 0
-        # A missing closed segment has the entry after the readable log, or the one after the last closed segment.
+        # `_needed_entries` are the indexes at which a missing closed segment would continue the log: after the last
+        # readable entry, or after the last closed segment.
         closed = max([covered, *(part.last for part in directory.segments if part.closed)])
         self._needed_entries = {directory.last.index + 1, closed + 1}
         self.end = 0  # the last entry of a snapshot or compressed segment that the log needs
@@ -83,7 +84,11 @@ class MisplacedFiles:
         self._directory.notes.append(FileFinding(file, kind, what))
 
     def _loose_files(self) -> list[str]:
-        """Note the subfolders with files of a log. Returns these files, except those of whole data directories."""
+        """Add a note for each subfolder with files of a log. Returns the files that may belong to this node's log.
+
+        A subfolder's files are not returned if they are of another cluster, or if it has a metadata file, and so is a
+        whole data directory.
+        """
         folders: dict[str, list[str]] = {}
         for path in self._files.names_below():
             if path.endswith("/"):
@@ -124,7 +129,7 @@ class MisplacedFiles:
         return bool(ours and theirs) and ours.isdisjoint(theirs)
 
     def _check_copy(self, folder: str, other: DataDirectory) -> None:
-        """Say whether a whole data directory has more than the log, which it does not if it is an older copy."""
+        """Add a note that says whether the data directory `other`, in a subfolder, has more than the log."""
         # Only a sound log tells the indexes of the entries in its open segments.
         placed = {part.file: part.first for part in other.segments if other.members and not other.damage}
         count = 0
@@ -160,6 +165,7 @@ class MisplacedFiles:
             needed_from = directory.snapshot.index
         present = set(self._files.names())
         for name, snapshot in snapshots.items():
+            # Skip a file if its snapshot is not the newest or not needed, or if it exists under its proper name.
             if snapshot.index < max(index, needed_from) or snapshot.file in present:
                 continue
             present.add(snapshot.file)  # a second copy of it is not needed
@@ -193,10 +199,12 @@ class MisplacedFiles:
             if (unknown := segment.last + 1 - first - readable) > 0:
                 left_out = (left_out or LeftOut(name, {}, is_certain=False))._replace(unknown=unknown)
         if not left_out:
+            # A file that is named like neither a segment nor a snapshot may be a snapshot all the same.
             if not original_name(name):
                 self._check_nameless_snapshot(name)
             return
         directory.left_out.append(left_out)
+        # If this segment continues the log, the next missing segment must begin after it.
         if segment and is_needed:
             self._needed_entries = {
                 index for index in self._needed_entries if not segment.first <= index <= segment.last

@@ -101,13 +101,14 @@ def check_frames(source: ByteSource, frames: Frames, header: bytes) -> bool:
     if header:
         _check_page_size(frames, header)
     lowest = min(frames.numbers)
-    if lowest > 1:
+    if lowest > 1:  # page 1 is not written, so an earlier transaction must have written it
         return bool(header)
     new_header = frames.header(source)
     if not lowest or not new_header.startswith(MAGIC):
         raise Damaged("a transaction writes a first page that is not SQLite's", frames.at, "unfit")
     _check_page_size(frames, new_header)
     count = page_count(new_header)
+    # If the database has grown, its new last page must be among the written ones.
     return count <= page_count(header) or count in frames.numbers
 
 
@@ -236,8 +237,8 @@ def _database_pages(
 def _checked_wal_pages(stream: _Stream, main_size: int, wal_size: int, size: int) -> Iterator[tuple[int, bytes]]:
     """Yield the pages of a snapshot's WAL, if they fit a main file with pages of this size (0 if it has none).
 
-    The checksum of a snapshot comes at its end, if it has one. So the numbers may be anything, and a collector that
-    believed them would make room for terabytes.
+    The checksum of a snapshot comes at its end, if it has one. So the page numbers are still unchecked, and a collector
+    that believed a damaged one would make room for terabytes.
     """
     for number, page in _wal_pages(stream, wal_size):
         offset = stream.position - len(page) - _FRAME_HEADER_BYTES

@@ -34,7 +34,7 @@ from .metadata import TERM_STEP, RaftMetadata, encode_metadata
 from .names import INCOMPLETE, META, closed_name, segment_in
 from .segments import COMMAND, CONFIGURATION, encode_segment
 
-MAX_ENTRY_BYTES = 4096 - 40
+MAX_ENTRY_BYTES = 4096 - 40  # a segment with one entry has 40 bytes of headers
 """The entry must fit into one disk block, with its headers."""
 
 

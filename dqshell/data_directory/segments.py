@@ -40,12 +40,12 @@ COMMAND, BARRIER, CONFIGURATION = 1, 2, 3
 MAX_BATCH_ENTRIES = 262144
 """The most entries in a batch."""
 
-_PREAMBLE = Struct("<IIQ")
-_HEADER = Struct("<QB3xI")
+_PREAMBLE = Struct("<IIQ")  # the start of a batch: both CRCs, and the number of entries
+_HEADER = Struct("<QB3xI")  # of one entry: its term, type and size
 
-_OPEN, _FRAMES, _CHECKPOINT = 1, 2, 4  # the first, the interesting and the last type of commands
+_OPEN, _FRAMES, _CHECKPOINT = 1, 2, 4  # types of commands; they go from 1 to 4, and only _FRAMES has pages
 _COMMAND_HEAD_BYTES = 1024  # bytes that are read first; the longest name fits into them
-_FIELDS = Struct("<QIB3xIHxx")
+_FIELDS = Struct("<QIB3xIHxx")  # of a command: transaction, truncate, commit, number of pages, size of a page
 
 
 @dataclass(frozen=True)
@@ -143,8 +143,9 @@ def read_batches(source: ByteSource, offset: int = FIRST_BATCH_OFFSET) -> Iterat
 def end_of_batches(source: ByteSource) -> int:
     """The offset after the last complete batch of an open segment that a node is filling; 0 if there is none.
 
-    A damaged batch at the end is left out, because the node may be writing it now. If others follow it, it is read
-    again. If it is still damaged then, the size of the file is returned, so that the caller meets the damage.
+    A damaged batch at the end is left out, because the node may be writing it now. If an undamaged batch follows it,
+    the damaged one is read again. If it is still damaged then, the size of the file is returned, so that the caller
+    meets the damage.
     """
     offset, term = FIRST_BATCH_OFFSET, 0
     with suppress(CutOff):  # the node has just closed the segment, and cut it to its length
@@ -154,7 +155,7 @@ def end_of_batches(source: ByteSource) -> int:
             except Damaged as error:
                 if isinstance(error, DamagedBatch):  # its header has the term, which may be a new one
                     term = next(error.batch.entries(0)).term
-                if find_batch(source, offset + 8, term) == source.size:
+                if find_batch(source, offset + 8, term) == source.size:  # no undamaged batch follows
                     return offset
                 source.forget()
                 try:
@@ -219,7 +220,7 @@ class Frames:
     at: int
 
     def page(self, source: ByteSource, place: int) -> bytes:
-        """Read one of the pages from the segment. `place`: that of its number in `numbers`."""
+        """Read one of the pages from the segment. `place` is the position of its number in `numbers`."""
         return source.read(self.at + place * self.page_size, self.page_size)
 
     def header(self, source: ByteSource) -> bytes:

@@ -35,7 +35,7 @@ class PredictedStart:
 
     fails_at: str = ""  # the file because of which it does not start, or ""
     last: int = 0  # the index of the last entry that it loads
-    wrong: int = 0  # the first index at which it has another entry than the directory's log, or 0
+    wrong: int = 0  # the first index at which the loaded entry differs from that of the directory's log, or 0
 
     def loads(self, last: int) -> bool:
         """Whether the node starts with the right entries, up to this one."""
@@ -55,9 +55,11 @@ def predict_start(
 ) -> PredictedStart:
     """Predict the start of the node `id`, which is 0 if unknown. Raises OSError.
 
-    `without`: files that are moved away before. `extended`: open segments that get zeros at their end.
+    Two arguments try out remedies: the files in `without` count as moved away, and the open segments in `extended`
+    count as having zeros added at their end.
 
-    Damaged metadata stops a node, unless the only finding is that its term is "behind" that of the log.
+    Damaged metadata stops a node. A finding of the kind "behind" does not: it only says that the metadata has an older
+    term than the log.
     """
     for finding in directory.damage:
         if finding.file in METADATA and finding.kind != "behind" and finding.file not in without:
