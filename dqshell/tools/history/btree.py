@@ -131,15 +131,17 @@ def cells(page: bytes, number: int, offsets: Iterable[int] | None = None) -> lis
 
 
 def differing_offsets(old: bytes | None, new: bytes, number: int) -> OffsetPair | None:
-    """The offsets of the cells in two versions of a page, in their order, without most of the cells that both have.
+    """The offsets of the cells that may differ between two versions of a page: in the old one, and in the new one.
 
-    A page may hold hundreds of cells, of which a transaction changes one. The others usually keep their place and their
-    bytes, and to see that takes much less time than to decode them. Returns None if all cells must be decoded.
+    A page may hold hundreds of cells, of which a transaction changes one. The other cells usually keep their offset and
+    their bytes, and to see that takes much less time than to decode them. So most of them are left out of the result,
+    whose offsets are in the order of their cells. Returns None if all cells must be decoded.
 
     Each page has a list of the offsets of its cells. The old and the new list begin with `head` equal offsets, and end
     with `tail` equal ones. Between these, the old list has the offsets `gone`, and the new list has `come`. A cell in
     the head or the tail may have been overwritten in its place. Such cells are added to both results.
     """
+    # The shortcut needs two b-tree pages of the same size and type. Byte 0 has the type, except on page 1.
     if old is None or number == 1 or len(old) != len(new) or old[0] != new[0] or old[0] not in _TYPES:
         return None
     # Cells come and go in one part of the list of offsets. Its head and its tail are the same on both pages.

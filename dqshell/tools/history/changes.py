@@ -89,7 +89,7 @@ class RowChanges:
         self.pages = pages
         self.tables: dict[str, TableDecoder] = {}  # by their SQL
         self.is_complete = parents is None
-        self._format = pages.page_size, 1  # the size of pages, and the number of the encoding
+        self._format = pages.page_size, 1  # the size of pages, and SQLite's number of the encoding; 1 is UTF-8
         self.schema = self.read_schema(pages.read)
         self.trees = Trees(parents)
         self.trees.add(self.schema.roots, pages.read)
@@ -130,7 +130,9 @@ class RowChanges:
         self._collect_rows(touched, written, after)
         old, new = touched.old, touched.new
         changes = list(_changed_definitions(old, new, touched.renamed))
-        if old is not new and not old.is_whole:  # a definition that seems new may only have been unknown
+        # If a part of the old schema is on unknown pages, a table that seems new may have existed before. So its
+        # definition is not reported as created, and its earlier rows count as unknown.
+        if old is not new and not old.is_whole:
             changes = [change for change in changes if change.before]
             touched.unknown.update(touched.after.keys() - touched.before.keys())
             touched.has_unknown_table = True
@@ -181,7 +183,8 @@ class RowChanges:
         loose = {number: written[number] for number, root in new_roots.items() if not root}
         in_tables = [number for number, root in new_roots.items() if root in touched.new.with_rows]
 
-        # A row can keep its bytes and yet change: on an overflow page, or with the definition of its table.
+        # As a shortcut, compare only the cells whose bytes differ. That is not enough if an overflow page was written,
+        # or if the schema has changed, because a row can then keep its bytes and yet change.
         if not loose and touched.old is touched.new:
             touched.differing = {
                 number: differing_offsets(before(number), written[number], number)
@@ -198,12 +201,14 @@ class RowChanges:
         for number in in_tables:
             touched.add_after(new_roots[number], written[number], number)
             if not (self.is_complete or old_roots[number] or self._is_known_or_new(number)):
-                # The page may be new in this table, or may have had rows that the log never showed.
+                # Both the former tree and the former content of this page are unknown. It may be new in this table, or
+                # may have had rows that the log never showed.
                 touched.add_before(new_roots[number], page=None, number=number)
         if loose:
             self.overflow_owners.wrote(loose)
             staged = [number for number, root in new_roots.items() if root in touched.new.staged_roots]
-            for number in _overflow_pages(staged, after):  # so that their rows are not searched for
+            # The rows of staged tables are not shown, so `_find_continued` need not explain their overflow pages.
+            for number in _overflow_pages(staged, after):
                 loose.pop(number, None)
             self._find_continued(touched, loose, {*written, *reassigned}, after)
 

@@ -58,7 +58,13 @@ class EntryClock:
     def time(self, event: LogEvent, changes: Iterable[Change] = ()) -> float:
         """Estimate the time of an entry that has changed these rows, and set `is_exact`.
 
-        An event is `elected` if it is the first entry of its term. It then gets the time of that election.
+        The first case that applies gives the time:
+
+        - The entry has an exact time: that of its election if it is the first entry of a term (`event.elected`), or
+          else the earliest time in its rows. A time that is earlier than `_known_time` is ignored.
+        - In an archive, no earlier entry of the same copy had an exact time. The entry gets the time of that copy.
+        - An earlier time is known. The entry is placed between that time and the end of its segment.
+        - No time is known. The entry gets the time of the end of its segment.
         """
         begin, end = self._log.bounds(event.index)  # the times of its segment; the first one has no `begin`
         segment = self._log.segment_of(event.index)
@@ -92,6 +98,7 @@ class EntryClock:
         for name, value in after.items():
             if before.get(name) != value and (time := time_of(value)):
                 column = change.table, name
+                # A clock's time lies within the segment, and is not before the last time in the same column.
                 if max(self._columns.get(column, 0.0), begin) - _SLACK_SECONDS <= time <= end + _SLACK_SECONDS:
                     self._columns[column] = times[column] = time
                 else:

@@ -182,4 +182,5 @@ class _WatchedRow:
             changes = self._rows.compare(self._table, [self._leaf], [leaf], written)
         self._rows.pages.keep(written)
         self._leaf, self._cell, self.watched = leaf, cell, watched
-        return [change for change in changes if change.rowid == self._rowid or change.why]  # `why` is set if unreadable
+        # A change with `why` says that the table is unreadable, which concerns this row, too.
+        return [change for change in changes if change.rowid == self._rowid or change.why]

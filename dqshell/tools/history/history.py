@@ -86,7 +86,8 @@ def history(
     """
     holds_steps = not isinstance(log.files, PackedFolder)
     sift = None
-    # No sieve with a table: it would pass entries to the clock that are skipped without it, and so alter the times.
+    # The sieve is not used together with `table`. It would give the clock entries that are skipped otherwise, so a
+    # search would alter the estimated times.
     if text is not None and table is None:
         sift = Sieve(text, most_rows=_LARGE_STEP_CHANGES if holds_steps else inf).sift  # see _with_ordered_times
     reader = _HistoryReader(log, last, database, table, key, sift, progress)
@@ -97,7 +98,9 @@ def history(
                 steps = _with_ordered_times(steps)
             yield from steps
             return
-        except DamagedSegment as error:  # the next snapshot has the result of its entries
+        # Report the entries that depend on the damaged segment as one unreadable step. Reading can go on after the next
+        # snapshot, which has their result.
+        except DamagedSegment as error:
             first = reader.index
             later = [snapshot.index for snapshot in log.snapshots if snapshot.index >= max(error.last, first)]
             end = min([last, *later])
@@ -156,7 +159,7 @@ class _HistoryReader:
         self._progress = progress
         self._clock = EntryClock(log)
         self._rows: dict[str, RowChanges | TableTracker] = {}  # by database
-        self._unreadable: set[str] = set()  # databases
+        self._unreadable: set[str] = set()  # the databases in which an entry could not be decoded
         self._follow_from = _timed_from(log) if table is not None else last + 1
         self.index = 0  # the entry that is being read
 
@@ -229,10 +232,11 @@ class _HistoryReader:
     def _change_finder(self, moment: Moment, index: int, database: str) -> RowChanges | TableTracker:
         """Return the object that finds the changes of this entry: the fastest that the known pages allow.
 
-        RowChanges decodes all tables. Before the first snapshot (`moment.known_from`), some pages are unknown, so it
-        must be told which page is above which in the trees (`parents`). `rows_at` searches the log for that, but is not
-        used for a database that was unreadable before. Once all pages are known, a TableTracker can follow the wanted
-        table alone.
+        - Before the first snapshot (`moment.known_from`), some pages are unknown. A RowChanges must then be told the
+          parent of each page in the trees (`parents`), which `rows_at` finds by searching the log. That search is
+          skipped for a database in which an earlier entry was unreadable.
+        - Once all pages are known, a new RowChanges takes over, which needs no `parents`. It decodes all tables.
+        - If one table is wanted and all pages are known, a TableTracker can follow that table alone.
         """
         rows = self._rows.get(database)
         if isinstance(rows, TableTracker):
@@ -268,12 +272,14 @@ def _changes_in(table: str, changes: Sequence[Change]) -> list[Change]:
 def _timed_from(log: Log) -> int:
     """Return the entry from which on the times of the files are precise enough to date entries.
 
-    Before it, the rows of all tables must be read for the times in them, so no entry can be skipped. In a node's
-    directory, that holds for the whole log. An archive records the time of each copy, which is precise enough. But its
-    oldest entries came from a node's files all at once, so there may be long intervals without a time among those.
+    Before that entry, none can be skipped, because the rows of all tables must be read for the times in them. In a
+    node's directory, that holds for the whole log. An archive records the time of each copy, which is precise enough.
+    But its oldest entries came from a node's files all at once, so there may be long intervals without a time among
+    those. The result is then the entry after the last such interval, or 0 if there is none.
     """
     if not isinstance(log.files, PackedFolder):
         return log.last + 1
+    # A run is a series of the archive's segments without a gap. Take the one that has this log.
     run = next((run for run in log.files.runs() if run[-1].last >= log.last), None)
     first = run[0].first if run else log.first
     end = first + _MAX_NODE_LOG_ENTRIES  # the archive's first copy has brought no later entries

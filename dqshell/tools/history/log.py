@@ -6,9 +6,10 @@ has the database, the numbers of the written pages, and their place in the file.
 Entries have no time, so only the files bound it. If one segment ends with entry 100 and was last written at 12:00, and
 the next ends with entry 180 at 12:10, then `bounds(150)` returns those two times.
 
-A `DataPlace` is the directory that the user has named, and a `PackedFolder` is an archive. An archive may have gaps; a
-*run* is a list of its segments without a gap between them. Two logs have *parted* if their nodes went on as separate
-clusters after a recovery (recovery/parting.py).
+A `DataPlace` is the directory that the user has named, and `place.shown` is its name in messages. A `PackedFolder` is
+an archive, of which usually only the needed part is open. An archive may have gaps; a *run* is a list of its segments
+without a gap between them. Two logs have *parted* if their nodes went on as separate clusters after a recovery
+(recovery/parting.py).
 """
 
 from __future__ import annotations
@@ -71,8 +72,9 @@ class _OutlineReader(LogReader):
 
     def read_closed(self, segment: ClosedSegment) -> None:
         outline = b""
+        # While `ended` is true, entries are no part of the log, and the base class only checks them.
         if isinstance(self.files, PackedFolder) and not self.ended:
-            with suppress(OSError):  # it is reported below
+            with suppress(OSError):  # `super().read_closed` meets the same error, and reports it
                 outline = self.files.head(segment.file).outline
         if not outline:
             super().read_closed(segment)
@@ -87,13 +89,16 @@ class _OutlineReader(LogReader):
 class Log:
     """The readable entries of a data directory, from `first` to `last`, without a gap.
 
-        term      the term of the last entry
-        events    the entries that did something
-        members   the members before the first entry, if they are known
-        damage    why the log ends early, or lacks older entries
-        loss      the entries after its end that damage makes unreadable
-        stale     open segments that are left from an older copy
-        rivals    the other directories that were named, and may have parted from this one
+        term       the term of the last entry
+        events     the entries that did something
+        snapshots  the names of the snapshots that have both of their files, the newest last
+        members    the members before the first entry, if they are known
+        damage     why the log ends early, or lacks older entries
+        loss       the entries after its end that damage makes unreadable; None if there are none
+        stale      open segments that are left from an older copy of the directory, and are no part of the log
+        rivals     the other directories that were named, and may have parted from this one; set by `open_newest`
+
+    `first`, `last`, `term`, `events` and `damage` are filled in by `_read`.
 
     `segments`, `ends` and `times` are parallel lists: the file of each segment, its last entry, and the time of that
     entry. A segment of an archive has a time for several entries, and is listed once for each.
@@ -112,8 +117,8 @@ class Log:
         self.rivals: list[str] = []
         names = files.names()
         self.snapshots = complete_snapshots(names)
-        covered = self.snapshots[-1].index if self.snapshots else 0
-        chosen = chain(files, covered)
+        covered = self.snapshots[-1].index if self.snapshots else 0  # the last entry that a snapshot contains
+        chosen = chain(files, covered)  # the segments that form the log; `opened` has the open ones
         reader = self._read(chosen, is_lazy)
         self.stale = self._stale_watch.stale()
         if self.stale:  # stale segments are recognized only by reading them, so read the log again without them
@@ -136,7 +141,8 @@ class Log:
                 self.times.append(time)
         self.times = plausible(self.times)
         self.members = self._earlier_members()
-        self.loss = reader.loss(self.last, end=0) if reader.ended else None  # `ended`: damage has stopped the reader
+        # `ended` says that damage has stopped the reader. With `end=0`, only the segments tell how far the log went.
+        self.loss = reader.loss(self.last, end=0) if reader.ended else None
 
     def _known_times(self, segment: Segment) -> list[tuple[int, float]]:
         """The entries of a segment whose times are known, each with its time.
@@ -153,7 +159,11 @@ class Log:
         return [*times.items(), (segment.last, self.files.modified(segment.file))]
 
     def _read(self, chosen: Chain, is_lazy: bool) -> LogReader:
-        """Read these segments, and forget what an earlier call has read."""
+        """Read these segments, and return the reader, which knows where each segment ends.
+
+        This resets `first`, `last`, `term`, `events`, `damage` and `_stale_watch`. The reader then fills them in: it
+        adds to `damage`, and passes each entry to `_take_entry`, or its outline to `_add_event`.
+        """
         self.first, self.last, self.term = chosen.first, chosen.first - 1, 0
         self.events: list[LogEvent] = []
         self.damage: list[FileFinding] = []
@@ -171,8 +181,8 @@ class Log:
         raise_if_interrupted()
         if self.damage and self.damage[-1].first <= entry.index <= self.damage[-1].last:
             return
-        effect = read_effect(source, entry)
-        self._stale_watch.see(self._reader.file, source, entry, effect[0])
+        effect = read_effect(source, entry)  # (frames, version, members), as in a LogEvent
+        self._stale_watch.see(self._reader.file, source, entry, effect[0])  # effect[0]: the frames
         self._add_event(entry.index, entry.term, effect)
 
     def _add_event(self, index: int, term: int, effect: EntryEffect) -> None:
@@ -181,7 +191,7 @@ class Log:
             self.first, self.term = index, 0
             self.events.clear()
         frames, version, members = effect
-        elected = 0 < self.term < term
+        elected = 0 < self.term < term  # `self.term` is that of the previous entry, or 0 if there is none
         writes_pages = frames and frames.numbers
         if writes_pages or members is not None or elected:
             self.events.append(LogEvent(index, term, frames, members, elected, version, self.term))
@@ -189,9 +199,10 @@ class Log:
         self.last = index
 
     def _earlier_members(self) -> tuple[StoredMember, ...] | None:
-        """The members before the first entry, as a snapshot has them."""
+        """The members before the first entry, from a snapshot whose list of members is that old; otherwise None."""
         for snapshot in self.snapshots:
             with suppress(Damaged, OSError), self.files.open(snapshot.file + META) as file:
+                # The file has a header of 32 bytes before the list of members.
                 configuration = decode_snapshot_meta(file.read(MAX_MEMBER_LIST_BYTES + 32))
                 if configuration.index < self.first:
                     return configuration.members
@@ -231,9 +242,14 @@ class Log:
         return f"{self.first} to {self.last}"
 
     def left_out(self) -> list[str]:
-        """A notice for each sign that there are other transactions than those of this log.
+        """Return notices for the user about transactions that may exist, but are missing from this log.
 
-        The signs are segments that were not read, the `rivals`, and a node that may be far behind its cluster.
+        There is a notice for each of these:
+
+        - an open segment that does not continue the log (a finding of the kind "misplaced" or "behind");
+        - a renamed or moved segment whose name shows newer entries than the log has;
+        - each of the `rivals`;
+        - a node that gets no changes, such as a spare, and so may be far behind its cluster.
         """
         reasons = {
             finding.file: finding.what
@@ -275,7 +291,7 @@ class Log:
 
     @property
     def follows_damage(self) -> bool:
-        """Whether there are damaged entries before the first one."""
+        """Whether there are damaged entries before the first one. A finding whose `last` is 0 concerns no entry."""
         return any(0 < finding.last < self.first for finding in self.damage)
 
     def check_snapshots(self, context: str) -> None:
@@ -372,6 +388,7 @@ def _rivals_of(newest: DataPlace, places: Sequence[DataPlace]) -> Iterator[str]:
     for place in places:
         if place is newest or not (parting := find_parting(chosen, _describe(place))):
             continue
+        # `is_guess` says that the logs do not overlap, so that no entry is known to differ.
         if not parting.is_guess:
             inspect = shell_command("dqshell", "inspect", *(one.shown for one in places))
             raise ConfigurationError(
@@ -396,15 +413,17 @@ def caveats_about(place: DataPlace) -> list[str]:
 
 
 def open_rest(log: Log, first: int | None = None) -> AbstractContextManager[Log]:
-    """Open a log up to its real end, because only a part of an archive may have been read.
+    """Open the same log again, up to its real end. `log` may stop earlier if it is only a part of an archive.
 
-    The result has the entries from `first` on, or by default only the state at the end.
+    A node's log is always read whole, so it is returned as it is. For an archive, the end is that of the run which
+    `log` belongs to. The result has the entries from `first` on. Without `first`, it has only what is needed to rebuild
+    the databases at that end.
     """
     files = log.files
     if not isinstance(files, PackedFolder):
         return nullcontext(log)
     end = next(run[-1].last for run in files.runs() if run[-1].last >= log.last)
-    begin = end if first is None else first - 1
+    begin = end if first is None else first - 1  # the state before `first` has the old values of its rows
     rest = files.during(begin, end)
     return open_log(DataPlace(log.place.path, log.place.shown, rest), is_lazy=first is not None)
 

@@ -36,7 +36,11 @@ _MAX_ENTRY_BYTES = 1 << 28  # nodes pass an entry on in one message
 
 
 class OfflineTransaction:
-    """The transaction that turns a database into its changed copy in `file`, which must not have a journal."""
+    """The transaction that turns a database into its changed copy in `file`, which must not have a journal.
+
+    `pages` has the pages that it writes, by number. `shrinks` says that the copy is smaller than the original; it is
+    set by `_differing_pages`.
+    """
 
     def __init__(self, log: Log, database: str, file: BinaryIO) -> None:
         self._log = log

@@ -143,7 +143,7 @@ class Moment(Collector):
         self.index = index
         self.only = only
         self.is_complete = log.first == 1  # whether all pages are known
-        self.known_from = log.last  # the entry of the snapshot that was read
+        self.known_from = log.last  # the index of the snapshot that was read; `log.last` if none was
         self.databases: dict[str, DatabasePages] = {}
         self._file = file
         self._open_segments: dict[str, ByteSource] = {}  # by name
@@ -288,12 +288,14 @@ def earlier_parents(moment: Moment, database: str) -> dict[int, int]:
 
     Before the oldest snapshot, a page is unknown until an entry writes it. If it is an inner page of a b-tree, its
     children are unknown, too. But no page moves to another table without being written. So we look ahead in the log for
-    the first version of each unknown inner page. A child is taken to have been below it all the time if the same entry
-    does not write the child, or leaves it some of its rows. A child that an earlier entry has `placed` is left out,
-    because it may have moved here since.
+    the first entry that writes each unknown inner page, and read the children from that version.
 
-    If the first page, which is the root of the schema, is such an inner page and none of its children is written with
-    it, the schema has not changed. That version of the page is then added to the moment.
+    A child counts as having been below that page all the time if the entry does not write the child, or if the child
+    keeps some of its rows. The exception is a child that an earlier entry has `placed` below an inner page, because it
+    may have moved since.
+
+    Page 1, the root of the schema, may be such an unknown inner page. If the entry writes none of its children, the
+    schema has not changed. That version of page 1 is then added to the moment.
     """
     pages = moment.of(database)
     parents: dict[int, int] = {}

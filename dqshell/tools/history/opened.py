@@ -121,9 +121,10 @@ def open_moment(log: Log, database: str, index: int, address: str) -> Iterator[F
 def open_file(path: str, address: str) -> Iterator[FileNode]:
     """Yield a node that serves an SQLite file as it is, which may be compressed. Raises Error.
 
-    `plain` is the file itself, or an unpacked copy. The original is normally opened with "mode=ro", which is safe even
-    while another program writes to it. For a file in WAL mode, that works only in a writable folder. So two kinds of
-    files get the `reading_options` instead: one in WAL mode whose folder is not writable, and an unpacked copy. These
+    `plain` is the file itself, or an unpacked copy. The file itself is normally opened with "mode=ro", which is safe
+    even while another program writes to it. But for a file in WAL mode, "mode=ro" works only in a writable folder.
+
+    A file in WAL mode in any other folder gets the `reading_options` instead, and so does an unpacked copy. These
     options tell SQLite that nobody writes, unless a WAL or a journal lies beside the file.
     """
     with ExitStack() as stack:
@@ -212,6 +213,8 @@ class FileNode:
         self.name = name
         self.unknown = unknown
         self._first_counter = self._counter()
+        # The fixed answers: this node has the id 1, is the leader and the only voter, has the failure domain 0 and the
+        # weight 0, and gives its database the id 0.
         self._responses: dict[type, messages.Response] = {
             messages.Leader: messages.Server(1, address),
             messages.Cluster: messages.Servers([messages.ServerInfo(1, address, messages.VOTER)]),
@@ -257,7 +260,7 @@ class FileNode:
 
     def answer(self, frame: Frame) -> Iterator[bytes]:
         """Yield the response to a request, in pieces."""
-        if frame.schema > 1:
+        if frame.schema > 1:  # `schema` is the version of the request's format
             yield messages.encode(messages.Failure(_DQLITE_PARSE, "unknown schema"))
             return
         try:
@@ -357,6 +360,7 @@ class _FileStream(Stream):
         if not self._has_handshake and len(self._unparsed) >= len(HANDSHAKE):
             self._has_handshake = True
             self._unparsed = self._unparsed[len(HANDSHAKE) :]
+        # A frame's header has the size of its body in words of 8 bytes (bytes 0 to 3), its type (4) and its schema (5).
         while len(self._unparsed) >= _FRAME_HEADER_BYTES:
             end = _FRAME_HEADER_BYTES + 8 * int.from_bytes(self._unparsed[:4], "little")
             if len(self._unparsed) < end:
@@ -421,7 +425,7 @@ def _encode_row(row: Sequence[Value]) -> bytes:
 
 def _is_interrupted() -> bool:
     """Tell SQLite whether to abort its statement. The interrupt stays noted, so that `_failure` raises it."""
-    if forget():
+    if forget():  # this tests for an interrupt, but also discards it
         note()
         return True
     return False

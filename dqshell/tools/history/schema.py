@@ -39,6 +39,7 @@ Row = tuple[Value, ...]
 SCHEMA_ROOT_PAGE = 1
 """The root page of the schema's own tree."""
 
+# A table with the columns of sqlite_schema, whose own name is reserved. It serves to decode the rows of the schema.
 OBJECTS = "CREATE TABLE objects(type TEXT, name TEXT, tbl_name TEXT, rootpage INTEGER, sql TEXT)"
 _CELLS_AT_ONCE = 64  # cells that are offered for one page; `leaf` takes as many of them as fit
 _ENCODINGS = "UTF-8", "UTF-16le", "UTF-16be"  # the header of a database numbers them from 1
@@ -215,11 +216,11 @@ class Schema:
         }
 
     def renamed(self, new: Schema, written: Container[int]) -> dict[str, str]:
-        """The new names of renamed tables. They keep their root.
+        """Map the old name of each renamed table to its new name.
 
-        The result maps old names to new ones. A new table may get the root of a dropped table, which looks like a
-        renaming. But then the root page is among the `written` pages. So if it is, the table counts as renamed only if
-        its SQL is exactly what ALTER TABLE makes of the old SQL.
+        A renamed table keeps its root page. But a new table may also get the root of a dropped table, which looks the
+        same. In that case, the root is among the `written` pages. So a table whose root was written counts as renamed
+        only if its SQL is exactly what ALTER TABLE makes of the old SQL.
         """
         names = {}
         for root, old in self.by_root.items():

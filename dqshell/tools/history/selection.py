@@ -82,7 +82,7 @@ class Selection:
         What was left out is known when the last change was read. Raises InterfaceError, also if the log does not have
         the entries.
         """
-        count = self.last if self.since is None else None
+        count = self.last if self.since is None else None  # how many of an archive's last entries to open
         while True:
             with open_newest(during(places, self.since, self.until, count), is_lazy=True) as log:
                 selected = self._steps(log)
@@ -120,11 +120,12 @@ class Selection:
         """Do what `_steps` does, for the last `wanted` transactions that have something to show.
 
         Entries can only be read forwards. So we begin `wanted` transactions before the end. If the filters leave too
-        few of these, we begin again much earlier. The steps are normally collected before they are returned, to count
-        them. That is not needed if each of the last transactions is sure to be shown (`shows_all`).
+        few of these, we begin again much earlier. The steps are normally collected and counted before they are
+        returned. If each of the last transactions is sure to be shown (`shows_all`), they are returned as they are
+        read.
 
-        If only a part of an archive is open, and that has too few transactions, the result is None. Then `open` tries
-        again with a larger part.
+        The result is None if only a part of an archive is open, and that part has too few transactions. `open` then
+        tries again with a larger part.
         """
         is_partly_open = self.since is None and isinstance(log.files, PackedFolder) and log.files.has_before(log.first)
         if is_partly_open:  # skip the entries whose old values are in the part that was not opened
@@ -175,6 +176,7 @@ class Selection:
 
     @property
     def _seeks_rows(self) -> bool:
+        """Whether --key, --grep or a kind of change selects single rows."""
         return self.key is not None or self.grep is not None or bool(self.kinds)
 
     def _span(self) -> tuple[float, float]:
@@ -238,9 +240,9 @@ class Selection:
     def _search(self, changes: Sequence[Change], index: int, hidden: HiddenEntries) -> list[Change]:
         """Return the changes that match the search.
 
-        A change is `vague` if the log does not tell which rows it concerns. It cannot be matched, so its entry is noted
-        in `hidden.unknown`, unless the row that --key asks for was found in the same entry. A change that is UNREADABLE
-        always matches.
+        A change is `vague` if the log does not tell which rows it concerns, so that it cannot be matched. Its entry is
+        then noted in `hidden.unknown`, because the wanted rows may be among them. That is not needed if the same entry
+        has the one row that --key asks for. A change that is UNREADABLE always matches.
         """
         vague = [change for change in changes if change.change == UNKNOWN and change.key is None]  # of unknown rows
         if not self._seeks_rows:  # for a whole table, "rows may have been deleted" is a result
@@ -299,7 +301,11 @@ def _from_last_transactions(steps: Iterable[HistoryEntry], wanted: int) -> deque
 
 
 def _may_show_nothing(log: Log, has_earlier: bool) -> set[int]:
-    """The transactions that may have no change to show. `has_earlier`: there are others to show in their place."""
+    """The transactions that may have no change to show.
+
+    Those that change a schema are included only with `has_earlier`, which says that there are earlier transactions to
+    show in their place.
+    """
     # After a large commit, a transaction writes only page 1. A schema change may concern only dqshell's own tables.
     entries = {event.index for event in log.events if _writes_only_first_page(event.frames)}
     return entries | schema_changes(log.events) if has_earlier else entries
@@ -440,11 +446,13 @@ def _written_by(log: Log, time: float) -> int:
 
 
 def warning_if_later(log: Log, database: str, index: int, time: float, certain: int = 0) -> str:
-    """A warning if the database at this entry may have changes from after the time; otherwise "".
+    """A warning if the database at the entry `index` may have changes from after the time; otherwise "".
 
-    `certain` is an entry that the caller knows to be from before the time; the times of the files may show a later one.
-    There is no warning if the database was not written between that entry and `index`. Otherwise, the advice names that
-    entry, if the log can show the database there. Times inside rows are no proof, because they may be old.
+    `certain` is an entry that the caller knows to be from before the time, or 0. It is replaced by a later entry if the
+    times of the files show one. Times inside rows are no proof, because they may be old.
+
+    A warning is needed if there is no such entry, or if the database was written between `certain` and `index`. Its
+    advice is to use `certain`, if the log can show the database at that entry.
     """
     certain = max(certain, _written_by(log, time))
     writes = [event.index for event in log.events if event.frames and event.frames.database == database]
@@ -473,7 +481,7 @@ def _is_now(text: str) -> bool:
 
 
 def time_span(text: str, now: float) -> tuple[float, float]:
-    """Read a time as `read_time` does, but raise InterfaceError."""
+    """Return the beginning and the end of the time that a text means. Raises InterfaceError."""
     try:
         return read_time(text, now)
     except (ValueError, OverflowError) as error:

@@ -76,7 +76,7 @@ class Sieve:
         self._most_rows = most_rows
         self._text = text.casefold()
         self._bytes = self._text.encode("utf-8", "ignore")
-        self._is_numeric = bool(_IN_A_NUMBER.fullmatch(self._text))
+        self._is_numeric = bool(_IN_A_NUMBER.fullmatch(self._text))  # the text may be a part of a number
         self._is_stored = not _NOT_STORED.search(self._text)  # a record would have the text as these very bytes
 
     def sift(self, rows: RowChanges, touched: TouchedRows, after: Read) -> list[Change] | None:
@@ -133,7 +133,7 @@ class Sieve:
 
     def _is_in(self, record: bytes) -> bool:
         """Whether these bytes contain the text."""
-        others = record.translate(None, _ASCII).decode("utf-8", "ignore")
+        others = record.translate(None, _ASCII).decode("utf-8", "ignore")  # the characters that are not ASCII
         if others.casefold() == others:  # then only ASCII letters have to be folded, which is many times faster
             return self._bytes in record.lower()
         return self._text in record.decode("utf-8", "ignore").casefold()
@@ -150,6 +150,7 @@ def _layout(header: bytes) -> _Layout:
         field = _Field(columns, kind, end, end + size)
         if _NULL < kind <= _ONE:
             numbers.append(field)
+        # A time is an integer of at least 32 bits, a real number, or a text (an odd type) of a fitting size.
         if _INTEGER_32 <= kind <= _REAL or (kind % 2 and size in _TIME_SIZES):
             times.append(field)
         columns += 1
@@ -164,6 +165,6 @@ def _value(record: bytes, field: _Field) -> int | float | str:
         return data.decode("utf-8", "replace")
     if field.type == _REAL:
         return float(unpack(">d", data)[0])
-    if field.type >= _ZERO:
+    if field.type >= _ZERO:  # the integers 0 and 1 have types of their own, and no bytes
         return field.type - _ZERO
     return int.from_bytes(data, "big", signed=True)

@@ -34,7 +34,8 @@ class TableScan:
         # Values are compared, not records: a restore fills in the columns that were added after a row was written.
         for known in self._cells_by_page():
             for cell, row in zip(known, self._decoder.decode(known, self._read), strict=True):
-                # Unlike ==, this tells 5 from 5.0. Later versions of the format also depend on the objects' identity.
+                # Unlike ==, marshal tells 5 from 5.0. Its format 2 is used, because the bytes of later formats also
+                # depend on the identity of the objects.
                 yield marshal.dumps((cell.rowid, self._decoder.columns, row), 2), cell
 
     def _cells_by_page(self) -> Iterator[list[Cell]]:
@@ -60,6 +61,7 @@ def differing_cells(old: TableScan | None, new: TableScan) -> tuple[list[Cell], 
     only_old: dict[bytes, Cell] = {}
     only_new: dict[bytes, Cell] = {}
     for old_row, new_row in zip_longest(old or (), new):
+        # A row waits in the dict of its own table, until the other table yields an equal row.
         for row, own, other in (old_row, only_old, only_new), (new_row, only_new, only_old):
             if row is not None:
                 values, cell = row

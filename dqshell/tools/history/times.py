@@ -39,6 +39,7 @@ _SLASHED = re.compile(r"(\d{1,2})/(\d{1,2})/(\d{4})")
 
 def read_time(text: str, now: float) -> tuple[float, float]:
     """Return the beginning and the end of the time that `text` means, in seconds since 1970. Raises ValueError."""
+    # `date` prints the zone before the year. Swap them, because `_take_zone` expects the zone at the end.
     words = _LATE_YEAR.sub(r"\1 \3 \2", " ".join(text.lstrip("~").lower().split()))
     if re.fullmatch(r"@\d+(\.\d+)?", words):
         return float(words[1:]), float(words[1:])
@@ -84,7 +85,7 @@ def _take_zone(words: str) -> tuple[tzinfo | None, str]:
     # The text is in lower case by now, but zones are called CET or America/New_York.
     capitalized = "/".join("_".join(map(str.capitalize, part.split("_"))) for part in name.split("/"))
     for spelling in (name.upper(), capitalized):
-        with suppress(Exception):  # there are several for names that do not exist
+        with suppress(Exception):  # ZoneInfo raises several kinds of exception for a name that does not exist
             return ZoneInfo(spelling), rest
     if name.upper() in time.tzname:  # the local zone's abbreviation, such as CEST
         seconds_west = time.timezone if name.upper() == time.tzname[0] else time.altzone

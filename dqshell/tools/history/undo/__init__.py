@@ -9,6 +9,9 @@ The log decides whether a key still means the same row. The cluster may have cha
 also compares the rows itself, inside its transaction. Where the log cannot tell, the check is *uncertain*: it gets a
 line of its own, ending with "-- in doubt", which a user who knows better can remove.
 
+A partial undo can also *merge* a row: if a later entry has changed only the email of user 7, the role is set back, and
+the new email stays.
+
     rows            the net changes of the undone transactions
     current_schema  the tables as they are at the end of the log: keys, foreign keys, and what triggers write to
     timestamps      the columns that triggers set to the current time
@@ -16,7 +19,7 @@ line of its own, ending with "-- in doubt", which a user who knows better can re
     later           what the other entries have changed, up to the end of the log
     identity        whether a key still means the same row
     parents         the checks of the rows that foreign keys refer to
-    merges          the rows that a partial undo sets back although their other columns have changed
+    merges          which rows a partial undo may merge
     order           an order of the changes that suits triggers, foreign keys and unique values
     terms           the SQL for one row: its name, its key, its values
     checks          the conditions under which a row cannot be undone
@@ -54,15 +57,23 @@ _log = Logger(__name__)
 
 
 def undo(log: Log, undone: UndoneChanges, *, partial: bool = False) -> Sequence[str]:
-    """Return the lines of the script. `partial`: undo the rows that allow it, and list the others. Raises Error.
+    """Return the lines of the script. With `partial`, it undoes the rows that allow it, and lists the rest.
 
-    A partial script that has uncertain checks, or that merges rows, is first tried on a copy of the database. Only a
-    script that merges rows has the line FINDS_MERGED. If the trial fails, a script without merges is tried. If that
-    does not help, but the script would succeed without its uncertain checks, it gets the advice to check these rows.
+    A whole undo is returned as it is written. So is a partial undo that has neither uncertain checks nor merged rows.
+    Any other partial undo is tried on a copy of the database, and the first case that applies decides:
+
+        what succeeds on the copy                  what is returned
+        the script                                 the script
+        a script that merges no rows               that script
+        the script without its uncertain checks    the script, with the advice to check those rows by hand
+        none of these                              the script
+
+    Raises Error.
     """
     lines = _write_script(log, undone, partial=partial, may_merge=partial)
-    sure = without_uncertain(lines)
+    sure = without_uncertain(lines)  # the same script without the lines of its uncertain checks
     has_uncertain = partial and len(sure) < len(lines)
+    # FINDS_MERGED is the line of SQL that creates the table for merged rows, so only a script that merges has it.
     if not (has_uncertain or FINDS_MERGED in lines) or _would_succeed(log, undone, lines):
         return lines
     # A trigger or a constraint may reject a merged row. That must not keep the other rows from being undone.
@@ -76,6 +87,7 @@ def undo(log: Log, undone: UndoneChanges, *, partial: bool = False) -> Sequence[
 
 
 def _would_succeed(log: Log, undone: UndoneChanges, lines: Sequence[str]) -> bool:
+    """Whether a script commits on a copy of the database as it is at the end of the log."""
     with open_rest(log) as rest, open_copy(rest, undone.database, rest.last) as copy:
         return succeeds(copy.connection, lines)
 

@@ -15,9 +15,9 @@ so that a partial undo, which skips the rows whose checks fail, also skips the r
 then. A row `is_replaced` if they deleted it, and gave its key to another row. A `Reference` is a foreign key from
 `columns` of the child table `to` columns of the parent table.
 
-A `Check` without a condition always applies. A check is *uncertain* if the log cannot tell whether an id still means
-the same row (identity.py). A row is *merged* if a partial undo sets back only some of its columns, and keeps later
-changes of the others (merges.py). script.py turns the checks into statements.
+A `Check` with the condition "1", which is the default, always applies. A check is *uncertain* if the log cannot tell
+whether an id still means the same row (identity.py). A row is *merged* if a partial undo sets back only some of its
+columns, and keeps later changes of the others (merges.py). script.py turns the checks into statements.
 """
 
 from __future__ import annotations
@@ -73,9 +73,10 @@ class Checks:
         self._merges = merges
         self._partial = partial
         self._tables = {table_plan.table.name: table_plan for table_plan in [*plan.changed, *plan.dropped]}
+        # The cache of `_rows_with`: the undone rows by their values, for each table, columns and `after`.
         self._indexes: dict[tuple[str, tuple[str, ...], bool], dict[tuple[object, ...], list[UndoneRow]]] = {}
-        self._needs: list[tuple[UndoneRow, UndoneRow]] = []
-        self._may_be_replaced: dict[Reference, list[UndoneRow]] = {}
+        self._needs: list[tuple[UndoneRow, UndoneRow]] = []  # (row, other): row can be undone only if other is, too
+        self._may_be_replaced: dict[Reference, list[UndoneRow]] = {}  # filled by `_check_successor`
 
     def for_related_rows(self) -> Iterator[tuple[str, Check]]:
         """Yield the checks of parent rows and child tables, each with its name. Call `for_row` for all rows first.
@@ -126,7 +127,7 @@ class Checks:
         A *break* is a reason why the key may not have meant the same row all the time, such as a later deletion. It is
         looked for up to the end of the log, or for a row that the transactions have deleted, up to that deletion.
         """
-        until = self._identity.end if row.after else row.changes[-1][0]
+        until = self._identity.end if row.after else row.changes[-1][0]  # `changes` has (entry, change) pairs
         found = self._identity.row_break(table, row, row.entry, until)
         if found:
             yield Check(found.why, self._unless_back(table, row, "1"), found.is_uncertain)
@@ -190,8 +191,9 @@ class Checks:
     def _check_parent(self, reference: Reference, row: UndoneRow) -> Iterator[Check]:
         """Check that a row's old foreign key still refers to the same row as it did.
 
-        `_parents.depend_on` notes a parent that is not undone, and returns whether any row has its key at the end of
-        the log.
+        There are three cases: the undo leaves the foreign key as it is; it sets the key back to a parent that is
+        undone, too; or it sets the key back to any other parent. In the last case, `_parents.depend_on` arranges the
+        checks of that parent, and returns whether any row has its key at the end of the log.
         """
         key = values_of(row.before, reference.columns)
         if key is None:
@@ -218,10 +220,11 @@ class Checks:
             yield Check(f"this row refers to {name}, which would not exist after the undo")
 
     def _check_children(self, table: CurrentTable, reference: Reference, row: UndoneRow) -> Iterator[Check]:
-        """Check that no newer row refers to a row that the undo deletes, or replaces by its predecessor.
+        """Check that no newer row refers to a row that the undo deletes, or replaces by the earlier row with its key.
 
-        `remains` has the undone rows that will have this key after the undo. If there is none, or if the key may pass
-        to a different row, this row can be undone only together with its undone `children`.
+        `children` are the undone rows that refer to this row. `remains` has the undone rows that will have its key
+        after the undo. If `remains` is empty, or if the key may pass to a different row, this row can be undone only
+        together with its `children`.
         """
         key = values_of(row.after, reference.to)
         if key is None or reference.child in self._plan.created:
@@ -256,6 +259,7 @@ class Checks:
             return
         may_be_replaced = False
         for entry, change in row.changes:
+            # If this change took the key from the row, another row may have had the key since.
             if values_of(change.after, reference.to) != key:
                 if self._identity.children(reference, key).left > entry:  # a present child was written later
                     yield Check(

@@ -62,13 +62,16 @@ class RowIdentity:
     def row_break(self, table: CurrentTable, row: UndoneRow, since: int, until: int) -> IdentityBreak | None:
         """Return why the key may not have meant the same row throughout, or None. Updates do not count.
 
-        `later` has what the entries that are not undone did to the table. `steps` are their changes of this key, and
-        `returns` are the entries that may have put the deleted row back. `later.new` are the entries that gave the
-        table's name to another table, `later.renumbered` those that moved rowids, as VACUUM does, and `later.unknown`
-        those that may have changed more than the log tells.
+        `later` has what the entries that are not undone did to the table, and `steps` are their changes of this key.
+        The first of these reasons that applies is returned:
 
-        With `returns`, the row has come back with all its values, so its deletion is only an uncertain break. An entry
-        of `later.unknown` does not count under AUTOINCREMENT, because SQLite then gives the id to no other row.
+        - A step has deleted the row, or inserted one with its key. This is skipped if the row has come back with all
+          its values; `returns` then has the entries that may have put it back.
+        - An entry gave the table's name to another table (`later.new`).
+        - The row is known only by its rowid, and an entry has moved rowids, as VACUUM does (`later.renumbered`).
+        - There are `returns`. This break is uncertain.
+        - An entry may have changed more than the log tells (`later.unknown`). This break is uncertain, too. It does not
+          apply under AUTOINCREMENT, because SQLite then gives the id to no other row.
         """
         later = self._later.table(table.name)
         steps = later.of(row, since, until)
@@ -102,7 +105,9 @@ class RowIdentity:
     def parent_break(self, reference: Reference, parent: UndoneRow, since: int, until: int) -> IdentityBreak | None:
         """Return why a foreign key may not have referred to this parent row throughout, or None.
 
-        Beyond `row_break`, a change of the referenced columns counts, and so does an update that may hide a reused id.
+        Beyond the reasons of `row_break`, there are three. A change of the referenced columns is a certain break. If
+        that change was reversed later, the break is uncertain. An update that may hide a reused id is uncertain, too. A
+        certain break is returned in preference to an uncertain one.
         """
         table = self._current.table(reference.parent)
         assert table
@@ -143,8 +148,10 @@ class RowIdentity:
     def may_replace(self, table: CurrentTable, update: Change) -> bool:
         """Whether what looks like an update may have been a DELETE, and an INSERT that reused the id.
 
-        Timestamps that are set whenever the row changes (`moving`) are left out of the comparison. If the row has
-        natural keys, and all have changed, that is enough. Without any, a greater id can still rule a reuse out.
+        That needs a table without AUTOINCREMENT, and values that allow it (`may_be_another`). Timestamps that are set
+        whenever the row changes (`moving`) are left out of the comparison. Then, for a row with natural keys, the
+        answer is yes, because all of them have changed. For a row without any, the answer is yes unless a row with a
+        greater id has been there all the time.
         """
         before = without(update.before, self._later.timestamps[table.name].moving)
         if table.has_autoincrement or not may_be_another(table, before, update.after):
@@ -183,7 +190,7 @@ def _seeming_returns(later: LaterTable, steps: Sequence[tuple[int, Change]]) -> 
     The list is empty unless the row existed at first, and has come back with all its values in the end. `later.lasting`
     returns the insertions and deletions that no later step has reversed.
     """
-    if steps and steps[0][1].before and not later.lasting(steps, _comes_or_goes):
+    if steps and steps[0][1].before and not later.lasting(steps, _comes_or_goes):  # a step is (entry, change)
         return [entry for entry, change in steps if change.before is None]
     return []
 

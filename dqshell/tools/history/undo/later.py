@@ -65,7 +65,12 @@ class LaterTable:
         return all(name in self.ignored or name not in first for name in changed_columns(first, second))
 
     def cancel(self, steps: list[_Step], change: Change, since: int = 0) -> bool:
-        """Remove the newest steps after the entry `since` that a change reverses. Returns whether it reverses any."""
+        """Remove the steps that a change reverses from the end of `steps`. Returns whether it reverses any.
+
+        The change reverses the newest step that began with the values which the change writes, and all steps after that
+        one. If a value went from 1 to 2 and then to 3, a change to 1 reverses both steps. Steps before the entry
+        `since` stay.
+        """
         for place in reversed(range(len(steps))):
             entry, earlier = steps[place]
             if entry < since:
@@ -79,6 +84,7 @@ class LaterTable:
         """Return the steps for which `matters` is true, except those that a later step has exactly reversed."""
         left: list[_Step] = []
         for entry, change in steps:
+            # Only a step that matters, or that directly follows one that does, is tried as a reversal.
             may_reverse = matters(change) or (left and matters(left[-1][1]))
             if not (may_reverse and self.cancel(left, change)):
                 left.append((entry, change))
@@ -104,14 +110,14 @@ class LaterEntries:
         self.last = log.last
         self.timestamps = find_timestamps(current)
         self._signed = signed
-        self._undone_in_order = [0, *undone.entries]
+        self._undone_in_order = [0, *undone.entries]  # with 0, every later entry has one before it
         self._log = log
         self._database = undone.database
         self._current = current
         self._undone = set(undone.entries)
         events = [event for event in log.events if event.frames and event.frames.database == undone.database]
         entries = [event.index for event in events if undone.entries[0] < event.index <= log.last]
-        self._entries = [entry for entry in entries if entry not in self._undone]
+        self._entries = [entry for entry in entries if entry not in self._undone]  # the later transactions
         self.schema_changes = schema_changes(events)
         self._undone_rows = {(row.table, row.key) for row in [*undone.rows, *undone.unchanged]}
         self._tables: dict[str, LaterTable] = {}
@@ -133,6 +139,7 @@ class LaterEntries:
         return names.union(*[(reference.child, reference.parent) for reference in self._current.references])
 
     def _read(self, names: Iterable[str], only: str | None) -> None:
+        """Read the log, and fill in a LaterTable for each of these tables. With `only`, just that table is decoded."""
         tables = {name: LaterTable(ignored=self._ignored(name)) for name in names}
         self._tables.update(tables)
         if not self._entries:
@@ -158,6 +165,7 @@ class LaterEntries:
         return {column.name for column in self._current.schema.columns(name)} - (table.columns.keys() - moving)
 
     def _note(self, table: LaterTable, entry: int, change: Change) -> None:
+        """Record a change of a later entry in the LaterTable that it concerns."""
         if change.change in (UNKNOWN, UNREADABLE):
             table.unknown.append(entry)
         elif change.change != SCHEMA:
@@ -181,17 +189,19 @@ class LaterEntries:
         # Steps before the latest undone entry must not be cancelled, because that entry saw their result.
         since = self._undone_in_order[bisect(self._undone_in_order, entry) - 1]
         if table.is_same(change.before, change.after):  # it sets only timestamps, so it reverses at most such a step
+            # Remove the last (entry, change) if it is after `since`, and began with exactly the written values.
             if steps and steps[-1][0] > since and steps[-1][1].before == change.after:
                 steps.pop()
             return True
         return table.cancel(steps, change, since)
 
     def is_unmistakable(self, row: UndoneRow) -> bool:
-        """Whether this undo may be signed, as far as this row is concerned.
+        """Whether this row allows the undo that is being planned to be signed.
 
-        A future undo will match our change with the newest step that began with the same values (`LaterTable.cancel`).
-        That must be the step which we reverse, and not a later one. Suppose that a value went from 1 to 2, back to 1,
-        and to 3. If we undo the first step, and write 1, that would be mistaken for the reversal of the third.
+        A future undo will match our change of the row with the newest step that began with the values which we write
+        (`LaterTable.cancel`). That must be the step which we reverse, and not a later one. Suppose that a value went
+        from 1 to 2, back to 1, and to 3. If we undo the first step, and write 1, that would be mistaken for the
+        reversal of the third.
         """
         table = self.table(row.table)
         steps = sorted([*row.changes, *table.of(row, row.entry, self.last + 1)], key=lambda step: step[0])

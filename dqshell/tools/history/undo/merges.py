@@ -83,10 +83,13 @@ class MergeFinder:
     def _merge_of(self, table: CurrentTable, row: UndoneRow) -> MergedColumns | None:
         """The columns that a row gets back if it is merged; None if it cannot be.
 
-        Only a row that was merely updated can be merged, and only if the log shows no later change of these columns.
-        `timestamps.moving` are columns like updated_at that triggers set, and `timestamps.others` are all other columns
-        that triggers set. A later change of those `others` does not prevent a merge, unless they are all that the
-        undone transactions have updated.
+        Only a row that was merely updated can be merged, and only if the log shows no later change of the `columns`
+        that are set back. These are the columns that the undone transactions have updated, with two exceptions:
+
+        - Columns like updated_at, which triggers set to the time (`timestamps.moving`), are left out.
+        - Other columns that triggers set (`timestamps.others`), such as a version, go into `triggered`, so a later
+          change of them does not prevent a merge. But if the transactions have updated nothing else, they are the
+          `columns`.
         """
         ours = [change for _, change in row.changes]
         if not all(change.before and change.after for change in ours):
@@ -131,15 +134,17 @@ class MergeFinder:
     def checks(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
         """Check that one of the `rows`, if it is merged, is not another row with the same id.
 
-        Each Check has a message, and the SQL condition under which the script reports it. None is needed unless the key
-        is a single integer that SQLite may reuse.
+        Each Check has a message, and the SQL condition under which the script reports it. Checks are needed only if the
+        key is a single integer that SQLite may reuse. If the log has later changes of the row, the check of its values
+        is uncertain, and shows the old values so that the user can decide. Otherwise, the row can only have changed
+        after the end of the log, and the check is an ordinary one.
         """
         (column, id), *more = key_of(table, row).items()
         if table.has_autoincrement or more or not isinstance(id, int):
             return
         columns = self.rows[row].columns
         if any(columns.intersection(unique) and values_of(row.after, unique) for unique in table.uniques):
-            return  # `condition` demands this unique value
+            return  # a merged column has a unique value, which `condition` demands, and which identifies the row
         merged = is_merged(table, row)
         too_late = (
             f"this row was changed after entry {self._later.last}, where the log ends, so another row may have taken "

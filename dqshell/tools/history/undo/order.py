@@ -4,7 +4,8 @@ Suppose that a transaction deleted user 6, 'bob', and renamed user 7 from 'ann' 
 must rename user 7 before it inserts user 6. If two rows have exchanged their names, no order works. Then one of them is
 *put aside*: the script first gives it a random value.
 
-`row.before` has the old values that a row gets back, and `row.after` those that it has now. plan.py uses both orders.
+`row.before` has the old values that a row gets back, and `row.after` those that it has now. plan.py uses this module to
+order the tables, and the rows within each.
 """
 
 from __future__ import annotations
@@ -83,9 +84,10 @@ def _with_holders(
     *,
     of_before: bool,
 ) -> Iterator[tuple[UndoneRow, UndoneRow]]:
-    """Yield each row with the one of the `others` that now has, in `their_columns`, the values of its `columns`.
+    """Yield pairs of a row and its holder, for those of the `rows` that have one.
 
-    These are the row's old values if `of_before` is true, and otherwise its present ones.
+    The holder is the row among `others` whose present values in `their_columns` equal the row's values in `columns`.
+    The row's old values are compared if `of_before` is true, and otherwise its present ones.
     """
     holders = {}
     for other in others:

@@ -83,6 +83,7 @@ class ParentChecks:
             return
         for reference in self._current.references:
             if reference.child == table.name and (key := values_of(row.after, reference.columns)):
+                # `moves` are the undone entries that set this foreign key; `moved_later` is the last later one.
                 moves = [entry for entry, change in row.changes if values_of(change.before, reference.columns) != key]
                 moved_later = self._identity.last_change(row, reference.columns, since, self._identity.end)
                 self.depend_on(name, reference, key, max(since, moved_later, *moves))

@@ -57,14 +57,14 @@ class UndoPlan:
     timestamps: Mapping[str, Timestamps]  # for any table
     is_signed: bool = False  # whether future undos can recognize this one as an undo (see signature.py)
     conflicts: list[tuple[str, str]] = field(default_factory=list)  # what cannot be undone, and why
-    first: list[str] = field(default_factory=list)  # statements that change the schema before the rows
-    last: list[str] = field(default_factory=list)  # and after them
+    first: list[str] = field(default_factory=list)  # statements that change the schema before the rows are undone
+    last: list[str] = field(default_factory=list)  # statements that change the schema after that
     changed: list[TablePlan] = field(default_factory=list)  # tables whose rows are undone, in order
     dropped: list[TablePlan] = field(default_factory=list)  # new tables, which must have just these rows
     created: set[str] = field(default_factory=set)  # tables that come back
     shadows: list[TablePlan] = field(default_factory=list)  # behind virtual tables; only triggers may change them
     watched: list[CurrentTable] = field(default_factory=list)  # tables that triggers or foreign keys may write to
-    growing: set[str] = field(default_factory=set)  # those of them to which triggers may add rows
+    growing: set[str] = field(default_factory=set)  # watched tables to which triggers may add rows
     kept_logs: list[str] = field(default_factory=list)  # tables whose new rows stay, because a trigger demands it
 
 
@@ -101,6 +101,8 @@ def make_plan(
     for name in order_tables({name: rows[name] for name in tables}, by_triggers, current.references):
         ordered, aside = order_rows(tables[name], rows[name], current.references)
         plan.changed.append(TablePlan(tables[name], ordered, aside, is_log=name in logs))
+    # Only triggers can undo the changes of a virtual table. So the virtual tables that the transactions have changed
+    # (`virtual`) must be exactly those that the undo may write to as a side effect (`reached`).
     for name in sorted(virtual - reached):
         plan.conflicts.append((name, "this is a virtual table, and no trigger undoes its changes"))
     for name in sorted((reached & current.virtual) - virtual):
@@ -118,8 +120,10 @@ def _with_current_timestamps(row: UndoneRow, later: LaterEntries, is_only_time: 
     """Return the row with its latest timestamps in `after`, if later entries have changed nothing else in it.
 
     So a newer updated_at alone does not prevent the undo. The timestamps that a later entry has set are listed in
-    `kept`, and are not set back. But if the undone transactions have changed nothing but timestamps (`is_only_time`),
-    that would leave nothing to undo, so the row is then returned as it is.
+    `kept`, and are not set back.
+
+    `is_only_time` says that the undone transactions have changed nothing but timestamps. To keep the later ones would
+    then leave nothing to undo, so such a row is returned as it is.
 
     `row.changes` and `table.newest` have pairs of an entry and its change. `is_same` ignores the moving timestamps.
     """
@@ -141,8 +145,10 @@ def _with_current_timestamps(row: UndoneRow, later: LaterEntries, is_only_time: 
 def _may_sign(table: CurrentTable, row: UndoneRow, later: LaterEntries, partial: bool) -> bool:
     """Whether this row allows the undo to be recognized as one by future undos (see signature.py).
 
-    It does not if it is identified only by its rowid, and a partial undo may bring it back with another one. Nor does
-    it if a future undo could match our change with the wrong earlier change of the row.
+    A row prevents that in two cases:
+
+    - Only its rowid identifies it, and a partial undo may bring it back with another rowid.
+    - A future undo could match our change with the wrong earlier change of the row.
     """
     may_get_another_rowid = partial and row.after is None and table.rowid in key_of(table, row)
     return not may_get_another_rowid and later.is_unmistakable(row)
@@ -155,9 +161,10 @@ def _plan_logs(
     tables: dict[str, CurrentTable],
     rows: dict[str, list[UndoneRow]],
 ) -> set[str]:
-    """Return the tables in which triggers have kept a log of the transactions.
+    """Return the *logs*: the tables that triggers of other tables write to, and that have only got new rows.
 
-    Removes from `tables` the logs in which a trigger forbids deleting, and from `rows` the log rows that are gone.
+    If a trigger forbids deleting from a log, that table is removed from `tables`. For any other log, the rows that a
+    later entry has deleted are removed from `rows`.
     """
     triggered: set[str] = set()
     for name, table in tables.items():

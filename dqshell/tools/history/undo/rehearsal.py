@@ -60,7 +60,10 @@ def without_uncertain(lines: Sequence[str]) -> list[str]:
 
 
 def succeeds(copy: sqlite3.Connection, lines: Sequence[str]) -> bool:
-    """Run a script. The copy changes only if it succeeds, and it must commit, because that checks the foreign keys."""
+    """Run a script on the copy, and return whether it has committed. If it fails, the copy stays as it was.
+
+    The script must really commit, because only the COMMIT checks the foreign keys.
+    """
     try:
         for statement in statements("\n".join(lines)):
             raise_if_interrupted()

@@ -68,7 +68,18 @@ class ResultCheck:
             self._noted += [one.table for one in plan.changed if one.table.name not in self._watched]
 
     def watch_tables(self) -> Iterator[str]:
-        """Create the triggers that note in undo_written each row that comes or goes in a watched table."""
+        """Create the triggers that note in undo_written each row that comes or goes in a watched table.
+
+        The columns of undo_written are:
+
+            name     the table
+            what     the row, such as 'users 7'
+            stamp    the name of a moving timestamp, or NULL for all other columns of the row together
+            version  the value of that timestamp, or the values of those columns, as text
+            count    +1 if this version came, and -1 if it went
+
+        A table that `_is_counted` also gets a row without a version, whose `count` is its number of rows at the start.
+        """
         if not (self._noted or self._partial):
             return
         yield "-- The table undo_written notes each row that the undo writes, so that step 3 can find side effects."
@@ -135,7 +146,10 @@ class ResultCheck:
         return back
 
     def _check_triggered_columns(self, table: CurrentTable, row: UndoneRow) -> Iterator[str]:
-        """Yield findings that name the column, for those that triggers set to something else than a timestamp."""
+        """Yield a finding for each column of a row that a trigger may keep from getting its old value.
+
+        That concerns each column that triggers set, such as a version, unless it is a moving timestamp.
+        """
         for column in self._plan.timestamps[table.name].others:
             if row.before and column in row.before:
                 why = f"a trigger keeps the column {identifier(column)} from getting its old value"
@@ -150,6 +164,7 @@ class ResultCheck:
             return
         # A moving timestamp may change, but not from or to NULL: a NULL in deleted_at says that a row is not deleted.
         kind = "(stamp IS NULL OR version = 'NULL')"
+        # A version that went (`net` < 0) is always a finding. A version that came is allowed in a growing table.
         yield (
             "INSERT OR IGNORE INTO undo_differs SELECT what, ': a trigger or a foreign key would change this row, too' "
             f"FROM ({self._other_rows(kind)}) WHERE net < 0 OR name NOT IN ({self._growing()});"
@@ -166,6 +181,7 @@ class ResultCheck:
         return _net_versions(f"{kind} AND name IN ({names}) AND what NOT IN ({', '.join(ours)})")
 
     def _growing(self) -> str:
+        """The names of the growing tables, as a list for SQL's IN; "" if there are none."""
         return ", ".join(map(expression, sorted(self._plan.growing & self._watched)))
 
     def _notices(self) -> Iterator[str]:

@@ -121,6 +121,7 @@ def _keep_net_effect(undone: UndoneChanges) -> None:
     """
     rows, undone.rows = undone.rows, []
     for row in rows:
+        # A row with a conflict is kept even if it ends as it began, so that the script reports the conflict.
         if row.conflict or _differ(row.before, row.after) or (row.is_replaced and row.after):
             undone.rows.append(row)
         else:

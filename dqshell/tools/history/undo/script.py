@@ -49,7 +49,7 @@ from .rows import UndoneRow
 from .signature import signature
 from .terms import equals, exists, has_key, is_back, is_row, key_of, label, without
 
-FINDS_MERGED = "CREATE TEMP TABLE undo_merged(what PRIMARY KEY, why);"
+FINDS_MERGED = "CREATE TEMP TABLE undo_merged(what PRIMARY KEY, why);"  # only a script that may merge rows has it
 IN_DOUBT = "in doubt"  # the manual tells users to look for this comment
 
 
@@ -220,8 +220,10 @@ class UndoScript:
         """Yield the statements that undo the rows of one table.
 
         In a merged row, the old and the later values together may fail a CHECK. A partial undo then skips that row by
-        OR IGNORE. That clause is left out if it would also act inside a trigger that writes to other tables. It is also
-        left out if the row `is_needed`: children rely on it, and its key may now belong to another row.
+        OR IGNORE, except in two cases:
+
+        - The UPDATE may fire a trigger that writes to other tables. OR IGNORE would also act inside that trigger.
+        - The row `is_needed`: children rely on it, and its key may now belong to another row.
         """
         table = plan.table
         policy = self._conflict_policy(table)
@@ -276,10 +278,10 @@ class UndoScript:
 
         The statement does nothing if a row with that key is there already. A partial undo has two exceptions:
 
-        - In a parent table, it does nothing only if the row has its old values, too. Otherwise, the children that come
-          back would refer to a different row.
-        - A row that only its rowid identifies comes back with another rowid, if a new row has taken the old one. In a
-          watched table, it does not, because a trigger may have brought that very row back.
+        - In a parent table, the statement is skipped only if the row that is there also has the old values. If it were
+          skipped for any row with that key, the children that come back would refer to a different row.
+        - A row that only its rowid identifies comes back with another rowid, if a new row has taken the old one. This
+          exception does not apply in a watched table, because a trigger may have brought that very row back.
         """
         condition = self._may_change(table, row)
         may_get_another_rowid = self._partial and table.rowid in key_of(table, row)

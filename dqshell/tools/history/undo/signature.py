@@ -59,10 +59,10 @@ class Signatures:
         return self._known[entry]
 
     def _is_signed(self, previous: LogEvent | None, event: LogEvent) -> bool:
-        """Whether the entry has written the first page without changing it, and has no other reason to do that.
+        """Whether an entry has written page 1 unchanged, and the signature is the only explanation for that.
 
-        Another reason is assumed if it has written the first page of the list of free pages, or if the database has
-        auto_vacuum.
+        `previous` is the last earlier entry that wrote page 1, if there is one. There is another explanation if the
+        entry has written the first page of the free list, or if the database has auto_vacuum.
         """
         assert event.frames
         moment = self._moment = self._moment or Moment(self._log, self._first - 1, self._database)

@@ -22,7 +22,7 @@ from ..changes import Fields
 from .current_schema import CurrentTable
 from .rows import UndoneRow
 
-_TYPES: dict[type, str] = {int: "integer", float: "real", str: "text"}
+_TYPES: dict[type, str] = {int: "integer", float: "real", str: "text"}  # as SQL's typeof() names them
 
 
 def exists(table: str, condition: str) -> str:

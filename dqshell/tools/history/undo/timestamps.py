@@ -25,11 +25,11 @@ from .current_schema import CurrentDatabase, CurrentTable
 
 
 class Timestamps(NamedTuple):
-    """The columns of a table that triggers set to the current time, and to nothing else."""
+    """The columns of a table that triggers set. A timestamp is one that they set only to the current time."""
 
     moving: tuple[str, ...] = ()  # set when the row or one of its children changes, so they may differ after an undo
     resettable: tuple[str, ...] = ()  # one more UPDATE gives them their old value, and changes only moving ones
-    others: tuple[str, ...] = ()  # all that triggers set, to whatever value, except the moving ones
+    others: tuple[str, ...] = ()  # all columns that triggers set, to whatever value, except the moving ones
 
 
 def find_timestamps(current: CurrentDatabase) -> defaultdict[str, Timestamps]:
@@ -77,6 +77,7 @@ def _of_table(
     for column in times:
         writes = current.writes(f"UPDATE {identifier(table.name)} SET {identifier(column)} = random()")
         harmless = {(table.name, other) for other in moving if other != column}
+        # The column is resettable if the triggers that its UPDATE fires set only other moving timestamps of this table.
         if not is_guarded and harmless >= {(write.table, write.column) for write in writes if write.is_triggered}:
             resettable.append(column)
     others = [column for column in table.columns if fold(column) in setters and column not in moving]
