@@ -1,4 +1,4 @@
-"""Copy a node's new entries and snapshots from its files to an archive. The node may run, and gets no request.
+"""Copy a node's new entries and snapshots from its files to an archive. The node may be up, and gets no request.
 
 This is one pass of `dqshell archive`. The danger is to append entries that do not continue the archived ones. So the
 archive ends with a *mark* (`TimeMark`): its last entry, with the term and a checksum. If that is entry 500:
@@ -10,9 +10,13 @@ archive ends with a *mark* (`TimeMark`): its last entry, with the term and a che
     another entry 500, of a later term             the archive's entry is replaced, if it may have been uncommitted
     other entries in place of committed ones       an error: this is another cluster, or a restored one
 
-store.py writes the files. In `store.files.runs()`, a "run" is a sequence of the archive's segments without a gap, and
-`store.files.bases(run)` are the snapshots from which it can be rebuilt. "Ours" means the archive's, and "theirs" the
-node's. "Format 1" is the older format of the archive's files (see recovery/packed_file.py)."""
+store.py writes the files. A *run* is a sequence of the archive's segments without a gap: `store.files.runs()` lists
+them, and `store.files.bases(run)` are the snapshots from which one can be rebuilt. Despite their names, `ArchiveRun`
+and `_Copier.run` are about a pass, and not about such a run.
+
+"Ours" means the archive's, and "theirs" the node's. `shown` is the name of the node's directory in messages. "Format 1"
+is the older format of the archive's files (see recovery/packed_file.py).
+"""
 
 from __future__ import annotations
 
@@ -60,13 +64,13 @@ class _Diverged(Exception):
 
 @dataclass
 class ArchiveRun:
-    """What one run of the archiver has done, and what the user should be told about it."""
+    """What one pass of `dqshell archive` has done, and what the user should be told about it."""
 
     new: int = 0  # the number of entries that it has copied
     gap: int = 0  # the first entry of a new gap, which `lacks` explains
     lacks: list[str] = field(default_factory=list)  # warnings about entries that could not be copied
     notes: list[str] = field(default_factory=list)  # what else the user should know
-    is_left_behind: bool = False  # the node gets no changes, as a spare
+    is_left_behind: bool = False  # the node gets no changes, for example as a spare; set by the caller
 
     @property
     def is_stalled(self) -> bool:
@@ -126,15 +130,28 @@ class _Copier:
         self.snapshots = complete_snapshots(names)
         covered = self.snapshots[-1].index if self.snapshots else 0
         self.chain = chain(files, covered)
-        self.mark = store.last  # the end of the archive before this run
+        self.mark = store.last  # the end of the archive before this pass; `store.last` moves on with each write
         self.is_checked = False
         self.has_noted_clock = False
         self.sum = self.term = 0
         self.damage: list[FileFinding] = []
-        self.waiting: list[Entry] = []  # new entries of the segment that is being read
-        self.source: ByteSource | None = None
+        self.waiting: list[Entry] = []  # new entries of the segment that is being read, until `flush` copies them
+        self.source: ByteSource | None = None  # that segment
 
     def run(self) -> None:
+        """Make the attempt: copy the new entries, fill gaps, and copy a snapshot if one is due.
+
+        The new entries are copied while the node's log is read, because the reader passes each entry to `take`. That
+        moves `store.last` to the last copied entry, and sets `is_checked` at the first new one. The reader also adds to
+        `damage`. Afterwards, `last` is the node's last entry, and there are four cases:
+
+            the node ends before the archive       `check_behind` tells whether it only lags, or has other entries
+            it still goes beyond the archive       damage has stopped the copying, or else only a snapshot is new
+            both end alike, and nothing was new    the logs have not been compared yet, so `check` does that
+            both end alike after the copying       `take` has done all that is needed
+
+        Damage is raised last, so that the entries before it are saved.
+        """
         since = self.mark.since if self.mark else 0
         log = self.chain_from(since)
         self.log_progress = ByteProgress(self.progress, "copying the log", self.size_of(log))
@@ -166,8 +183,10 @@ class _Copier:
     def chain_from(self, first: int) -> Chain:
         """The node's log without the segments that end before this entry.
 
-        With `covered` at 0, the reader stops at any damage, even in entries that the node's snapshot has. The real
-        index is kept only if there is no closed segment, because it then tells with which entry the open ones begin.
+        A LogReader reads on after damage to the entries up to `covered`, because the snapshot has their result. But the
+        archive needs the entries themselves. So `covered` is set to 0, which makes the reader stop at any damage. If
+        there is no closed segment, `covered` keeps the snapshot's index, because the open segments then begin with the
+        entry after it.
         """
         # Open segments have no numbers in their names, so the last closed one is always needed to place them.
         used = [segment for segment in self.chain.used if segment.last >= first] or self.chain.used[-1:]
@@ -248,7 +267,8 @@ class _Copier:
         """Copy the entries that the archive lacks before its last one, as far as the node has them."""
         runs = self.store.files.runs()
         gaps = [(earlier[-1].last + 1, later[0].first - 1) for earlier, later in pairwise(runs)]
-        # Before the archive's first run, take only what --keep would keep; but take all if that run has no snapshot.
+        # The node may also have entries from before the archive's first run. If that run has a snapshot, copy only
+        # those that --keep would not remove again. If it has none, copy them all.
         young = [segment.first for segment in self.chain.used if self.is_young(segment.file)]
         begin = self.chain.first
         if self.store.files.bases(runs[0]):
@@ -310,17 +330,21 @@ class _Copier:
             self.store.write_term(max(terms), terms[max(terms)])
 
     def check(self) -> None:
-        """Check that the node's log continues the archive."""
+        """Check that the node's log continues the archive. Raises _Diverged or Error if it does not.
+
+        If the node still has the entries that the mark's checksum covers, their term and checksum must equal the
+        mark's. A mark of a snapshot covers no entries, because its `since` is above its `entry`.
+        """
         self.is_checked = True
         mark = self.mark
         if mark and self.chain.first <= mark.since <= mark.entry:
             if (self.term, self.sum) != (mark.term, mark.sum) and not self.is_compared:
                 raise _Diverged
-        elif mark:  # the node has removed what could be compared
+        elif mark:  # there are no entries to compare
             self.check_cluster()
 
     def check_behind(self, last: int) -> None:
-        """Check a node with fewer entries than the archive."""
+        """Add a notice that a node with fewer entries than the archive lags. Raises _Diverged if its entries differ."""
         if _last_agreed(*_fingerprints(self.files, self.store)) < last:
             raise _Diverged
         self.copied.notes.append(
@@ -345,13 +369,15 @@ class _Copier:
             raise _cannot_continue(self.shown, self.files, self.store)
 
     def copy_snapshot(self) -> None:
-        """Copy one of the node's snapshots if the archive's last run needs one, or has grown enough.
+        """Copy those of the node's snapshots that the archive's last run needs. A snapshot is copied in three cases:
 
-        The run needs one if it does not begin with entry 1. It has grown enough if its segments after the last archived
-        snapshot are as large as the node's newest snapshot. So reading any moment takes little time, and snapshots take
-        at most half of the space.
+        - The run does not begin with entry 1, and has no snapshot yet. It gets the node's oldest one that fits.
+        - Such a run has snapshots, but the node has an older one that --keep would not remove.
+        - The segments after the last archived snapshot have become as large as the node's newest snapshot. So reading
+          any moment takes little time, and snapshots take at most half of the space.
         """
         run = self.store.files.runs()[-1]
+        # The snapshots from which this run can be rebuilt: those of the node, and the indexes of the archived ones.
         usable = [snapshot for snapshot in self.snapshots if run[0].first - 1 <= snapshot.index <= run[-1].last]
         archived = [snapshot.index for snapshot in self.store.files.snapshots() if snapshot.index >= run[0].first - 1]
         needs_base = run[0].first > 1  # without a snapshot, only a log from entry 1 on can be rebuilt
@@ -371,7 +397,7 @@ class _Copier:
             self.write_snapshot(usable[-1])
 
     def write_snapshot(self, snapshot: SnapshotName) -> None:
-        """Copy a snapshot if it is sound, because --keep removes everything before it."""
+        """Check a snapshot, and copy it. A damaged one raises Error, because --keep would remove all before it."""
         time = min(self.files.modified(snapshot.file), now())
         # A snapshot has no entries, so its checksum covers none.
         mark = TimeMark(snapshot.index, time, snapshot.term, since=snapshot.index + 1, sum=0)

@@ -56,10 +56,10 @@ class MemberNotes:
 
 
 class LiveMember:
-    """The member that a data directory belongs to. `named`: the user's choice with -C.
+    """The member that a data directory belongs to. `named` is the application that the user has named with -C.
 
-    Its application is PLAIN if it is unknown, or if the directory is not at its usual place below a root. A PLAIN
-    member has files to save only if it uses go-dqlite's package `app` (APP).
+    PLAIN stands for no particular application. It is used if the application is unknown, or if the directory is not at
+    its usual place below a root. A PLAIN member has files to save only if it uses go-dqlite's package `app` (APP).
     """
 
     def __init__(self, directory: str, named: str | None) -> None:
@@ -140,7 +140,7 @@ class LiveMember:
         return SavedMember(self._application.name, self._address, self._root, owner, files, withheld)
 
     def _is_forbidden(self, name: str) -> bool:
-        """Whether this is a folder that we may not read, or such a file in a free folder."""
+        """Whether `name` is a folder that we may not read, or an unreadable file in a free folder."""
         if name.endswith("/"):  # a folder that may not be read
             return True
         is_free = self._application.files.is_in_free_folder(name)
@@ -306,13 +306,19 @@ def _is_secret(member: SavedMember, path: str) -> bool:
 
 
 def _with_earlier_files(new: SavedMember, old: SavedMember, paths: list[str]) -> SavedMember:
+    """Return `new` with the old address, and with the old version of each of these files."""
     files = {**new.files, **{path: old.files[path] for path in paths}}
     withheld = [path for path in new.withheld if path not in files]
     return replace(new, address=old.address, files=dict(sorted(files.items())), withheld=withheld)
 
 
 def _loss(old: SavedMember, new: SavedMember) -> str:
-    """What an archive would lose, and still needs, if it took the files of another member or directory; or ""."""
+    """What the archive would lose if the files `new` replaced `old`; "" if it would lose nothing that it needs.
+
+    It must never lose the application's files or the member's address. Beyond that, the files of the same member may
+    always replace the old ones. Those of another member must have every needed file and every secret that the old ones
+    have.
+    """
     if not new.files:  # they replace nothing
         return ""
     if old.application_name and not new.application_name:

@@ -17,7 +17,7 @@ from .summary import summarize_archive
 _log = Logger(__name__)
 
 _MAX_TRAILING_ENTRIES = 8192  # entries that a node keeps, unless its program sets fewer
-_MIN_ENTRIES_FOR_RATE = 1024
+_MIN_ENTRIES_FOR_RATE = 1024  # fewer entries say too little about how fast the log grows
 
 
 def why_too_seldom(node: Folder, every: int | None, last: int, before: int | None) -> str:
@@ -29,6 +29,7 @@ def why_too_seldom(node: Folder, every: int | None, last: int, before: int | Non
     reach = reach_of(node)
     if reach is None:
         return ""
+    # The node has `count` entries, which were written within `seconds`.
     count = last - reach.first + 1
     seconds = reach.until - reach.begun
     if reach.first == 1:  # it has removed nothing yet, so we know only the most that it will keep

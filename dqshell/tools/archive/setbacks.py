@@ -53,6 +53,7 @@ def setbacks(saved: SavedMember, present: SavedMember) -> dict[str, Flaw]:
     for key, flaw in misfits(contents).items():
         halves = [path for path in (key, partner_of(key)) if path in earlier]
         has_changed = any(earlier[path] != contents[path] for path in halves)
+        # A pair that does not fit is a setback only if it has changed, and the saved pair was sound and did fit.
         if has_changed and key not in were_misfits and not any(flaw_of(path, earlier[path]) for path in halves):
             found[key] = flaw
     return dict(sorted(found.items()))
@@ -80,8 +81,12 @@ def _worsening(path: str, content: bytes, earlier: bytes, may_shrink: bool) -> F
 def _lost(saved: SavedMember, present: SavedMember) -> set[str]:
     """The saved files that have gone, although the application cannot have removed them on purpose.
 
-    A *free* folder is one in which users may put anything. `lasting` files are optional, but never removed on purpose.
-    Each of the `member_records` has the address of one member.
+    A file counts as lost in three cases:
+
+    - The other half of its pair is still there. This does not apply in a *free* folder, where users may put anything.
+    - It is `required` or `lasting`, and no other file matches the same pattern. A `lasting` file is optional, but is
+      never removed on purpose.
+    - It is this member's own record among the `member_records`, each of which has the address of one member.
     """
     paths = present.paths
     gone = [path for path in saved.files if path not in paths]

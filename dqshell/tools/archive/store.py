@@ -58,7 +58,7 @@ class ArchiveStore:
             self._lock = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
         try:
             with explained("read", path):
-                self.last_run = os.stat(path).st_mtime
+                self.last_run = os.stat(path).st_mtime  # when `dqshell archive` last succeeded (see `note_run`)
                 self._claim()
                 self.last = self._last_mark()  # up to where the archive goes; None if it is empty
         except BaseException:
@@ -99,7 +99,8 @@ class ArchiveStore:
         """Return the mark of the archive's last entry, which a segment or a snapshot has; None if it is empty."""
         ends = [(segment.last, segment.file) for segment in self.files.segments()[-1:]]
         ends += [(snapshot.index, snapshot.file) for snapshot in self.files.snapshots()[-1:]]
-        try:  # the name tells the entry, also if a file of format 1 has a wrong one
+        try:
+            # Take the entry from the file's name. In a file of the older format 1, the mark may have a wrong entry.
             marks = [replace(mark, entry=last) for last, name in ends for mark in self.files.marks(name)[-1:]]
         except OSError as error:
             if error.errno:  # an error of the system; those for damage have no number
@@ -135,8 +136,8 @@ class ArchiveStore:
         Two checksums are computed. `crc` covers all entries, and goes into the header of their batch in the segment.
         `total` covers the entries from `since` on, and goes into the mark.
         """
-        # The mark gets a checksum of all entries since the last one that has changed a database. If none of these has,
-        # it continues the checksum of the mark before them.
+        # The mark's checksum begins with the last entry that has changed a database. If there is no such entry among
+        # `entries`, and they directly follow the archive's last mark, the checksum of that mark is continued.
         since, total = entries[0].index, 0
         if self.last and self.last.entry + 1 == entries[0].index:
             since, total = self.last.since, self.last.sum

@@ -38,7 +38,7 @@ class ArchiveSummary:
 
     parts: Sequence[EntryRange]  # the oldest first, with a gap between each two
     size: int  # in bytes
-    checked: float  # when a run last wrote to it, or found it up to date
+    checked: float  # when `dqshell archive` last wrote to it, or found it up to date
     accepted: Sequence[tuple[int, int]] = ()  # the gaps that the user has accepted
 
     @property
@@ -61,10 +61,11 @@ def summarize_archive(files: PackedFolder) -> ArchiveSummary:
     with os.scandir(files.path) as entries:
         for entry in entries:
             if entry.name.endswith(SUFFIX):
-                with suppress(FileNotFoundError):  # a run has just removed it
+                with suppress(FileNotFoundError):  # `dqshell archive` has just removed it
                     size += entry.stat().st_size
     result = ArchiveSummary([part_of(files, run) for run in files.runs()], size, os.stat(files.path).st_mtime)
-    if result.parts[-1].base is None:  # the present cannot be rebuilt, which nobody has accepted
+    # Without a base for the last part, the present state cannot be rebuilt. No gap counts as accepted then.
+    if result.parts[-1].base is None:
         return result
     return replace(result, accepted=accepted_among(files.path, result.gaps))
 
