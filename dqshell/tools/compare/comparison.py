@@ -39,7 +39,7 @@ from .evidence import MISSING_PAGE_HASH, Evidence, NodeVerdict, WriteOutcome
 from .results import BEHIND, DIFFERS, SAME, UNKNOWN, ComparisonResult, describe_difference
 
 _COPY_PAUSE_SECONDS = 0.1
-_COPIES_PER_ROUND = 3  # of the node for each of the leader, whose time is worth more
+_COPIES_PER_ROUND = 3  # copies of the node for each copy of the leader, whose time is worth more
 
 
 class _NodeCopy(DatabasePages):
@@ -141,6 +141,7 @@ class NodeComparison:
             try:
                 with closing(_NodeCopy()) as node, closing(_NodeCopy()) as leader:
                     was_ready = self._compare(result, node, leader, deadline)
+                # `was_ready`: the node had a leader and the database when the comparison began.
                 if was_ready or result.state != SAME:
                     return result
                 # A node that has just started writes pages from its own log, which may be damaged. Those pages would
@@ -153,8 +154,10 @@ class NodeComparison:
                 return result
             except (Interrupted, NoLeader, ProgrammingError):
                 raise
-            except DatabaseError as error:  # of the leader, which may have lost the leadership
-                if deadline.has_passed or not may_ask_another(error):  # our request may have crashed it
+            # This error is from the leader, which may have lost the leadership. Try again, unless the time is over, or
+            # our request may have crashed that node.
+            except DatabaseError as error:
+                if deadline.has_passed or not may_ask_another(error):
                     raise
             clock.sleep(_COPY_PAUSE_SECONDS)
 
@@ -281,9 +284,10 @@ def _may_overwrite_first_page(evidence: Evidence, node: _NodeCopy, leader: _Node
     `evidence.odd` has the pages that differ between the two. `evidence.lasting` has those of them that the leader has
     not changed during the comparison, and only these count against the node.
 
-    If page 1 is not odd, the write is allowed. If it is odd, the write is refused in two cases: if page 1 is the only
-    lasting page, because the write would erase the only evidence; and if the two copies have different numbers of
-    pages, because page 1 records that number.
+    The write is refused only if page 1 differs, and one of these holds:
+
+    - Page 1 is the only lasting page. The write would erase the only evidence.
+    - The two copies have different numbers of pages. Page 1 records that number.
     """
     if 1 not in evidence.odd:
         return True

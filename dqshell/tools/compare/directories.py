@@ -45,6 +45,7 @@ def compare_directories(
                 if log is not newest:
                     progress(f"comparing {name} in {log.place.shown}")
                     result = _compare_logs(log, newest, name)
+                    # Look for a recovery only if the data differs, or if this log has entries that `newest` lacks.
                     is_suspect = result.state == DIFFERS or _last_common(log, newest) < log.last
                     if is_suspect and _have_parted(log, newest):
                         result.state, result.problem = DIFFERS, PARTED

@@ -79,18 +79,18 @@ class Evidence:
     `has_leader`: whether the node knew a leader at its last copy. If not, it receives no transactions, so it is called
     neither the same nor different. `free_pages`: returns the pages that are free in the leader's latest copy.
 
-    `_signs` has what the writes of other clients show about the node's lag. The node `is_catching_up` if it has just
-    written a page that the leader has had from the beginning. `rounds_with_new_page` counts the rounds in which it had
-    a recent page of the leader with a content that no earlier round had seen. Enough of those prove that it does not
-    lag.
+    `_signs` has what the writes of other clients show about the node's lag (see lag.py). The node `is_catching_up` if
+    it has just written a page that the leader has not changed since its first copy. `rounds_with_new_page` counts the
+    rounds in which the node had a page that the leader has written since then, with a content that no earlier round had
+    seen. CONFIRMING_ROUNDS such rounds prove that the node does not lag.
     """
 
     def __init__(self, node: Hashes, leader: Hashes, has_leader: bool, free_pages: Callable[[], Iterable[int]]) -> None:
-        self._first = leader
+        self._first = leader  # the leader's first copy
         self._free_pages = free_pages
         self._signs = LagSigns(node, leader)
         self._confirmations = 0  # rounds in which the node was up to date
-        self._is_leader_idle = True
+        self._is_leader_idle = True  # the leader's latest copy equals its first
         self._test_write = WriteOutcome.NOT_WRITTEN
         self.has_leader = has_leader
         self.lasting: list[int] = []

@@ -22,16 +22,16 @@ class LagSigns:
 
     has_recent_page       in the last round, the node had a page that the leader has written since its first copy
     rounds_with_new_page  how many rounds found it with such a page whose content no earlier round had seen
-    is_catching_up        between the last two rounds, it wrote a page that the leader has had from the beginning
+    is_catching_up        between the last two rounds, it wrote a page that is unchanged on the leader
 
-    The first can be true by chance, if a page alternates between two contents. So only the second is proof enough
-    to do without a test write of our own.
+    `has_recent_page` can be true by chance, if a page alternates between two contents. So only `rounds_with_new_page`
+    is proof enough to do without a test write of our own.
     """
 
     def __init__(self, node: Hashes, leader: Hashes) -> None:
         self._first_of_leader = leader
         self._last_of_node = node
-        self._seen: set[tuple[int, int | None]] = set()
+        self._seen: set[tuple[int, int | None]] = set()  # (position, hash) of the changed pages seen on the leader
         self.has_recent_page = False
         self.rounds_with_new_page = 0
         self.is_catching_up = False

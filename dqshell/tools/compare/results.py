@@ -32,7 +32,7 @@ class ComparisonResult:
     pages: int = 0  # the number of pages that differ
     places: Sequence[str] = ()  # the tables and indexes that these belong to
     changes: Sequence[Change] = ()  # the rows that differ: `before` as `other` has them, `after` as `node` does
-    problem: str = ""  # why the state is not SAME, if no page tells
+    problem: str = ""  # why the state is not SAME, if the differing pages do not explain it
     left_out: str = ""  # a notice about the later entries of two directories, which were not compared
 
 
