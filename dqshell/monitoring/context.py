@@ -18,7 +18,17 @@ if TYPE_CHECKING:
 
 
 class CommandContext(Protocol):
-    """The part of a command's `Call` that is used here; see there for the meanings.
+    """The part of a command's `Call` that is used here.
+
+    chosen            the settings of the selected cluster, and where each comes from
+    target            that cluster, and how to reach it
+    database          the configured database, or that of the prompt's session
+    readonly          whether the settings forbid writes
+    application       the name that -C or its environment variable gives
+    data_directories  those of that application on this machine
+    known_databases   the names of the databases that were found earlier, and of the configured one
+    policy            which nodes should lead, and which database is the application's
+    leadership_moved  is called after a transfer, so that the prompt's session reconnects
 
     Each value is made on first use, and may raise Error then. That lets a report describe a data directory even if no
     cluster is configured.

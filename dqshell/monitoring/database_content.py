@@ -46,6 +46,9 @@ def read_database(
     membership = Membership(application, unchecked="no leader answers")
     if view.leader_is_confirmed:
         membership = _read(database, context, view, scope, network, found)
+    # A list of members is expected of a configured application if it has such a table, or if any tables were read,
+    # which may show another application. Without one, it is expected in a database that the user has named, or whose
+    # name a known application uses.
     if application is not None:
         expects_members = bool(application.member_tables or membership.tables)
     else:
@@ -107,7 +110,8 @@ def why_not_open(
 
     A leader of 1.18.3 or later can tell only by opening the name, and a missing one may then crash a member with an
     older release (see `has_database`). That risk is taken only if the database `is_needed`, which means that it is
-    expected in this cluster. Otherwise the leader may not be asked, so the reason does not claim that it is missing.
+    expected in this cluster. For any other database, the search may end without the leader's answer, so the reason says
+    only that the database "may not exist".
     """
     network, policy = context.target.network, context.policy()
     command = shell_command("dqshell", "health", "--", database)

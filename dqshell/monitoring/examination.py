@@ -51,6 +51,8 @@ def gather(context: CommandContext, view: View, scope: CheckScope, network: Netw
     network = network or context.target.network
     application = network.application
     membership, content = Membership(application), HealthFindings()
+    # Read the database that the user has named, or else the application's. Without an application, read the configured
+    # database, or else the one for the test write.
     if database := scope.database or (application.database if application else (context.database or scope.write_to)):
         from .database_content import read_database  # it needs much of the driver
 
@@ -137,7 +139,11 @@ class Examination:
 
 
 def _tests_not_made(view: View, scope: CheckScope, proof: QuorumCheckResult | None) -> Iterator[str]:
-    """What may be wrong although nobody sees it, with the option of `health` that checks it."""
+    """Yield a "not checked" text for --prove and --write if they were not given, and for each voter left untested.
+
+    In `proof`, `leaders` has every node that was seen to lead. `heard` has only those for which that counts as a test,
+    which leaves out a first leader that was too slow to hand over.
+    """
     if view.leader is None:
         return
     if proof is not None:
@@ -146,7 +152,7 @@ def _tests_not_made(view: View, scope: CheckScope, proof: QuorumCheckResult | No
             why = "the quorum check has ended without making it leader"
             if address in proof.leaders:
                 why = "its handover was too slow"
-            elif not isinstance(proof, WithheldCheck):  # which has given advice of its own
+            elif not isinstance(proof, WithheldCheck):  # a withheld check has given its own advice
                 why += ". To test that voter, repeat this command while the voter is online"
             yield f"whether {address} can commit, because {why}"
     elif len(view.voters) > 1:

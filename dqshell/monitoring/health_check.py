@@ -42,9 +42,10 @@ class HealthOptions:
     prove               move the leadership to each voter
     max_latency         the milliseconds that a voter may take to answer
     directory           the data of this machine's node; without it, that of the selected application
-    is_verdict_only     only the verdict is shown, so `directory` is not searched for the causes of a failure
-    has_advice          the verdict includes the next step. Without a leader, that step depends on the data, so
-                        `directory` is then searched even with `is_verdict_only`
+    is_verdict_only     only the verdict is shown, as with -q or for Prometheus. It does not need the causes of a
+                        failure, so `directory` is normally not searched for them
+    has_advice          the verdict includes the next step; False for Prometheus. If there is no leader, that step
+                        depends on the node's data, so `directory` is then searched even with `is_verdict_only`
     application_database
                         the database with an application's tables; see CheckScope
     write_to            the database for a test write
@@ -211,6 +212,7 @@ def as_row(checked: HealthResult) -> dict[str, object]:
     return {
         "state": health.state,
         "leader": health.leader or health.named_leader,
+        # If no member answers, the voters cannot be counted, so each number is None.
         **(dict.fromkeys(numbers) if health.state == UNKNOWN else numbers),
         "problems": health.problems,
         "warnings": health.warnings,

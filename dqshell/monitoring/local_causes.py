@@ -2,8 +2,10 @@
 
 From the network, a node that is down only refuses connections. Its data directory may show the cause, such as a damaged
 segment. So if `health` runs on that machine, it has tools/recovery/causes.py read the directory, and reports what that
-finds as problems. The directory is not read while all nodes answer, and none lists itself as the only voter beside the
-leader. The checks that are cheap enough for every run are in local_node.py.
+finds as problems. The checks that are cheap enough for every run are in local_node.py.
+
+The directory is read only if some node is not online, or if some node `stands_alone`. Such a node lists itself as the
+only voter, although it is not the cluster's leader, so it has probably lost its data.
 """
 
 from __future__ import annotations
@@ -56,8 +58,11 @@ def with_local_causes(
     with suppress(Error, OSError):
         for path in [directory] if directory else context.data_directories():
             findings = choose(_causes_in_directory(context, None, application, path))
-            said = (error.advice or "").split()  # a finding with the same advice is not repeated
+            # Leave out a finding whose step is the advice that the error already has. The two are compared word by
+            # word, so that line breaks do not matter. If the error has no advice, all findings are kept.
+            said = (error.advice or "").split()
             advice = [*(str(one) for one in findings if not said or one.step.split() != said), *advice]
+            # `dropped_files` reports damaged segments that the node has renamed, and has started without.
             advice += [str(Finding(f"The node of {path} {fault}", cure)) for fault, cure in dropped_files(path)]
     return error.amended(advice="\n".join(advice))
 
@@ -70,6 +75,10 @@ def _ask(context: CommandContext, addresses: Sequence[str]) -> Sequence[Node]:
 def _causes_in_directory(
     context: CommandContext, view: View | None, application: applications.Application | None, directory: str
 ) -> list[Finding]:
+    """The faults that show in the data directories at or below `directory`.
+
+    `find_data` gives a `place` for each of them. One inside a tar file has no `path`, and is skipped.
+    """
     from ..sandbox.node import installed_version  # a healthy cluster needs none of these
     from ..tools.recovery.causes import causes
     from ..tools.recovery.data_places import find_data

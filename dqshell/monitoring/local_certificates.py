@@ -31,7 +31,7 @@ _FINGERPRINT_DIGITS = 12  # as LXD and Incus show it
 def add_certificate_faults(
     findings: HealthFindings, context: CommandContext, view: View, members: MemberFindings
 ) -> None:
-    """Check the certificates that the application's profile has found here, but none that the user has named.
+    """Check the certificates that the application's profile has found here. Those that the user has named are skipped.
 
     A profile reads settings from the application's files. `members` is what was read from the application's tables.
     `members.days` has the days until each member's own certificate expires, by name, if the tables have that
@@ -57,7 +57,8 @@ def add_certificate_faults(
 def _check_shared(findings: HealthFindings, view: View, path: str, address: str) -> None:
     """Report if the shared certificate's file has expired, or soon will. Raises ConfigurationError.
 
-    Nodes show this certificate to their clients, so the file is read only if none was shown, or one has expired.
+    Nodes show this certificate to their clients, and health.py judges what they have shown. So the file is read only if
+    no node has shown a certificate, or if a node has shown an expired one.
     """
     days_left = [node.certificate_days for node in view.nodes if node.certificate_days is not None]
     if not days_left or min(days_left) < 0:

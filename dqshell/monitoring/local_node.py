@@ -55,9 +55,9 @@ def add_local_faults(findings: HealthFindings, context: CommandContext, view: Vi
 def own_node(view: View, servers: str, directory: str | None) -> Node | None:
     """This machine's node, or None if that is unclear.
 
-    It is the member that owns `directory`, or else the folder of the cluster.yaml in `servers`. If that tells nothing,
-    or the folder is only a copy of a node that runs elsewhere, it is the member that `view.on_this_machine` finds, if
-    that finds exactly one.
+    The files in `directory` name that node. Without a `directory`, the folder of the cluster.yaml in `servers` is used.
+    If the files name no node of the view, or are only a copy from a node that runs elsewhere, `view.on_this_machine`
+    decides. It must find exactly one member.
     """
     path = directory or folder_of_servers(servers)
     address = ""
@@ -91,12 +91,13 @@ def _restart_command(view: View, directory: str) -> str:
 
 
 def _check(findings: HealthFindings, view: View, directory: str, scope: CheckScope, is_named: bool) -> None:
-    """Add the findings about one data directory.
+    """Add the findings about one data directory. Its `owner` is the node that its files name.
 
-    `is_named` means that the user or the application has named the directory. A directory that was only guessed is
-    checked only if its `owner`, the node that its files name, is in this cluster, and no tunnels (`via.routes`) are
-    used. `is_inspected` means that local_causes.py reads the whole directory, and reports more. The findings that it
-    would repeat are then left out here.
+    `is_named` means that the user or the application has named the directory. Any other directory was only guessed. It
+    is checked only if its owner is a node of the view, and no tunnels (`via.routes`) are used.
+
+    `is_inspected` means that local_causes.py reads the whole directory in the same examination. The findings that
+    local_causes.py reports, too, are then left out here.
     """
     owner = owner_at(directory)
     node = next((one for one in view.nodes if owner.address in (one.address, one.listed_as)), None)
@@ -132,6 +133,11 @@ def _subject(owner: Owner, directory: str) -> str:
 def _add_faults(
     findings: HealthFindings, view: View, node: Node | None, owner: Owner, directory: str, is_inspected: bool
 ) -> None:
+    """Add the faults of the node's disk, of its files, and of its attempt to join. See `_check` for `is_inspected`.
+
+    `emptied_files` reports an empty info.yaml or cluster.yaml. `dropped_files` reports damaged segments that the node
+    has renamed, and has started without. Each fault comes with its `cure`, which is the advice for it.
+    """
     subject = _subject(owner, directory)
     restart = _restart_command(view, directory)
     faults = [
@@ -143,7 +149,8 @@ def _add_faults(
     if not is_inspected:
         findings.warnings += [Finding(f"{subject} {fault}", cure) for fault, cure in emptied_files(directory)]
     findings.warnings += [Finding(f"{subject} {fault}", cure) for fault, cure in dropped_files(directory)]
-    # A spare or a removed node may still answer that it is a voter, and the advice would then be to recover from it.
+    # In an outage, warn if the directory shows that its node is a spare or was removed, and so gets no changes. Such a
+    # node may still answer that it is a voter, and the advice would then be to recover from it.
     if node and view.leader is None and (why := why_left_behind_at(directory, node.members)):
         step = "Before you recover from it, look for much newer data: on another node, in a backup, or in an archive."
         findings.warnings.append(

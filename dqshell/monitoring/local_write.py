@@ -7,9 +7,9 @@ A write is committed once a majority has it, so its success says nothing about a
         milliseconds, problem = prove_write(...)
         local.wait(milliseconds, 2.0)
 
-That write changes nothing, so it looks like those of earlier runs, which a node that lags may still be receiving. So it
-counts only if it is the only new transaction in the log right after the commit. If it is not, a second test write
-decides, which can be recognized because it raises the schema version.
+The test write changes nothing, so it looks like the test writes of earlier runs, which a lagging node may still be
+receiving. So it counts as stored only if, right after the commit, the log has exactly one new transaction. Otherwise a
+second test write decides. That one can be recognized, because it raises the schema version.
 
 One mistake remains: the write of an earlier run may reach a node that lags in that very instant, and then passes for
 ours. That cannot happen to `undrain`, whose write always has a new schema version.
@@ -37,8 +37,8 @@ _POLL_SECONDS = 0.002
 class LocalWrite:
     """What the log of this machine's node shows of one test write. Close it afterwards.
 
-    address       that of the node; "" if this machine has none, several, or a spare, which gets no data
-    is_stored     None if that was not checked
+    address       the node's address; "" if this machine has no node, several nodes, or only a spare, which gets no data
+    is_stored     True if the log has the write; False if it did not arrive in time; None if that was not checked
     milliseconds  from the start of the write until it was seen in the log
     """
 

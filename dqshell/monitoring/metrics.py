@@ -181,7 +181,8 @@ def _database_sizes(context: CommandContext, view: View) -> Samples:
         except Interrupted:
             raise
         except Error as error:
-            # Refused may only mean that a remembered name is that of a database in which nothing was ever created.
+            # Refused may only mean that a remembered name belongs to a database in which nothing was ever created. So
+            # it is reported only for the configured database.
             if name == context.database or not isinstance(error, Refused):
                 context.console.notice(f"the metrics leave out the size of {name!r}: {error.message}")
         else:

@@ -66,9 +66,10 @@ def show_nodes(console: Console, target: Target) -> None:
 
 
 def _probe_past_a_failover(console: Console, target: Target) -> View:
-    """Probe all nodes. An election is awaited only if a voter has died while it was asked, and nobody leads.
+    """Probe all nodes, and wait for an election if a voter has died during the probe, and nobody leads.
 
-    Such a voter closes the connection at the first probe, and refuses the connection at a second one.
+    A voter that dies while it is asked closes the connection at the first probe, and refuses the connection at a second
+    one. In any other outage, or if no majority answers, the view is returned without waiting.
     """
     view = probe_all_nodes(console, target, needs_members=False)
     cut = [node.address for node in view.voters if _has_closed_connection(node)]
@@ -161,6 +162,7 @@ def _fitting_columns(rows: Sequence[Row], width: int) -> list[str]:
 def _state(node: Node, view: View) -> str:
     """A word or two for a node. Those that need attention are in capitals."""
     if node.role is None and view.leader_is_confirmed:
+        # It is not in the leader's list. Without a confirmed leader, the list in use may be old, and proves nothing.
         return "no member"
     if not node.is_online:
         return _absence(node, view)
@@ -173,6 +175,7 @@ def _state(node: Node, view: View) -> str:
     if node.is_leader:
         state = "leader" if view.leader_is_confirmed else "CUT OFF"
         return f"{state}, {trouble}" if trouble else state
+    # "follower" would be wrong without a leader, and for a node that gets no data or has not got any yet.
     if view.leader is None or node.role in (SPARE, None) or node.awaits_data:
         return trouble or "online"
     return trouble or ("CUT OFF" if node in view.cut_off else "follower")

@@ -71,7 +71,7 @@ class OnEvent:
         self._start()
 
     def _start(self, most: int = _MAX_RUNNING_COMMANDS) -> None:
-        """Start waiting commands, and report those that have failed."""
+        """Report the commands that have failed, and start waiting ones until `most` are running."""
         for process, message in self._running:
             if process.poll():
                 self._notice(f"--exec: the command failed with exit code {process.returncode}, for {message!r}")

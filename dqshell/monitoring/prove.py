@@ -38,7 +38,8 @@ def prove_quorum(context: CommandContext, view: View) -> QuorumCheckResult:
             question = f"Move the leadership to {', then to '.join(next_leaders)}; {what_then}"
             view = confirm_plan(question, approval, view, console, reusing, policy)
         assert view.leader is not None
-        # If the first leader has lost the leadership meanwhile, nobody has approved to give it back.
+        # `view` may be newer than the plan. If the original leader has lost the leadership during the question, it is
+        # left out, because the user has not approved a transfer to it.
         voters = list(dict.fromkeys([view.leader.address, *next_leaders]))
         with under_approval(approval, reusing, console, policy):
             proof = check_all(voters, reusing, console, policy)

@@ -285,6 +285,7 @@ class Report:
                     yield f"  - DAMAGE in {_escaped(damage.finding.file)}: {_escaped(explanation)}"
 
     def _events(self) -> Lines:
+        """The last elections and changes of the members, from the log in the first data directory."""
         with find_data(self._directories()) as places:
             if _too_large(places[0]):
                 command = shell_command("dqshell", "history", "--directory", places[0].shown)

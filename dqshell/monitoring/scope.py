@@ -9,11 +9,11 @@ STEP_TIMEOUT_SECONDS = 2.0  # for each step with a node, in checks that a silent
 
 @dataclass(frozen=True)
 class CheckScope:
-    """The defaults suit a check that runs every few seconds.
+    """What one examination reads, and how long it waits. The defaults suit a check that runs every few seconds.
 
-    database            the one that the user has named; without it, that of the application, or the configured one
+    database            the database that the user has named; if None, the application's or the configured one is read
     write_to            the database in which the caller makes a test write
-    directory           the data of this machine's node; without it, that of the application
+    directory           the data directory of this machine's node; if None, the application's is used
     reads_stopped_node  read all of that data if the node does not answer. This adds causes, and changes no verdict
     timeout             the seconds for each step with the leader; without it, --timeout
     """

@@ -43,7 +43,8 @@ class Screen:
     `lines` returns what to show, for a width, a height, and the time.
     """
 
-    _ENTER = b"\x1b[?1049h\x1b[?25l\x1b[2J"  # alternate screen, no cursor, cleared
+    # These escape sequences switch to the alternate screen, hide the cursor and clear the screen, and back again.
+    _ENTER = b"\x1b[?1049h\x1b[?25l\x1b[2J"
     _LEAVE = b"\x1b[?25h\x1b[?1049l"
 
     def __init__(self, console: Console, lines: Callable[[int, int, float], list[str]]) -> None:

@@ -2,8 +2,8 @@
 
 The loop in `watch` probes all nodes at each interval, and gets their answers as a View. Four parts work on that:
 
-    _Watcher       makes the probes, and follows the cluster if it is recovered or rebuilt
-    ClusterWatch   compares each View with the last one, and returns events such as a lost node or a new leader
+    _Watcher       talks to the nodes: it makes the probes, and follows the cluster if it is recovered or rebuilt
+    ClusterWatch   talks to no node: it compares each View with the last one, and returns events such as a lost node
     _Examiner      gives the verdict of `health`, for the line at the top of the screen
     ClusterScreen  keeps the latencies, leaders and events, and lays them out as lines, which screen.py draws
 """
@@ -49,7 +49,8 @@ _MAX_STATE_LINES = 3
 _MIN_EVENT_LINES = 5  # the table of a large cluster leaves room for these
 _GATHER_EVERY_SECONDS = 10.0  # as often as LXD's heartbeats change its table
 _NOBODY = "·"  # stands for a probe that found no leader
-_PLAIN, _BOLD, _DIM, _RED, _GREEN = "", "1", "2", "38;5;167", "38;5;65"  # readable on dark and light
+# The parameters of the terminal's escape sequence for a style. The colours are readable on dark and light backgrounds.
+_PLAIN, _BOLD, _DIM, _RED, _GREEN = "", "1", "2", "38;5;167", "38;5;65"
 
 # Widths on the screen, in characters.
 _ERROR_COLUMNS = 40  # the reason why a node does not answer
@@ -106,33 +107,37 @@ def watch(context: CommandContext, interval: float, command: str | None, cluster
 
 
 class _Watcher:
-    """Probes a cluster for as long as it exists, and then the one that takes its place. `notice` says so.
+    """Makes the probes for `watch`. If another cluster takes the place of the known one, it goes on with that one.
 
-    A "successor" is a cluster that has taken the place of the known one. `view.authority` is the node whose list of
-    members counts; None if no node lists the known cluster. The "first node" has one of FIRST_IDS, which are the same
-    in every cluster.
+    The known cluster is `_target.cluster`. It holds the addresses that the user has named (`servers`), and the
+    `members` as the leader has listed them last. `notice` tells the user when another cluster has taken its place.
     """
 
     def __init__(self, target: Target, console: Listener, notice: Callable[[str], object]) -> None:
         self._target = copy(target)
-        self._target.cluster = target.cluster.copy(same_cluster_only=False)  # a prompt's session must not move with it
-        self._target.cluster.witness = None  # that one belongs to the session
+        self._target.cluster = target.cluster.copy(same_cluster_only=False)  # a prompt's session keeps its own cluster
+        self._target.cluster.witness = None  # the copied witness belongs to the session; see `_keep_witness`
         self._console = console
         self._notice = notice
-        self._poller = ClusterPoller(self._target, console, with_releases=True)  # each connection is asked once
+        # Asking for the releases is cheap here, because each connection is asked only once, and is kept.
+        self._poller = ClusterPoller(self._target, console, with_releases=True)
 
     def probe_quickly(self, seconds: float) -> View:
-        """Probe the cluster. If another one has taken its place, say so, and follow that from now on.
+        """Probe the cluster, and give each node at most `seconds` for a step.
 
-        A node `is_stranger` if its list of members is not that of the known cluster. If a named server is a stranger,
-        and no node lists the known cluster, the named servers are probed anew, as by a command that knows no members
-        yet.
+        If the confirmed leader lists the members of another cluster, the user is told, and that cluster becomes the
+        known one. A node `is_stranger` if its list of members is not that of the known cluster. `view.authority` is
+        None if no node lists the known cluster.
         """
         cluster = self._target.cluster
         seconds = self._target.network.for_watching(seconds)
         view = self._poller.probe_quickly(seconds)
-        before = cluster.members  # the probe has updated these, unless it has found a successor
-        # After a recovery, a first node that was kept alone looks like a new cluster. A watch must outlast that.
+        # The probe updates `cluster.members` only from a leader of the same cluster. So if it has found another
+        # cluster, these are still the members of the old one.
+        before = cluster.members
+        # After a recovery that has kept only the first node, that node looks like a new cluster, and so is a stranger.
+        # The watch must go on with it. So probe the named servers as a new command would, which knows no members yet,
+        # and use that view if it has a confirmed leader.
         if view.authority is None and any(node.is_stranger and node.address in cluster.servers for node in view.nodes):
             named = ClusterPoller(self._target.anew(), self._console).probe_quickly(seconds)
             view = named if named.leader_is_confirmed else view
@@ -144,9 +149,14 @@ class _Watcher:
         return view
 
     def _keep_witness(self, view: View) -> None:
-        """Keep a `Witness`: an idle connection to the first node, which proves that the same process still runs there.
+        """Keep an idle connection to the cluster's first node (a `Witness`), and replace it if it is lost.
 
-        Without it, removed nodes that still run would pass for the cluster.
+        Suppose that A is the first node, and that B is removed but keeps running. A then lists only itself, as a new
+        cluster at its address would, while B still has the known list of members. So a probe would take A for a
+        stranger, and B for the cluster. But if the old connection still answers, A is the same process as before, and
+        the probe accepts it as a member (see driver/routing/witness.py).
+
+        The first node is recognized by its id, which is one of FIRST_IDS in every cluster.
         """
         cluster = self._target.cluster
         first = next((member.address for member in cluster.members if member.id in FIRST_IDS), "")
@@ -259,13 +269,16 @@ class ClusterScreen:
         return text
 
     def _left_out(self, lines: int) -> list[Node]:
-        """The nodes for which these lines have no room. The leader stays, then those in trouble, then the voters."""
+        """The nodes that do not fit into this many lines of the table.
+
+        The leader gets a line first, then the nodes in trouble, and then the voters.
+        """
         if len(self._nodes) <= lines:
             return []
         by_interest = sorted(
             self._nodes, key=lambda node: (not node.is_leader, node.address not in self._trouble, node.role != VOTER)
         )
-        return by_interest[max(lines - 1, 0) :]  # one line counts them
+        return by_interest[max(lines - 1, 0) :]  # keep one line for "… and 3 more nodes"
 
     def _table(self, width: int, height: int) -> list[tuple[str, str]]:
         """The lines about nodes, and their colours."""

@@ -65,8 +65,9 @@ class TransferPlan:
 
     is_guarded  the user expects this leader, so the transfer is not tried again if the leader changes
     objection   why `next_leader` should not lead, such as "is evacuated"; "" if nothing speaks against it
-    took        the milliseconds after which the leader reported success, once it has
-    may_stay    the addresses of nodes that need not give up the leadership, and so keep it if they might come to harm
+    took        the milliseconds that the leader took to report success; None until `hand_over` has that answer
+    may_stay    the addresses of nodes for which the handover is optional. If it might harm such a node, it is not
+                requested, and `hand_over` raises TransferWithheld
     """
 
     view: View
@@ -113,6 +114,8 @@ def hand_over(
     policy = policy or Policy()
     listener = listener or Listener()
     old, new = plan.leader.address, plan.next_leader.address
+    # `until_answered` holds the connection to the old leader, and any write lock that `preparing` has taken, until the
+    # request is answered. `handover` tells whether, and why, the transfer could harm the old leader.
     with reusing_connections(target) as reusing, ExitStack() as until_answered:
         network = reusing.network
         connection, members = until_answered.enter_context(borrow(network, old, Connection.cluster))
@@ -193,9 +196,11 @@ def _wait_until_it_leads(
 ) -> float | None:
     """Wait until a majority names the new leader. Returns the milliseconds until it led, if that was seen.
 
-    The `deadline` was set at the request. `refusal`: the old leader's error, if any. Even then, the leadership may
-    move, so it is watched for up to 3 s more. The request is *denied* if the leader has answered that the transfer
-    failed. After any other error, an election that is under way is awaited until the `deadline`.
+    The `deadline` was set at the request. `refusal` is the error with which the request has ended, if any. Even after
+    an error the leadership may move, so it is watched for up to 3 s more.
+
+    The request is "denied" if the leader itself has answered that the transfer failed. After any other error, such as a
+    lost connection, an election that is under way is awaited until the `deadline`.
 
     Raises LeaderElsewhere if a majority has named another node for _SETTLED_AFTER_SECONDS, unless the request was
     denied. Raises the error of `_did_not_arrive` when the time is over.

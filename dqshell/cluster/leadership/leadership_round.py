@@ -116,8 +116,8 @@ class LeadershipRound:
         """Those of the `candidates` that may only need time to catch up, and for which there is time to try again.
 
         A voter may be lagging if the transfer to it has failed, or if it does not name the present leader, whose
-        heartbeats wait behind the data that the voter lacks. Nothing is tried again if a candidate or a former leader
-        is offline.
+        heartbeats wait behind the data that the voter lacks. A voter that has led already gets no further try. The
+        result is empty if the round is given up, or if any candidate or any node that has led in this check is offline.
         """
         findings = self.findings
         online = {node.address for node in self._view.nodes if node.is_online}
@@ -146,13 +146,16 @@ class LeadershipRound:
     def end_on_best(self, candidates: Collection[str], by_class: bool = True) -> None:
         """Move the leadership back to the best of the `candidates` that have led, if it is better than the leader.
 
-        A node is better if more voters have named it as their leader. If they are equal in that, a node that is not
-        drained is better. With `by_class`, `choice.leader_class` decides next; it ranks how well a node suits as the
-        leader.
+        Nodes are compared by these points, and the first difference decides:
 
-        A node that is `avoided`, for whatever reason, never gets the leadership back. Being avoided also lowers its
-        class, so the present leader may have to give way. The exception is FORMER_LEADER, which says that a node on
-        dqlite 1.18.2 must not lead a second time: that is no reason to replace the node that leads now.
+        1. More voters have named the node as their leader.
+        2. It is not drained.
+        3. Only with `by_class`: it has a better `choice.leader_class`, which ranks how well a node suits as the leader.
+
+        A node is `avoided` if it should not lead, for example because of the setting never_lead. Such a node never gets
+        the leadership back. It also has a worse class, so an avoided leader may have to give way. But the reason
+        FORMER_LEADER is left out of the class: it only forbids a node on dqlite 1.18.2 to lead a second time, and is no
+        reason to replace the node that leads now.
         """
         members = self._members()
         heard = self.findings.heard
@@ -250,16 +253,17 @@ class LeadershipRound:
             raise error.amended(detail=f"{address} was not elected", advice=self.findings.advice(address)) from None
 
     def _judge_first_leader(self) -> None:
-        """Decide whether the node that led at the start has passed the check.
+        """Decide whether the node that led at the start has passed the check, by how fast it has handed over.
 
-        It has passed if it handed over promptly. After a slow handover, an election may have replaced it, which proves
-        nothing about it. It is then removed from `heard`, so that it must lead once more. On dqlite 1.18.2
-        (MIXES_PAGES), it must not lead again. There it gets the longer time limit, and fails the check if it exceeds
-        that, too.
+        After a slow handover, an election may have replaced the node, which proves nothing about it. The node has
+        passed if the handover took less than _QUICK_TRANSFER_MS. Two kinds of nodes get the longer _SLOW_TRANSFER_MS:
+        one that has passed an earlier check, and one on dqlite 1.18.2 (MIXES_PAGES), which must not lead again.
+
+        A node that was too slow is removed from `heard`, so that it must lead once more. If it runs 1.18.2, or no
+        longer answers, it is also recorded as `failed`.
         """
         first = self.findings.leaders[0]
         delay = self._delay_of_last_transfer()
-        # A node that has passed an earlier check, and is still named as the leader, gets the longer limit.
         if delay < _QUICK_TRANSFER_MS or (delay < _SLOW_TRANSFER_MS and first in self._checked_before):
             return
         try:

@@ -95,7 +95,8 @@ class HandoverRisk:
     def transfer(self, connection: Connection, server_id: int, timeout: float) -> None:
         """Ask the leader to hand over to `server_id`. If we hold a `lock`, its connection is used instead.
 
-        `foresee` then sends the request and the _HangUp together, and `transfer` only reads the answer.
+        `foresee` then sends the request and the _HangUp together, and `connection.transfer` only reads the answer. The
+        0 beside each request is the version of its layout.
         """
         if self.lock is not None:
             connection = self.lock
@@ -104,7 +105,11 @@ class HandoverRisk:
 
 
 def without_database(leaders: Sequence[str], view: View, network: Network, policy: Policy) -> HandoverRisk | None:
-    """The risk that is known in advance: one of these nodes is to hand over, and needs a lock that we cannot take."""
+    """The risk of a handover by one of these `leaders`, if it runs dqlite 1.18.2 and no database is known; else None.
+
+    Such a node needs the protection of our write lock, which we can take only in a known database. Unlike the other
+    risks, this one can be told before the transfer begins.
+    """
     endangered = next((address for address in leaders if must_not_lead_again(address, network)), None)
     if endangered is None or all_known_databases(view, network, policy):
         return None
@@ -118,9 +123,11 @@ def preparing(view: View, release: Releases, network: Network, policy: Policy) -
     `release` is the leader's release of dqlite. `is_discarding()` is true while a query that the user has interrupted
     is still running.
 
-    `blocked` is the name of a database whose write transaction has not ended. That transaction may be idle, and then
-    does no harm. Normally it still counts as a risk, so the quorum check is left out. But with `policy.needs_proof`, as
-    in `drain --strict`, the command would refuse without that check, so there it does not count.
+    `blocked` is the name of a database whose write transaction has not ended. From dqlite 1.18.3 on, that counts as a
+    risk, because the transaction may be running a long statement. A quorum check is then left out.
+
+    But the transaction may also be idle, and harmless. So it does not count as a risk with `policy.needs_proof`, as in
+    `drain --strict`, where leaving out the check would make the command refuse.
     """
     assert view.leader is not None
     leader = view.leader.address

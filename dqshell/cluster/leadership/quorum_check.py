@@ -102,14 +102,15 @@ class QuorumCheckStep(TransferStep):
 def is_needed(plan: Plan, node: Member) -> bool:
     """Whether a plan that removes, demotes or drains `node` needs proof that the other voters can commit.
 
-    A plan that concerns a voter does, unless it takes the node's vote in one of two cases:
+    Only a plan about a voter can need it. If the node keeps its vote, the proof is always needed. If the plan takes the
+    vote, the proof is needed except in two cases:
 
         the voters are even in number   The majority becomes smaller by one, so the others who made the old majority
                                         make the new one. They also have to commit the change without the node.
         the node is stopped             The change of its role is a write that the others commit without it.
 
-    Neither case holds while another voter is drained but running (see `_counts_on_drained`). A node is "stopped" if its
-    machine refuses connections. One that we merely cannot reach may still be voting.
+    Neither exception holds while another voter is drained but running (see `_counts_on_drained`). A node is "stopped"
+    if its machine refuses connections. One that we merely cannot reach may still be voting.
     """
     if node.role != VOTER:
         return False
@@ -140,8 +141,10 @@ def with_check(
     earlier: Mapping[str, set[str]] | None = None,
     order: Sequence[str] = (),
 ) -> Plan | None:
-    """The plan with a check before `node` loses its vote, or else before it goes down; None if too few voters can
-    take part.
+    """The plan with a quorum check added; None if too few voters can take part in one.
+
+    The check comes just before the step that takes the vote of `node`. If there is no such step, it comes last. In a
+    drain, it also comes last if too few voters can take part at the earlier position.
 
     `may_return`: the check may end by giving the leadership back to a better voter that has already led. It is false on
     dqlite 1.18.2, where a former leader must be restarted before it leads again. `earlier`: see QuorumCheckStep.
@@ -149,7 +152,7 @@ def with_check(
     leaders.
     """
     vote_lost = _loses_vote(plan, node)
-    places = [vote_lost]
+    places = [vote_lost]  # the indexes in `plan.steps` at which the check could be inserted, the preferred one first
     if plan.leaves is not None:  # the node goes down after the last step, so the check may also come then
         places.append(len(plan.steps))
     for at in places:
@@ -157,6 +160,7 @@ def with_check(
         if at == vote_lost:  # drop the plan's transfers, because the check moves the leadership itself
             steps_before = [step for step in steps_before if not isinstance(step, TransferStep)]
         members = Plan(plan.before, steps_before).after
+        # The group must be a majority of the voters as they are after the step that follows the check, if any.
         members_then = plan.states[min(at + 1, len(plan.steps))]
         needed = majority(sum(one.role == VOTER for one in members_then))
         candidates = _candidates(members, node, needed, earlier or {}, order)
@@ -246,8 +250,9 @@ def check_without(step: QuorumCheckStep, target: Target, listener: Listener, pol
 
     Raises Refused if the check fails; TransferWithheld, ApprovalLapsed, NoLeader.
 
-    `findings.leaders` is empty until the check has begun, and an error from before that needs no addition. NoLeader
-    gets one only if the node does not answer, because starting it may then bring the quorum back.
+    Two errors are extended if the check has already begun, which shows in `findings.leaders`. ApprovalLapsed then says
+    that the leadership may have moved. NoLeader is extended only if `step.node` does not answer, because starting that
+    node may bring the quorum back.
     """
     try:
         return _check_without(step, target, listener, policy)
@@ -336,7 +341,10 @@ def _with_leader(error: Refused, findings: QuorumCheckResult) -> Refused:
 
 
 def _best_group(step: QuorumCheckStep) -> Sequence[str]:
-    """Of the groups that may still pass the check, the one that needs the fewest transfers; () if none is left."""
+    """Of the groups that may still pass the check, the one that needs the fewest transfers; () if none is left.
+
+    A group is `step.needed` candidates, none of which has failed, or has missed the messages of another as its leader.
+    """
     findings = step.findings
     able = [one.address for one in step.candidates if one.address not in findings.failed]
 

@@ -241,7 +241,7 @@ class _Move:
         self._policy = policy
         self._anywhere = anywhere
         self._few_elections = few_elections
-        self._times_taken_back = 0  # by the leader that had just handed over
+        self._times_taken_back = 0  # how often the leader that had just handed over has won the election again
         self._unfit: set[int] = set()  # the ids of nodes that could not take over
         self._gaps: list[float | None] = []  # milliseconds without a leader in each attempt; None if unknown
 
@@ -312,7 +312,11 @@ class _Move:
         return None
 
     def _is_final(self, problem: Error, plan: TransferPlan) -> bool:
-        """Whether to give up after this problem. `plan.is_guarded`: the user expects this leader (--expect-leader).
+        """Whether to give up after this problem.
+
+        another node was elected           only with `few_elections`, and only if the old leader keeps winning
+        the chosen node cannot take over   yes, unless any other voter will do
+        the leader has changed or is busy  only if the user expects this leader (`is_guarded`, from --expect-leader)
 
         If the old leader keeps winning, the other voters may be unable to reach each other, and each further attempt
         would stop all writes for seconds. That cannot be the cause with a quorum of 2, where the old leader's vote is

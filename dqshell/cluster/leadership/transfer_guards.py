@@ -212,6 +212,8 @@ def is_stuck(leader: str, databases: Sequence[str], network: Network, listener: 
     if not databases:
         listener.detail(f"not checked: whether {leader} serves clients, because no database is known to exist")
         return False
+    # The test is repeated only if its connection fails or is closed. If that happens each time, the loop runs out, and
+    # the node counts as stuck.
     for _ in range(_CLOSED_CONNECTIONS_LIMIT):
         try:
             if release.may(KEEPS_TRANSACTIONS):
@@ -229,7 +231,10 @@ def is_stuck(leader: str, databases: Sequence[str], network: Network, listener: 
 
 
 def _stays_locked(leader: str, database: str, network: Network, wait: float) -> bool:
-    """Raises DatabaseError."""
+    """Whether the database stays locked without any commit for `wait` seconds, or for --timeout if that is longer.
+
+    Raises DatabaseError.
+    """
     with network.connect(leader) as connection:
         connection.open(database)
         lock = ask_for_lock(connection, max(network.timeout, wait))
@@ -239,7 +244,10 @@ def _stays_locked(leader: str, database: str, network: Network, wait: float) -> 
 
 
 def _leaves_a_query_unanswered(leader: str, database: str, network: Network) -> bool:
-    """Raises DatabaseError."""
+    """Whether the node lets a trivial query time out. A connection that the network has dropped does not count.
+
+    Raises DatabaseError.
+    """
     with network.connect(leader) as connection:
         connection.open(database)
         try:

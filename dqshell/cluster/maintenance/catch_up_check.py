@@ -50,9 +50,13 @@ class CatchUpCheck:
     is_required: bool
 
     def run(self, target: Target, listener: Listener) -> bool | None:
-        """Whether the node has caught up; None if that is unknown. A required check returns True, or raises.
+        """Make the test write, and wait for it on the node.
 
-        Without a test write, a required check fails. So it waits for other writers for longer than the busy timeout.
+        A required check returns True, or raises. It fails if no test write is possible, so it waits for the write lock
+        for longer than the busy timeout.
+
+        A check that is not required returns True if the node has caught up, False if the write has not arrived in time,
+        and None if the check could not be made. It warns in the last two cases.
         """
         if not self.is_required:
             return self._run_with_warnings(target, listener)

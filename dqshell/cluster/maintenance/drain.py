@@ -58,9 +58,9 @@ def drain(
     After an error whose exit code says that nothing was changed, marker and record are as before. Raises as
     `change.carry_out` does; ConfigurationError if the record cannot be written; Error if the node must not go down.
 
-    `take_back` resets the weight only if the node had no marker before, and has no marker of another drain now.
-    `forget_early_undrain` removes the note that the node was once undrained without a restart (see
-    `perhaps_shutting_down`).
+    `take_back` restores them. It resets the weight only if the marker on the node is ours, or is gone: a marker that
+    the node had before, or has got from another drain, stays. `forget_early_undrain` removes the note that the node was
+    once undrained without a restart (see `perhaps_shutting_down`).
     """
     _log.info("draining %s", node.address)
     earlier_record = drain_records.find(node, plan.before)
@@ -183,7 +183,8 @@ def _changes_since_last_step(admin: ClusterAdmin, plan: Plan) -> list[str]:
 def perhaps_shutting_down(members: Members) -> dict[str, float]:
     """The nodes that were undrained a short while ago without having restarted, each with the seconds since then.
 
-    Without its marker, nothing tells whether such a node has restarted since, never will, or is about to.
+    The undrain has removed the drain marker, whose loss would have shown the restart. So such a node may have restarted
+    since, or may be about to go down, or may not restart at all.
     """
     found = {}
     for member in members:

@@ -8,8 +8,9 @@ A single check cannot ensure that, because two machines may check at the same mo
 once the node has its drain marker, a special weight that all machines can see. Of two machines, the later one then
 finds the other drained or down.
 
-A member of LXD or Incus that is evacuating, restoring, or in an unknown state also counts as away, although its node
-answers. dqshell does not see such states in other applications.
+LXD and Incus can "evacuate" a member, which moves its workloads away, and later "restore" it. A member that is in the
+middle of that, or in an unknown state, also counts as away, although its node answers. dqshell does not see such states
+in other applications.
 """
 
 from __future__ import annotations
@@ -62,7 +63,7 @@ def check_once_marked(admin: ClusterAdmin, node: Member) -> None:
             advice=advice,
         )
     if not any(one.application_state and one.application_state.heartbeat for one in admin.view.nodes):
-        return
+        return  # the application has no heartbeats to wait for
     _wait_for_heartbeats(admin, node)
     application_members.read_anew(admin.target)
     admin.probe_with_leader()

@@ -10,9 +10,9 @@ undraining 10.0.0.1:9001 gives both their roles back, in this order:
 If the node gets no vote back, a test write shows whether it has caught up (see catch_up_check.py). Where an application
 chooses the roles, only those that the drain itself has changed are restored. The rolling restart uses this, too.
 
-A member `is_managed` if its application chooses the roles. It `keeps_role` if the application has its own copy of the
-role, and would not learn of one that we assign. `record.changed` has the ids of the members whose role the drain has
-changed.
+A member `is_managed` if an application runs it, because all known applications choose the roles themselves. Some of
+them, such as LXD, also keep their own copy of each role, and would not learn of a role that dqshell assigns. Only their
+members have `keeps_role` set, too. `record.changed` has the ids of the members whose role the drain has changed.
 """
 
 from __future__ import annotations
@@ -42,7 +42,8 @@ _MAX_UNMARKING_ATTEMPTS = 3
 def wait_until_back(admin: ClusterAdmin, node: Member) -> None:
     """Wait until a node that was down follows the leader again. Raises as `wait_until_followed` does.
 
-    A node that `had_data` is refused if it comes back empty. That is normal for a spare, and --force allows it.
+    A node that comes back without its data is refused, with two exceptions: it was a spare before the drain, and so
+    need not have had any, or the user has given --force.
     """
     record = drain_records.find(node, admin.view.members())
     had_data = _role_before(node, record) != SPARE and not admin.force
@@ -78,8 +79,11 @@ class Undrain:
     role           the node's role afterwards
     marker         the drain marker that the node still has, or None
     is_early       the node has not restarted since it was drained
-    unaware        voters whose application may not know that they vote, and whose vote cannot be taken back
-    has_caught_up  True if it leads, gets its vote back, or has the test write; False if it lags; None if unknown
+    unaware        the addresses of voters that have got their vote from the drain, and cannot safely give it back.
+                   Their application may not know that they vote
+    has_caught_up  True   the node leads, or the plan makes it a voter, or it has received the test write
+                   False  it has not received the test write in time
+                   None   unknown: there was no test write, or dqshell could not look for it on the node
     """
 
     def __init__(
@@ -101,20 +105,26 @@ class Undrain:
             roles = {id: role for id, role in roles.items() if id in record.changed}
         elif not node.is_managed:
             roles.update(roles_before or {})
+        # The former roles can simply be restored, unless the application would miss that a vote has come back. That is
+        # so for LXD with more than two members, for example. There, dqshell only demotes, and promotes nobody.
         if plans.may_lend_vote(node, members):
             self.plan = plans.undrain(self.members, self.node, roles)
         else:
             self.plan = self._take_votes_back(roles)
         self.role = next(member.role for member in self.plan.after if member.id == node.id)
-        # The leader confirms a promotion only when the node has everything.
+        # A promotion proves that the node has caught up, because the leader confirms it only then. Without such a proof
+        # the value is None, not False, until `carry_out` has run its check.
         self.has_caught_up: bool | None = node.leads or (self.role == VOTER and node.role != VOTER) or None
 
     def _take_votes_back(self, roles: Mapping[int, int]) -> plans.Plan:
-        """Reverse a drain by an earlier dqshell, which has changed roles without the application's knowledge.
+        """The plan that only demotes the members to which the drain has given a vote.
 
-        The application on the member that got the vote does not know of it, so that member gets its former role back,
-        unless this is dangerous. The drained node is not promoted, because its application would not learn of the vote
-        either. The application is left to choose the next voter.
+        It is for clusters in which a vote may not be lent (see plan.may_lend_vote). `drain` changes no roles there, so
+        the plan is empty unless an earlier version of dqshell has made the drain.
+
+        The application on a member that got a vote does not know of it. So that member gets its former role back, or is
+        added to `unaware` if that would be dangerous. The drained node is not promoted, because its application would
+        not learn of the vote either. The application is left to choose the next voter.
         """
         plan = plans.Plan(self.members, [])
         for id, role in roles.items():
@@ -175,6 +185,7 @@ class Undrain:
             raise
 
     def _restore_weight(self, admin: ClusterAdmin) -> None:
+        """Give the node its weight from before the drain, which also removes its drain marker if it still has one."""
         weight = self.record.weight if self.record else 0
         if self.is_early:
             drain_records.note_early_undrain(self.node, self.members)

@@ -56,8 +56,10 @@ def carry_out(
     approval: Approval | None = None,
     note: Callable[[str], object] = ignore,
 ) -> bool:
-    """Do all steps. Each may take `target.patience` seconds, or longer if nodes that were asked in time take longer to
-    answer. The listener hears about each step. Returns False if a quorum check was withheld, or failed under `force`.
+    """Do all steps. Returns False if a quorum check was withheld, or has failed under `force`.
+
+    Each step may take `target.patience` seconds, or longer if nodes that were asked in time take longer to answer. The
+    listener hears about each step.
     `note` gets each step as it was really done, because another node than the planned one may take the leadership.
 
     The `approval` "lapses" if the cluster is no longer as the plan assumes. That raises Refused before the first step,
@@ -104,7 +106,7 @@ def with_progress(error: Error | Cancelled, done: Sequence[str], left: Sequence[
     The error belongs to the first step of `left`, and may itself say that a part of that step was done.
     """
     done = [_with_verb_form(text, _PAST) for text in done]
-    left = [_with_verb_form(text.partition(": ")[0], _GERUND) for text in left]  # a check, without its transfers
+    left = [_with_verb_form(text.partition(": ")[0], _GERUND) for text in left]  # cut a quorum check's text at ":"
     inner = Partial("")
     if isinstance(error, Error) and error.partial is not None:
         inner = error.partial
@@ -249,11 +251,13 @@ class _StepRunner:
         return leader
 
     def _check_that_it_is_heard(self, leader: str, before: View) -> None:
-        """Give the leadership back, and raise Refused, if the new leader needs the old leader's vote for a majority.
+        """Undo a transfer and raise Refused if it has cut off so many voters that the old leader's vote is needed.
 
-        This applies only if the transfer has made some voters `deaf`: they followed the old leader, but do not name the
-        new one. The leadership is not given back to one of the `policy.former_leaders`: those run dqlite 1.18.2, and
-        must not lead again.
+        A voter is `deaf` if it followed the old leader, but does not name the new one. The transfer is accepted if no
+        voter is deaf, or if the new leader has a majority even without the old leader.
+
+        The leadership is not given back to one of the `policy.former_leaders`, because those run dqlite 1.18.2, and
+        must not lead again. The error then says that the leadership has moved.
         """
         assert before.leader is not None
         old = before.leader.address

@@ -88,10 +88,11 @@ class ClusterAdmin:
         return self.view
 
     def _first_probe(self, patient: bool) -> View:
-        """Right after a recovery, members with their old list look like another cluster. Wait until the lists agree.
+        """As `wait_for_confirmed_leader`, but also wait for members that still have an old list of members.
 
-        NoLeader may have that cause, too. So after it, the nodes are probed once more if time is left. The error is
-        raised only if that probe finds neither old lists nor a confirmed leader.
+        Right after a recovery, such members look like another cluster, and may even cause NoLeader. So after NoLeader,
+        the nodes are probed once more if time is left. The wait goes on if that probe finds an old list or a confirmed
+        leader. Otherwise the error is raised.
         """
         poller = ClusterPoller(self.target, self.listener, self.policy.awaited)
         try:
@@ -226,8 +227,10 @@ def _with_old_lists(view: View) -> list[str]:
 
     A node `is_stranger` if its list is not that of the expected cluster, and `is_replaced` if it does not seem to be
     the member that is listed at its address. If dqshell has taken the old list for the expected one, the leader seems
-    to be the stranger instead. In all these cases, a node is a true member if its list has both the leader's id
-    (`named_id`) and the id that the leader lists for that node, and if it names no other leader.
+    to be the stranger instead.
+
+    In each of these cases, the node is a true member if it names no other leader, and its list has two ids: that of the
+    leader (`named_id`), and the one that the leader lists for this node.
     """
     found = []
     for leader in (node for node in view.nodes if node.claims_to_lead):

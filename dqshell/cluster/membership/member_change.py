@@ -190,7 +190,8 @@ class MemberChange:
         timeout = max(round(self._poller.countdown.left, 1), self._target.network.timeout)
         _log.info("asking %s to %s", connection.address, self._step)
         if isinstance(self._step, AssignStep) and self._step.role is None:  # a removal
-            self._target.cluster.forget(self._step.id)  # or a first node that remains alone would seem a new cluster
+            # Stop expecting this member. Otherwise, a first node that remains alone would look like a new cluster.
+            self._target.cluster.forget(self._step.id)
         try:
             _send(connection, self._step, timeout)
         except Cancelled:
@@ -241,6 +242,11 @@ class MemberChange:
         return kind(f"{what}; {progress}", advice=self._advice_after_timeout(view.leader.address, len(view.voters)))
 
     def _advice_after_timeout(self, leader: str, voters: int) -> str:
+        """The advice for the most likely reason why the step has not taken effect in time.
+
+        In this order, the reasons are: a full disk, a leader whose list differs from that of most voters, a promoted
+        node that is still catching up, and another change of the members that is under way.
+        """
         if self._may_happen and self._if_it_hangs:
             return self._if_it_hangs
         # On dqlite 1.18.2, a transfer during a write transaction would crash the leader, so advise a restart.
@@ -332,5 +338,6 @@ def _send(connection: Connection, step: AssignStep | AddStep, timeout: float) ->
 def _majority_shares_list(view: View, id: int) -> bool:
     """Whether a majority of the voters list the same members as the leader, ignoring the one with this id."""
     assert view.leader is not None
+    # Setting that member's role to None in both lists takes it out of the comparison.
     roles = roles_of(view.leader.members) | {id: None}
     return sum(roles_of(node.members) | {id: None} == roles for node in view.voters) >= view.quorum

@@ -17,9 +17,9 @@ difference matters depends on what the plan does with that member:
 An application may give a dead voter's vote to another member by itself. That only makes it safer to remove or demote
 the dead node, so this difference does not matter.
 
-If a person was asked, it also matters that the node which is given up answers again, or leads now, because the plan
+If a person was asked, two more differences matter: the member that is given up answers again, or it leads now. The plan
 would then have had steps or warnings that this person has not seen. --force with --yes approves any danger in advance,
-so then the other voters matter only to a quorum check.
+so changes of the other voters then matter only if the plan has a quorum check.
 """
 
 from __future__ import annotations
@@ -47,6 +47,7 @@ _CHANGED = "The cluster has changed while this command was running"
 TRY_AGAIN = f"{_CHANGED}. Check the nodes, and try again if that is still needed."
 RUN_AGAIN = "If you still want the change, run the command again."
 
+# The changes after which a member cannot be relied on.
 _UNFIT = (DifferenceKind.DOWN, DifferenceKind.CUT_OFF, DifferenceKind.DRAINED)
 
 
@@ -91,7 +92,7 @@ class Approval:
         self._scope = scope or Assumptions()
         self._leaving = next((one for one in plan.before if one.id == plan.leaves), None)
         self._states = plan.states
-        self._position = 0
+        self._position = 0  # the number of steps that are done
         self._is_moving_leadership = False
 
     def advance_to(self, position: int) -> None:
@@ -137,7 +138,11 @@ class Approval:
         return any(one.change is DifferenceKind.DRAINED and one.address != self._leaving.address for one in found)
 
     def explained(self, error: Error, view: View) -> Error:
-        """The error of a step that has failed, with what has happened to the members in place of a guessed cause."""
+        """Add to the error of a failed step how the members have changed, in place of advice that guesses the cause.
+
+        Only unplanned changes of voters and of the members that the plan is about are named. If there are none, the
+        error is returned as it is.
+        """
         failed_part = Plan(self._expected, self._steps_left.steps[:1])
         if view.authority is None or failed_part.has_check:  # no authority: no node lists our members
             return error  # a quorum check tells what it has seen of each voter
@@ -159,6 +164,7 @@ class Approval:
 
     @property
     def _expected(self) -> Members:
+        """The members as the plan expects them to be after the steps that are done."""
         return self._states[self._position]
 
     @property
@@ -209,11 +215,12 @@ class Approval:
         return [one for one in found if one.change not in ignored and not self._is_planned(one)]
 
     def _is_planned(self, difference: MemberDifference) -> bool:
-        """Whether a difference is the result of a step, which an earlier request or somebody else has brought about.
+        """Whether a difference is one that the plan wants. Our own earlier request or somebody else may have made it.
 
-        `states` has the list of members before the remaining steps, and after each of them. If the plan drains a node
-        or still moves the leadership, only the result of the next step counts. A later step that somebody has done
-        early could make a planned transfer needless, or would be missing from the record by which a drain is undone.
+        `states` has the list of members before the remaining steps, and after each of them. Normally, the result of any
+        remaining step counts as planned. But if the plan drains a node or still moves the leadership, only the result
+        of the next step does. A later step that somebody has done early could make a planned transfer needless, or
+        would be missing from the record by which a drain is undone.
         """
         left = self._steps_left
         if difference.change not in (DifferenceKind.JOINED, DifferenceKind.LEFT, DifferenceKind.ROLE):
@@ -244,7 +251,12 @@ class Approval:
         return self._was_asked or keeps_vote
 
     def _needs_in_service(self, difference: MemberDifference) -> bool:
-        """Whether it matters that this member has stopped answering, is cut off, or was drained."""
+        """Whether it matters that this member has stopped answering, is cut off, or was drained.
+
+        It always matters for a member that the command has declared as `needed`. It does not matter for a member that
+        the plan gives up, or under --force with --yes. Otherwise it matters in three cases: the member is to get a vote
+        or the leadership, it was drained during our own drain, or it is a voter and the plan rests on the voters.
+        """
         address = difference.address
         if address in self._scope.needed:
             return True
@@ -260,7 +272,12 @@ class Approval:
         return difference.is_voter and self._rests_on_voters
 
     def _changes_the_plan(self, difference: MemberDifference, members: Members) -> bool:
-        """Whether it matters to the plan that a member has come, has gone, or has another role."""
+        """Whether it matters to the plan that a member has come, has gone, or has another role.
+
+        It does not matter if the application has only moved the vote of a drained or dead member. For a member that the
+        plan is about, every change matters, except one between stand-by and spare if the member stays in the cluster.
+        For any other member, a change matters only if it concerns a voter, and the plan rests on the voters.
+        """
         changes_vote = difference.was_voter != difference.is_voter
         if changes_vote and self._is_handed_over(difference, members):
             return False
@@ -288,7 +305,12 @@ class Approval:
         return difference.is_voter and QuorumState(members).quorum <= QuorumState(self._expected).quorum
 
     def _replaces_dead_member(self, difference: MemberDifference, members: Members) -> bool:
-        """Whether the dead member that the plan gives up was demoted, or another one has got a vote in its place."""
+        """Whether the difference only makes it safer to remove or demote a dead member.
+
+        That is so if the dead member itself was demoted. It is also so if another member has become a voter, and the
+        cluster without the dead member tolerates at least as many failures as the plan expects in the end. This does
+        not apply to a drain.
+        """
         dead = [one for one in members if one.address in self._given_up and not one.answers]
         if not dead or self._leaving is not None or difference.change is not DifferenceKind.ROLE:
             return False
@@ -302,7 +324,8 @@ class Approval:
         """The dangers of the remaining steps with these members, if there are more than with the expected ones."""
         if self._ignores_dangers or self._is_moving_leadership:
             return []
-        # A drained node loses its marker in a restart, but still counts. The marker of our own drain does not count.
+        # A member that was drained when the plan was made still counts as drained, even if a restart has removed its
+        # marker. So does any member that has a marker now, except for the node that this plan drains.
         drained = {one.id for one in self._expected if one.drained}
         drained |= {one.id for one in members if one.drained and one.id != self.plan.leaves}
         now = self._dangers([one.changed(drained=one.id in drained) for one in members])

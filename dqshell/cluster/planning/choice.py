@@ -51,7 +51,11 @@ def possible_leaders(members: Sequence[Member], later: Collection[int] = ()) -> 
 
 
 def leader_class(member: Member, members: Sequence[Member]) -> tuple[bool, int, bool]:
-    """How well a member suits as the leader; less is better. Only a better class is worth an election."""
+    """A rank for how well a member suits as the leader; less is better.
+
+    It is decided first by whether the member is `avoided`, then by its `preference`, and then by whether it is at a
+    distant site. Moving the leadership is worth an election only if the next leader has a better rank.
+    """
     latencies = [one.latency for one in members if one.role == VOTER and one.latency is not None]
     is_distant = (member.latency or 0.0) > min(latencies, default=0.0) + _OTHER_SITE_LATENCY_MS
     return bool(member.avoided), member.preference, is_distant

@@ -58,15 +58,16 @@ class DrainRecord:
         noted as voter to spare.
         """
         earlier = self.roles.get(id)
-        if earlier is not None and earlier[1] == before:
+        if earlier is not None and earlier[1] == before:  # the earlier change ended with the role that this one leaves
             before = earlier[0]
         self.roles[id] = (before, after)
 
     def to_restore(self, members: Iterable[Member]) -> dict[int, int]:
         """The roles to restore, by id.
 
-        A member whose role was changed after the drain keeps it. But the drained node always gets its vote back,
-        because applications change the roles of nodes that are down.
+        A member gets its former role back only if it still has the role that the drain gave it. If somebody has changed
+        that role since, it stays. The exception is the drained node, which always gets its vote back, because
+        applications change the roles of nodes that are down.
         """
         now = {member.id: member.role for member in members}
         roles = {}

@@ -7,6 +7,13 @@ request lists the databases of a cluster, and opening a name that does not exist
     it is the application's own, such as LXD's           and we are connected through that application
     a node confirms that it exists                       see `has_database`
 
+These functions tell whether one database exists:
+
+    _is_known     says yes only if that is known without asking a node
+    has_database  always asks the nodes
+    is_there      tries `_is_known`, then `has_database`, and caches a name that the nodes have confirmed
+    _is_found     is `is_there` for a database that the user has not asked for, and takes an error for a no
+
 If no database is configured, and none is getting writes, a transfer locks the application's database, or else the one
 that was last found in this cluster.
 """
@@ -68,11 +75,15 @@ def _is_found(database: str, view: View, network: Network, policy: Policy) -> bo
 
 
 def _surely_existing(view: View, network: Network, policy: Policy) -> list[str]:
-    """The databases that need no check: those found in this cluster before, and that of the connected application."""
+    """List the databases that exist for certain, so that no node need be asked.
+
+    These are the databases that earlier commands have found in this cluster. If we are connected through an
+    application's own server, its database is added, because the cluster is then that application's.
+    """
     assert view.leader is not None
     names = [] if policy.databases is None else policy.databases.surely_there(view.leader.members)
     application = network.application
-    if application is not None and network.transport == application.transport:  # its own server has let us in
+    if application is not None and network.transport == application.transport:
         return list(dict.fromkeys([application.database, *names]))
     return names
 
@@ -105,17 +116,19 @@ def is_there(database: str, view: View, network: Network, policy: Policy, is_ask
 
 
 def has_database(database: str, view: View, network: Network, is_asked_for: bool = True) -> bool:
-    """Whether the cluster has the database. Raises DatabaseError.
+    """Ask the nodes whether the cluster has the database. Raises DatabaseError.
 
-    Up to dqlite 1.18.2, a node answers by copying the database, so the followers are asked first. From 1.18.3 on, such
-    a copy may crash a node, and only the leader can tell, by opening the database. That puts a missing database into
-    its snapshots, which may crash a member with an older release (MIXES_DATABASES).
+    Up to dqlite 1.18.2, a node answers by copying the database, so the followers are asked first, and the leader last.
+    From 1.18.3 on, such a copy may crash a node, and only the leader can tell, by opening the database. That puts a
+    missing database into its snapshots, which may crash a member with an older release (MIXES_DATABASES).
 
-    So if a member may run such a release, that leader is asked only as a last resort: no follower could tell, and the
-    user has asked for work in this database (`is_asked_for`). Otherwise the database is reported as missing.
+    If a member may run an older release, that risk is taken only as a last resort: no follower could tell, and the user
+    has asked for work in this database (`is_asked_for`). Otherwise the database is reported as missing.
+
+    `found_by` asks one node, and returns the name of the database that this node would open; "" if it has none.
     """
     check_database(database)
-    has_one_denied = False
+    has_one_denied = False  # whether a follower has answered that it does not have the database
     newest = set()  # the addresses of followers that run 1.18.3 or later
     for node in view.nodes:
         if node.is_leader or not node.is_online or node.role in (None, SPARE):
@@ -133,6 +146,9 @@ def has_database(database: str, view: View, network: Network, is_asked_for: bool
     leader = view.leader
     if leader is None:
         return False
+    # No follower has confirmed the database. The leader is asked, too, unless all of this holds: it would have to open
+    # the name, we can do without its answer, and one of the `others` may have the flaw. These are the members that are
+    # not yet known to run 1.18.3 or later.
     can_do_without = has_one_denied or not is_asked_for
     would_open = not _tells_without_opening(leader.address, network)
     others = [member for member in leader.members if member.address not in {leader.address, *newest}]

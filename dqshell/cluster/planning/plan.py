@@ -318,6 +318,7 @@ def drain(members: Members, node: Member, later: Collection[int] = ()) -> Plan:
         return vote_kept
     demote = AssignStep(node.id, node.address, SPARE)
     vote_given_up = plan(*handover, demote)
+    # `meanwhile` has the members as they are while the node is down.
     tolerated = QuorumState(vote_given_up.meanwhile).tolerates
     successor = substitute(members, node)
     if successor is not None and not node.online:
@@ -343,10 +344,11 @@ def _leaves_roles_alone(node: Member, vote_kept: Plan) -> bool:
 def may_lend_vote(node: Member, members: Members) -> bool:
     """Whether another member may hold the vote of `node` for a while, and give it back, without the application.
 
-    Some applications keep their own copy of each role (`keeps_role`). With its next heartbeat, such an application
-    notices that a member has lost its vote, but it never notices that the vote has come back. A cluster of two members
-    is safe, though, because only one of them votes. The member that borrows this single vote becomes the leader, but
-    its application does not know that, and so sends no heartbeat.
+    That is safe unless the application keeps its own copy of each role (`keeps_role`). With its next heartbeat, such an
+    application notices that a member has lost its vote, but it never notices that the vote has come back.
+
+    Even then, a cluster of two members is safe, because only one of them votes. The member that borrows this single
+    vote becomes the leader. Its application does not know that, and so sends no heartbeat that would reveal the change.
     """
     return not node.keeps_role or len(members) == 2
 
@@ -354,9 +356,10 @@ def may_lend_vote(node: Member, members: Members) -> bool:
 def _promote_and_hand_over(members: Members, node: Member, successor: Member, later: Collection[int]) -> list[Step]:
     """The steps that give `successor` a vote, and take the leadership from `node`.
 
-    The transfer comes before the promotion, unless `successor` itself must take over. Among three voters, the next
-    leader needs only the vote of the old leader. Among four, it also needs the vote of a third node. Its request for
-    that vote is lost if it goes over a connection from before a restart, and then nobody leads for seconds.
+    The transfer comes before the promotion, unless `successor` itself must take over. The reason is that among three
+    voters, the next leader needs only the vote of the old leader. Among four, it also needs the vote of a third node.
+    The request for that vote is lost if it goes over a connection from before a restart, and then nobody leads for
+    seconds.
     """
     promote = AssignStep(successor.id, successor.address, VOTER)
     if not node.leads:
@@ -449,7 +452,10 @@ def _why_no_quorum(members: Members, leaves: int | None = None) -> str:
 
 
 def _while_down(members: Members, leaves: int | None = None, called: str = "it") -> str:
-    """When there may be fewer voters than now, because the node `leaves` and the drained ones are down; "" if never."""
+    """Words such as "while it is down", for the time in which the node `leaves` and the drained voters are down.
+
+    `called` is the word for the node `leaves`. Returns "" if there is no such node, and no drained voter.
+    """
     drained = [one.address for one in members if one.role == VOTER and one.drained and one.id != leaves]
     verb = plural(len(drained), "is", "are")
     names = f"{listed(drained)}, which {plural(len(drained), 'was', 'were')} drained"

@@ -1,11 +1,12 @@
 """Hold what a command knows beyond the nodes' answers: who should lead, and which databases exist.
 
 The nodes tell who can lead, but not who should. The user may have set preferred_leaders or never_lead, the application
-may have evacuated a member, and a former leader on dqlite 1.18.2 must not lead again before its restart.
+may have "evacuated" a member (moved its workloads away, as for a reboot), and a former leader on dqlite 1.18.2 must not
+lead again before its restart.
 
 A command makes one Policy, and passes it to all that plans or moves the leadership. `Policy.members` turns a View (the
-answers of the nodes) into members with these facts. With 10.0.0.3 in never_lead, that member's `avoided` is "is in the
-setting never_lead", so choice.py ranks it behind the others.
+answers of the nodes) into members with these facts. With 10.0.0.3 in never_lead, that member's `avoided` is "is barred
+from leading by the setting never_lead", so choice.py ranks it behind the others.
 """
 
 from __future__ import annotations
@@ -54,10 +55,13 @@ class Policy:
     needs_proof: bool = False
     approval: Approval | None = None
     restarted: dict[str, float] = field(default_factory=dict)
-    _addresses: dict[str, str] = field(default_factory=dict)  # by name; to ask the application for names takes a query
+    # The address for each name in the settings. It is cached, because asking the application for names takes a query.
+    _addresses: dict[str, str] = field(default_factory=dict)
 
     def members(self, view: View) -> list[Member]:
         """The members of the view, each with how well it suits as a leader, and with who chooses its role."""
+        # The position of each address in `preferred`. The list is reversed so that a node named twice gets its first
+        # one.
         places = {self._address(name, view): place for place, name in reversed(list(enumerate(self.preferred)))}
         nodes = {node.address: node for node in view.nodes}
         return [

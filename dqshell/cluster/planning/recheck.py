@@ -33,7 +33,8 @@ def probe_again(target: Target, listener: Listener, policy: Policy) -> View:
     approval = policy.approval
     if approval is None:
         return view
-    # Of two drains at the same time, the later one stops. Its marker must not stop the earlier one, too.
+    # If two drains run at the same time, the later one sees the marker of the earlier one, stops, and removes its own
+    # marker. So wait a moment for another drain's marker to go away, or both drains would stop.
     deadline = Deadline(_WITHDRAWAL_SECONDS)
     while approval.meets_another_drain(view) and deadline.pause(_POLL_SECONDS):
         view = _probe_with_leader(target, listener, policy)

@@ -103,7 +103,10 @@ def remedy(plan: Plan) -> str:
 
 
 def lacks_voters(plan: Plan) -> bool:
-    """Whether there are fewer than three voters, and starting or undraining them would not make the plan safe."""
+    """Whether a refused plan needs more voters: there are fewer than three, and repairing those is not enough.
+
+    `_fewest_actions` then finds nothing, or needs another voter. It is false for a plan that adds a node.
+    """
     if sum(one.role == VOTER for one in plan.before) >= 3 or any(isinstance(step, AddStep) for step in plan.steps):
         return False
     chosen = _fewest_actions(plan)
@@ -138,7 +141,7 @@ def voters_in_the_way(plan: Plan) -> list[Member]:
 
 
 def _voters_that_matter(plan: Plan) -> list[Member]:
-    """The members that vote before or during the plan, but for the one that goes down."""
+    """The members that vote before or during the plan, except for the member that goes down after it."""
     promoted = {one.id for one in plan.new_voters}
     voters = [one for one in plan.before if one.role == VOTER or one.id in promoted]
     return [one for one in voters if one.id != plan.leaves]

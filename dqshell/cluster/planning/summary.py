@@ -15,7 +15,10 @@ from .plan import AssignStep, Plan, TransferStep, in_prose
 
 
 def about_steps(plan: Plan, subject: str = "") -> list[str]:
-    """The steps in their order. `subject`: the address of a node that the sentence before was about."""
+    """The steps in their order. `subject` is the address of the node that the preceding text was about.
+
+    If a step is about the node that was named just before, that node is called "it".
+    """
     # After a sentence about a node, "This will move the leadership" would seem to be a result of that node's state.
     actor = "dqshell" if subject and plan.has_check else "This"
     sentences: list[list[str]] = [[]]  # the clauses of each

@@ -69,9 +69,12 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
     With `must_be_new`, also wait until each has answered a heartbeat since this wait began. A member's `silence` is the
     seconds since its last answer.
 
-    The wait ends without an error if no such heartbeat comes, if the table cannot be read (`found.unchecked` says why),
-    or if a half-done upgrade keeps all of these members from serving (`must_wait`). With `must_be_new`, a warning then
-    says what was not checked.
+    Only a member that stays offline causes TimedOut. In three other cases, the wait ends without an error, and with
+    `must_be_new`, a warning says what was not checked:
+
+    - A member counts as online, but answers no new heartbeat in time.
+    - The table cannot be read. `found.unchecked` says why.
+    - A half-done upgrade keeps all of these members from serving (`must_wait`).
     """
     application = target.network.application
     if application is None or not application.has_heartbeats:
@@ -132,6 +135,7 @@ def wait_for_voters(target: Target, listener: Listener) -> None:
 
 
 def _lacks_voters(view: View) -> bool:
+    """Whether there are fewer than three voters, although enough members are online to have three."""
     return len(view.voters) < _USUAL_VOTERS <= sum(member.online for member in view.members())
 
 

@@ -126,9 +126,12 @@ def has_stored_test_write(
 ) -> bool:
     """Wait until the log in the node's `directory` has everything that is committed now. False if the time is up.
 
-    A test write is a transaction that changes only page 1, and has a schema version that we have `written`. Only what
-    arrives from now on counts: a former leader may hold an uncommitted write with the same version. If our write may
-    have reached the node inside a snapshot, another one is made, because reading a snapshot could take minutes.
+    In the log, our test write is a transaction that changes only page 1, and has a schema version that we have
+    `written`. Only entries that arrive from now on count, because a former leader may hold an uncommitted write with
+    the same version.
+
+    If the log has a gap, our write may have reached the node inside a snapshot. Another test write is then made,
+    because reading a snapshot could take minutes.
 
     If another client holds the write lock, the test write gives up after the busy timeout. With `waits_for_lock`, it
     is tried again for `target.patience` seconds. Raises NoTestWrite, NoLeader, OSError.

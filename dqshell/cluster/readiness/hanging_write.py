@@ -2,7 +2,8 @@
 
 Before `remove` takes the vote from a stopped voter, a test write checks that the others can commit (see
 write_probe.py). If they cannot, the commit hangs, and `remove` is refused. A second `remove` finds the database locked.
-That alone does not stop it, since the usual cause is a long transaction. So the first run leaves a note in a file:
+A lock alone is no reason to refuse, since its usual cause is a long transaction. So the first `remove` leaves a note in
+a file, which tells the second one that the lock belongs to a hanging commit:
 
     with noted_if_it_hangs(session):
         session.run("PRAGMA user_version = 0")
@@ -12,8 +13,8 @@ That alone does not stop it, since the usual cause is a long transaction. So the
 A note holds only while the same node leads, and the database has not changed: the test write raises the change counter
 in its header. A server without sqlite_dbpage cannot show that counter, so a note also expires.
 
-So a hanging commit is recognized only if it is a test write that this user has made from this machine within a day.
-Beside any other, `remove` goes on.
+So a hanging commit is recognized only if it is a test write that this user has made from this machine within a day. If
+any other commit hangs, `remove` takes the lock for that of a long transaction, and goes on.
 """
 
 from __future__ import annotations
@@ -34,12 +35,17 @@ IF_IT_HANGS = "If writes hang, start each voter that is down, and check the disk
 
 _VERSION = 1
 _MAX_AGE_SECONDS = 24 * 3600.0
+# The change counter is the four bytes at offset 24 of SQLite's header. `substr` counts from 1.
 _CHANGE_COUNTER = "SELECT hex(substr(data, 25, 4)) FROM sqlite_dbpage WHERE pgno = 1"
 
 
 @dataclass(frozen=True)
 class PendingWrite:
-    """A test write on the node `leader`. `counter`: the change counter before it; "" if that cannot be read."""
+    """A test write on the node `leader`.
+
+    `path` is the file for its note. `counter` is the database's change counter before the write; "" if that cannot be
+    read.
+    """
 
     path: str
     leader: str

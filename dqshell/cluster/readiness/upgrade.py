@@ -1,11 +1,12 @@
 """Notice that an upgrade of the application is half done.
 
-A member writes its versions into the application's table when it starts, and then serves nobody until all have the
-same. That also holds for a member with the old release, which serves only as long as it is not restarted. While it
-waits, it votes and answers heartbeats, so nothing but the versions tells.
+When a member starts, it writes its versions, such as that of its schema, into the application's table. It then serves
+no requests until all members have the same versions. A member with the old release makes that comparison, too, so it
+stops serving if it is restarted during an upgrade. A member that is held up like this still votes and answers
+heartbeats, so only the versions reveal the problem.
 
-LXD and Incus compare a member's versions only with those of members that are not evacuated. So an evacuated member
-waits for the others, but none waits for it.
+LXD and Incus leave "evacuated" members out of the comparison. These are members whose workloads were moved away, as for
+a reboot. So the versions of an evacuated member hold up no other member, although it can be held up by theirs.
 
 For example, m1 was upgraded, and m2 and m3 were not. If m2 restarts with its old release, it stops serving, too. So the
 rolling restart warns before it restarts m2, and does not go on to m3 until m2 has the new release.
@@ -38,7 +39,7 @@ class MemberVersions:
         self._application: Application | None = None
         self._members: Sequence[ListedMember] = ()
         application = target.network.application
-        if application is not None and application.has_heartbeats:  # the others do not list versions either
+        if application is not None and application.has_heartbeats:  # only such applications list versions
             self._application = application
             self._members = application_members.recent_members(view, target)
         self.behind = not_upgraded(self._members)
@@ -57,7 +58,10 @@ class MemberVersions:
             )
 
     def wait_until_upgraded(self, address: str) -> None:
-        """Wait while a member that has restarted cannot serve because it is behind. Raises TimedOut, NoLeader."""
+        """Wait until the restarted member at `address` has the new release. Raises TimedOut, NoLeader.
+
+        The wait also ends if the member can serve with its old release, or if its restart has downgraded it.
+        """
         application = self._application
         if application is None:
             return
@@ -80,7 +84,11 @@ class MemberVersions:
                 )
 
     def _was_downgraded(self, member: ListedMember) -> bool:
-        """Whether its release is older than at the start. It then waits for the others, as in an upgrade."""
+        """Whether the member has an older release than at the start of the command.
+
+        The user is then downgrading the cluster. The member cannot serve until the other members are downgraded, too,
+        so the rolling restart must go on to them.
+        """
         return any(one.address == member.address and _release(member) < _release(one) for one in self._members)
 
 
@@ -91,7 +99,10 @@ def not_upgraded(members: Sequence[ListedMember]) -> list[ListedMember]:
 
 
 def must_wait(member: ListedMember, members: Sequence[ListedMember], application: Application) -> bool:
-    """Whether the others' versions keep this member from serving after a restart."""
+    """Whether this member would serve no requests after a restart, because another member has different versions.
+
+    A member `is_pending` if it has not finished joining. Such a member is not held up, and holds up nobody.
+    """
     if member.is_pending:
         return False
     compared = member.version.keys() - application.versions_that_may_differ
@@ -100,6 +111,7 @@ def must_wait(member: ListedMember, members: Sequence[ListedMember], application
 
 
 def _release(member: ListedMember) -> list[int]:
+    """The numbers of a member's versions, as a list that compares as less for an older release."""
     return list(member.version.values())
 
 

@@ -50,8 +50,8 @@ def prove_write(
     `known` has the names of the databases that are known to exist. Raises Refused if the database does not exist, or if
     the session is `readonly`.
 
-    If the fresh `view` has no leader, and we may not wait for one, no write is tried. A `readonly` call goes on even
-    then, so that its session can refuse the write.
+    If `view` has no leader, and --wait is 0, no write is tried. The exception is a `readonly` call, which goes on so
+    that it raises Refused, as it would with a leader.
     """
     if view.leader is None and not target.wait and not readonly:
         return 0.0, f"no write to {database!r} was tried: there is no leader"
@@ -97,7 +97,7 @@ def check_writes_without(stopped: str, database: str, target: Target, listener: 
 
         returns ""        the write was committed
         returns a reason  the database is locked or missing, so nothing is proven; the caller decides what follows
-        raises Refused    it has failed, or the test write of an earlier dqshell command still hangs
+        raises Refused    the write has failed, or the test write of an earlier dqshell command still hangs
 
     In the last case, a change of the members would hang, too, and starting the voter would then no longer help.
 

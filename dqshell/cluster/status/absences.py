@@ -178,10 +178,11 @@ def how_to_stop(view: View, problems: Sequence[Finding]) -> Iterator[Finding]:
     """In an outage, yield the right command to stop a node, because the obvious one may hang, or stop workloads.
 
     The command is given in two cases: other nodes reject this machine, or a recovery may be needed because a majority
-    is down. It depends on how the application is installed, which only its `home` on this machine tells.
+    is down. The command depends on how the application is installed. So it is given only if the application has a
+    `home`, which is its directory on this machine.
 
-    No recovery is in view if a node is merely stopped, without a fault (Fact.STOPPED), because it can be started
-    again. Nor is one if an absent voter may still be running, or if the voters name a leader that does not answer us.
+    A recovery is not considered in three cases. A node is merely stopped, without a fault (Fact.STOPPED), and so can be
+    started again. Or an absent voter may still be running. Or the voters name a leader that does not answer us.
     """
     application = view.application
     if view.leader_is_confirmed or application is None or not application.home:

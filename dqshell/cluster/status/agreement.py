@@ -127,6 +127,7 @@ def outdated(members: Sequence[ServerInfo], listed: Mapping[int, str]) -> list[s
 
 
 def _how_to_list_anew(node: Node, old: str, view: View) -> str:
+    """The advice for a node that the cluster lists under its `old` address."""
     # No request changes an address. But if other nodes exist, the node can be removed and added.
     if len(node.members) == 1:
         application = view.application or PLAIN
@@ -204,6 +205,7 @@ def _is_not_listed(node: Node, view: View) -> Finding | None:
 
 
 def _has_other_members(node: Node, authority: Node) -> Finding | None:
+    """The finding for a node whose list has other members or roles than the authority's; None if the two agree."""
     own = {member.address: f"a {role_name(member.role)}" for member in node.members}
     listed = {member.address: f"a {role_name(member.role)}" for member in authority.members}
     differing = [

@@ -59,6 +59,7 @@ class MemberFindings(HealthFindings):
     days: dict[str, float] = field(default_factory=dict)
 
     def note_mismatch(self, address: str, text: str, cure: str) -> None:
+        """Add the problem that only one of the lists of members has this address."""
         self.mismatched.add(address)
         self.problems.append(Finding(text, cure, address, Fact.WRONGLY_LISTED))
 
@@ -313,9 +314,10 @@ def _why_offline(members: Sequence[ListedMember], found: MemberFindings, view: V
 def _about_silent_leader(leader: ListedMember, application: Application, view: View) -> str:
     """Advice if even the leader's own heartbeat is overdue.
 
-    A heartbeat is a write, so whatever stops writes has this effect. There is one more cause, which cannot be seen:
-    LXD and Incus act as the leader only if their own copy of their role says voter (cluster/gateway.go, isLeader).
-    They read that copy when they start, and do not notice a vote that they get in dqlite alone.
+    Recording a heartbeat is a write, so anything that stops writes also stops the heartbeats. There is one more cause,
+    which dqshell cannot see. LXD and Incus keep their own copy of their role, and act as the leader only if that copy
+    says voter (cluster/gateway.go, isLeader). They read the copy when they start, so they do not notice a promotion
+    that was made only in dqlite.
     """
     assert leader.state.heartbeat is not None
     condition = "In that case"

@@ -64,6 +64,8 @@ def _known_tables_sql() -> str:
 
 def open_for_reading(connection: Connection, database: str) -> None:
     """Open a database on the leader, and send the first query of `read` along. Raises DatabaseError."""
+    # `foresee` sends both requests at once, to save a round trip. The 0 beside each request is the version of its
+    # layout, and the 0 in QuerySql is the id of the connection's first database.
     connection.foresee((Open(database), 0), (QuerySql(0, _known_tables_sql()), 0))
     connection.open(database)
 
@@ -119,10 +121,10 @@ def ask(view: View, network: Network) -> Membership:
 
 
 def recent_members(view: View, target: Target) -> Sequence[ListedMember]:
-    """The members in the application's table. If that cannot be read now, those that were read before, or none.
+    """The members in the application's table, as it was last read; empty if it could never be read.
 
-    Commands probe the cluster many times a second, so the table is read again only after some seconds. That holds
-    after a failure, too: a leader that answers no query must not delay each probe.
+    Commands probe the cluster many times a second, so the table is read again only after some seconds. A failed attempt
+    is not repeated any sooner, because a leader that answers no query must not delay each probe.
     """
     known = target.application_list
     is_recent = known.asked_at is not None and clock.monotonic() - known.asked_at < _MAX_LIST_AGE_SECONDS

@@ -43,15 +43,18 @@ def _is_volume_of_container(directory: str) -> bool:
     """Whether this is a container, and the directory is mounted into it from outside."""
     if os.path.isdir("/run/systemd/system"):  # a whole machine has booted here
         return False
-    mount = mount_of(directory)  # a container's root and its temporary files are its own
+    # The root and the temporary files of a container are its own, so only another mount counts as a volume. If the
+    # mount is unknown, a volume is assumed, so that the node is not called a clone.
+    mount = mount_of(directory)
     return mount is None or (mount.point not in ("/", "/tmp") and mount.kind != "tmpfs")
 
 
 def _is_forwarded_here(host: str, port: int) -> bool:
     """Whether connections to this address end on this machine. Raises OSError, also for an unknown host.
 
-    The other members never connect to a clone, so an established connection on this port proves it. They do not stay
-    connected to a spare either, so if there is none, we connect, and look whether that arrives here.
+    The other members never connect to a clone, so an established connection on this port proves that the address leads
+    here. The lack of one proves nothing, because they do not stay connected to a spare either. In that case, we connect
+    to the address ourselves, and look whether that connection arrives here.
     """
     socket.getaddrinfo(host, port)
     states = _socket_states(port)

@@ -79,6 +79,7 @@ class DrainMarker:
         if self.is_rolling:
             who = f"a rolling restart of {who}"
         minute = self._details // _POSSIBLE_RUN_NUMBERS // _POSSIBLE_NAMES
+        # The minutes wrap around. The offset keeps a marker from a clock that is ahead from seeming a year old.
         age = (_this_minute() - minute + _MAX_CLOCK_SKEW_MINUTES) % _WRAP_AROUND_MINUTES - _MAX_CLOCK_SKEW_MINUTES
         return f"drained by {who} {ago(age * 60)}"
 
@@ -107,6 +108,7 @@ def this_user() -> str:
         with suppress(KeyError):  # a container may run as a user without a name
             name = pwd.getpwuid(os.getuid()).pw_name
     name = name.lower()
+    # Take the letters a to z with which the name begins: "bob" for "bob2".
     letters = name.removesuffix(name.lstrip(ascii_lowercase))
     if name and letters == name and len(name) <= _NAME_LETTERS:
         return name

@@ -87,8 +87,10 @@ class _Loss(NamedTuple):
 
 
 class ClusterWatch:
-    """The known state of a cluster. It is empty before the first view, which therefore reports everything as an
-    event."""
+    """Remembers the last view of a cluster, and turns the differences in the next one into events.
+
+    It knows nothing before the first view, so for that view, it reports everything as an event.
+    """
 
     def __init__(self) -> None:
         self.roles: dict[str, str] = {}  # of members, by address
@@ -170,8 +172,9 @@ class ClusterWatch:
     def _not_following(self, view: View, now: float) -> dict[str, _Loss]:
         """The voters that answer, and count as lost all the same, because they do not name the leader.
 
-        A voter that already counts as lost stays so until it names the leader. The exception is a voter that had not
-        answered: while there is no leader to name, it is back as soon as it answers.
+        A voter becomes lost after it has not named the present leader for _LEARN_LEADER_SECONDS. A voter that is lost
+        already stays lost until it names the leader. There is one exception while the cluster has no leader to name: a
+        voter that was lost because it did not answer is back as soon as it answers.
         """
         cut_off = view.cut_off
         # Without a leader, no voter can name one, so that time does not count.

@@ -114,8 +114,8 @@ class Health:
         outage = None if self.is_confirmed else view.outage(leaderless)
         if outage is not None and self.named_leader is None:
             found.problems = outage.conflicts() + found.problems
-        # A conflict is said once, and first, because `health -q` shows only one problem. Of several, the last
-        # is kept, because that is the one which was found in the files of this machine.
+        # Show only one conflict, and put it first, because `health -q` shows only one problem. The last conflict is
+        # kept, because that is the one which was found in the files of this machine.
         conflicts = [problem for problem in found.problems if problem.fact is Fact.CONFLICT]
         problems = conflicts[-1:] + [problem for problem in found.problems if problem not in conflicts]
         chosen = choose([*problems, *found.warnings, *how_to_stop(view, problems)], outage)
@@ -163,6 +163,7 @@ class Health:
         problems, warnings, hints = self._parts(in_short, drained=drains)
         for problem in problems:
             if problem.fact in (Fact.CONFLICT, Fact.ABSENT):
+                # A drain that is shown here is taken out of `drains`, so it is not repeated as a warning.
                 cause = drains.pop(problem.node, problem)
                 yield "problem", cause.text
                 if step := cause.step or problem.step:
@@ -291,8 +292,9 @@ def _quorum_state(view: View, proof: QuorumCheckResult | None) -> QuorumState:
     """Count the votes that help to commit.
 
     A voter that failed to take the leadership in the quorum check (`proof`) does not count, although it answers.
-    Without a leader, no voter counts as online, because none follows one. That would hide how many voters must come
-    back, so those that answer are counted if there is certainly no quorum, or if too few can be asked.
+    Normally, a voter counts only if it follows the leader. Without a leader, the count would then be 0, which hides how
+    many voters must come back. So without a leader, all voters that answer are counted in two cases: there is certainly
+    no quorum, or too few voters can be asked.
     """
     if view.leader is None and (_cannot_ask_enough(view) or not _quorum_is_unknown(view)):
         return answering(view)
@@ -306,7 +308,7 @@ def answering(view: View) -> QuorumState:
 
 
 def _quorum_is_unknown(view: View) -> bool:
-    """Whether the cluster may work although too few voters count: we do not reach it, or an election may succeed."""
+    """Whether the cluster may work although too few voters count: it may elect a leader, or be out of our reach."""
     may_elect = view.leader is None and view.majority_answers
     return may_elect or view.unreached_leader is not None or _lacks_tunnels(view) or _cannot_ask_enough(view)
 
@@ -317,7 +319,7 @@ def _needs_lone_voter(view: View) -> bool:
 
 
 def _cannot_ask_enough(view: View) -> bool:
-    """Whether the online voters are a majority only together with voters that may be running, but cannot be asked."""
+    """Whether too few voters are online, but would be enough with those that may be running and cannot be asked."""
     online = sum(node.is_online for node in view.voters)
     return online < view.quorum <= online + len(view.absent(view.voters).possible_nodes)
 

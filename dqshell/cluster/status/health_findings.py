@@ -31,6 +31,12 @@ class HealthFindings:
         self.unchecked += other.unchecked
 
     def note_expiry(self, what: str, days: float, cure: str, node: str = "", subject: str = "") -> None:
+        """Add a problem if the certificate `what` has expired, or a warning if it soon will.
+
+        `days` is the time until it expires, and `cure` is the advice if it has expired. Give the address of the node
+        concerned as `node` or as `subject`. For a `node`, only the most urgent advice among its findings is shown. With
+        `subject`, this advice is shown beside any other.
+        """
         if days < 0:
             self.problems.append(Finding(f"{what} expired {-days:.0f} days ago", cure, node, subject=subject))
         elif days < EXPIRY_WARNING_DAYS:

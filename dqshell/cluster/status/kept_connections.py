@@ -63,6 +63,7 @@ def borrow(
             yield connection, question(connection)
         return
     step = network.timeout if timeout is None else timeout
+    # Try a kept connection first. If the question fails on it, go on to a new connection below.
     if kept := network.take(address):
         try:
             kept.set_timeout(step / 2)  # half, because a frozen node will also keep the new connection waiting
@@ -130,6 +131,7 @@ class _KeepingNetwork(Network):
             self.forget()
 
     def _is_reusable(self, connection: Connection) -> bool:
+        """Whether the connection is still young and open, has opened no database, and is owed no further answers."""
         expiry = self._expiry.get(connection)
         if expiry is None or expiry.has_passed:
             return False

@@ -11,8 +11,8 @@ So a command chooses the probe by what it needs:
     to plan a change                        wait_for_confirmed_leader, in waiting.py
     to wait until something has happened    ClusterPoller, in poller.py
 
-A probe that stops early has no answer from some healthy nodes yet, and its View lists them as offline. So no such View
-leaves this module.
+A probe that stops early has no answer from some healthy nodes yet, and its View lists them as offline. So the functions
+that stop early return only a Leadership or a single Node, and never that View.
 
 A `WaitRule` says when a probe stops: `once_led(N)` stops it N seconds after a majority has named the leader, and
 `once_heard` as soon as the wanted node has answered. `network.brief(N)` is a timeout of N seconds, unless the user has

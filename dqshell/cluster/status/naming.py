@@ -55,6 +55,7 @@ def named_by(
     `application_names` returns the application's names by address. It may have to ask the leader, so it is called only
     if it is needed. `lenient`: use the column "to show".
     """
+    # The order is: exact names, the number in a sandbox, the application's names, hosts, and then beginnings.
     word = word.lower()
     if not word.removeprefix("0x"):
         return []  # an empty shell variable names no node, even if there is only one

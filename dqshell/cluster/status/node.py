@@ -114,8 +114,10 @@ class Node:
     def restart_reason(self) -> str:
         """Why it must be restarted before it leads again; "" if nothing is known against it.
 
-        COMMITTING is set during a large commit, so it does not count while the node still leads. CUT_RESULT means that
-        a client has left a query open on the node, or on dqlite 1.18.2 (KEEPS_TRANSACTIONS) perhaps a transaction.
+        Two values of `restart_mark` need care. COMMITTING is set during a large commit, so it is no reason while the
+        node still leads. CUT_RESULT means that a client has left a query open on the node. On dqlite 1.18.2
+        (KEEPS_TRANSACTIONS), it may also be a transaction, so the narrower text KEEPS_A_QUERY is used only if the node
+        is known to run another release.
         """
         mark = self.restart_mark
         if mark is None or (mark is RestartMark.COMMITTING and self.claims_to_lead):
@@ -169,7 +171,10 @@ class Node:
 
     @property
     def would_lead_alone(self) -> bool:
-        """Whether it counts as replaced only because it `stands_alone`, while another node leads."""
+        """Whether it `stands_alone` while another node leads, and so would need no vote to lead after a failover.
+
+        The probe has then marked it as replaced, with the error ALONE (see `why_replaced`).
+        """
         return self.error is not None and self.error.reason == ALONE
 
     @property
@@ -194,10 +199,11 @@ class Node:
 class View:
     """The cluster as its nodes describe it at one moment. Members come first, in the order of the leader's list.
 
-    `authority` is the node whose list of members is used: the leader, or else the node that most lists have as a voter.
-    `application` is the program that runs the nodes, if it is known. `names()` returns the application's names for the
-    nodes, by address, and may ask the leader for them. By default, it returns no names. `via` has the tunnels through
-    which the nodes were asked.
+    authority    the node whose list of members is used: the leader, or else the node that most lists have as a voter
+    application  the program that runs the nodes, if it is known
+    names        a function that returns the application's names for the nodes, by address, and may ask the leader for
+                 them. By default, it returns no names
+    via          the tunnels through which the nodes were asked
     """
 
     def __init__(self, nodes: Sequence[Node], authority: Node | None = None) -> None:
@@ -448,9 +454,10 @@ def moved_leader(leader: Node) -> ServerInfo | None:
 
 
 def why_replaced(node: Node, member: ServerInfo, leader: Node | None, nodes: Sequence[Node]) -> str:
-    """Why `node`, one of `nodes`, is not the `member` at whose address it answers; "" if it seems to be.
+    """Why `node`, one of `nodes`, is not the `member` at whose address it answers; "" if it seems to be that member.
 
-    A spare's own list may be very old. So it proves nothing if that list has another id for it, or no other voter.
+    A spare's own list may be very old. So a spare is not suspected if that list has another id for it, or has it as the
+    only voter.
     """
     if node is leader:
         return ""

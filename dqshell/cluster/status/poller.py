@@ -62,8 +62,8 @@ class ClusterPoller:
     def probe(self) -> View:
         """The cluster as plans need it: with what the application's tables say about each node. Never fails.
 
-        `target.silence` has the nodes that were silent, and are no longer waited for. If an `awaited` node is among
-        them, it is taken out, and the probe is repeated with the whole timeout.
+        `target.silence` has the nodes that were silent, and are no longer waited for. An `awaited` node must not stay
+        in there, so it is removed, and the probe is repeated with the whole timeout.
         """
         target = self._target
         view = self._ask(target.network.brief(_STEP_TIMEOUT_SECONDS), _once_voters_answered)
@@ -128,7 +128,8 @@ class ClusterPoller:
         """
         deadlines = self._target.cut_off
         while view.leader is not None:
-            # Forget the voters that follow again. The deadlines stay in the target, so no voter is awaited twice.
+            # Keep deadlines only for the nodes that are still late. They are stored in the target, so a later call does
+            # not wait again for a node whose time is up.
             late = [*view.cut_off, *(node for node in view.nodes if with_stand_bys and node.awaits_data)]
             now = {node.address: deadlines.get(node.address, Deadline(_LEARN_LEADER_SECONDS)) for node in late}
             deadlines.clear()

@@ -54,7 +54,8 @@ class NodeProbe:
     """Asks one node in its own thread, fills in `node`, and then puts itself into the queue `done`.
 
     `seconds` is how long that took, and None until then. After the question for the leader, the other requests are sent
-    together (`foresee`), so that they take only one round trip.
+    together, so that they take only one round trip. `foresee` does that, and takes each request with the version of its
+    layout, which is 0 here.
     """
 
     def __init__(
@@ -107,10 +108,13 @@ def probe_nodes(
 
     Never fails: a node that does not answer is returned with an error. The listener hears the answers.
 
-    `silence` has the nodes that did not answer earlier, which are not waited for again. This call adds to it. Without
-    `wait_rule`, wait for all nodes. If no node answers, ask the members that `network` remembers. `with_releases`: also
-    find out each node's release. `cluster` says which cluster is meant, by default that of `addresses`. If a majority
-    confirms the leader, `cluster` is updated with the leader's list of members.
+    silence        the nodes that did not answer earlier, which are not waited for again. This call adds to it
+    wait_rule      says when to stop waiting; without it, all nodes are waited for
+    with_releases  also find out each node's release
+    cluster        says which cluster is meant, by default that of `addresses`. If a majority confirms the leader, it is
+                   updated with the leader's list of members
+
+    If no node answers, the members that `network` remembers from an earlier run are asked.
     """
     network = network or Network()
     silence = {} if silence is None else silence
@@ -131,6 +135,7 @@ def probe_nodes(
     if not any(node.is_online for node in view.nodes) and (remembered := remembered_cluster(network, cluster)):
         before = remembered.members
         wider, wider_census = ask(remembered.addresses, remembered)
+        # Use these answers only if the servers that the user has named are still members of that cluster.
         if wider.authority is not None and still_belong(servers, before, wider.authority.members):
             view, census = wider, wider_census
             cluster.follow(remembered.members)

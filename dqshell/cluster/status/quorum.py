@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 # The weight of a drained node. It tells every machine that the node may go down.
 DRAINED_WEIGHT = restart_marker.DRAINED_WEIGHT
 
-NOT_PREFERRED_RANK = 1 << 30
+NOT_PREFERRED_RANK = 1 << 30  # the `preference` of a member that is not among the preferred leaders
 
 
 @dataclass(eq=False)
@@ -104,8 +104,8 @@ class Member:
     def maintenance(self) -> str:
         """A sentence about its drain marker.
 
-        A node loses its marker when it restarts. But a rolling restart sets it again, so there it does not show whether
-        the node has restarted.
+        A node loses its marker when it restarts, so a marker normally shows that the node has not restarted. The marker
+        of a rolling restart does not show that, because it is set again after the restart.
         """
         assert self.marker is not None
         since = "is not back in service yet" if self.marker.is_rolling else "has not restarted since"
@@ -171,7 +171,7 @@ def _absence_of_one_and_several(member: Member) -> tuple[str, str]:
 
 
 def without_drained(members: Iterable[Member], leaves: int | None = None) -> list[Member]:
-    """The members while the node `leaves` is down, and the drained ones, which may go down at any time."""
+    """A copy of the members in which the drained ones, and the one with the id `leaves`, count as offline."""
     return [one.changed(online=False) if one.drained or one.id == leaves else one for one in members]
 
 

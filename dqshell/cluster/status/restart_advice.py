@@ -1,8 +1,9 @@
 """Decide whether a finding may advise the restart of a running node.
 
 While the cluster tolerates no failure, the restart of a voter stops it. It then stays down if the real fault is on
-another voter, such as a full disk, because applications need a working quorum to start. So members that are away must
-come back first. If none is, a restart is advised at once only for a fault that was seen on that very node.
+another voter, such as a full disk, because applications need a working quorum to start. So members that are down or
+drained must come back first. If all members are in service, the restart is advised at once only if the fault was seen
+on the node itself. Otherwise the user should first check the other machines.
 
 For example, a check of `health` wants to say "restart 10.0.0.1:9001", but 10.0.0.3:9001, one of three voters, is down.
 `advise_restart` then replaces that advice: keep the node running, and first bring 10.0.0.3:9001 back.
@@ -52,7 +53,10 @@ def advise_restart(view: View, node: Node | None, advice: str, *, is_fault_seen:
 
 
 def _stops_the_cluster(view: View, node: Node | None) -> bool:
-    """Whether the others are too few without this node. A drained voter may go down at any time."""
+    """Whether too few voters are left without this node, or without any one voter if `node` is None.
+
+    Drained voters are not counted, because they may go down at any time.
+    """
     if node is not None and (node.role != VOTER or not node.is_online):
         return False
     others = QuorumState(without_drained(view.members(), node.id if node else None))

@@ -32,11 +32,13 @@ class SameProblems:
 
     def merged(self, findings: Sequence[Finding], apart: Collection[str]) -> list[Finding]:
         """The findings, with voters before spares. Those about the nodes `apart` are not merged."""
+        # Some findings, such as those about certificates, have the address of their node in `subject`.
         findings = [replace(one, node=one.node or one.subject) for one in findings]
-        # Findings about the whole cluster keep their places.
+        # Sort only the findings about nodes. Those about the whole cluster keep their positions in the list.
         of_nodes = iter(sorted(filter(self._is_about_node, findings), key=self._rank))
         ordered = [next(of_nodes) if self._is_about_node(one) else one for one in findings]
 
+        # Findings with equal keys are merged. One that must stay as it is gets itself as its key.
         def problem_of(finding: Finding) -> Hashable:
             if not self._is_about_node(finding) or finding.node in apart:
                 return finding

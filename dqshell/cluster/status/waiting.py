@@ -73,9 +73,11 @@ def _lacks_majority(view: View) -> bool:
 def _check_that_one_is_meant(view: View, target: Target) -> None:
     """Raise Refused if the user has named nodes of two clusters.
 
-    A second leader, such as a node that was recovered alone, counts only if a node that the user has named calls it the
-    leader. A named node is ignored if it `is_stranger` (it lists another cluster) and `is_replaced` (it is not the
-    member at its address), because the user may have meant that member.
+    The view may have a second leader, such as a node that was recovered alone. That is a reason to refuse only if a
+    node that the user has named follows that leader, or is that leader.
+
+    A named node is ignored if it lists another cluster (`is_stranger`) and has taken over the address of a member
+    (`is_replaced`), because the user may have meant that member.
     """
     named = [node for node in view.nodes if node.address in target.cluster.servers]
     meant = {node.named_leader for node in named if not (node.is_stranger and node.is_replaced)}
@@ -93,8 +95,10 @@ def wait_until_followed(address: str, target: Target, listener: Listener, had_da
 
     Raises TimedOut, NoLeader, Refused (it is no longer a member; or it `had_data`, and has come back without).
 
-    A node that looks wiped is refused only after _REFILL_WAIT_SECONDS, because the leader may still send it the data. A
-    node that is down gets `target.wait` seconds. One that answers gets `target.patience`, which is long enough for a
+    A node "looks wiped" if it `had_data`, and now has no list of members, or is not the member that is listed at its
+    address. It is refused only after _REFILL_WAIT_SECONDS, because the leader may still send it the data.
+
+    A node that is down gets `target.wait` seconds. One that answers gets `target.patience`, which is long enough for a
     healthy cluster even if --wait is short.
     """
     poller = ClusterPoller(target, listener, [address])

@@ -17,7 +17,11 @@ _STDERR_DESCRIPTOR = 2
 
 
 def variables_for(address: str, name: str, variables: Mapping[str, str]) -> dict[str, str]:
-    """The environment of a command for this node. These facts come from the cluster, so they never go into its text."""
+    """The environment of a command for this node.
+
+    The address and the name come from the cluster, so they are passed in variables, and never put into the text that
+    the shell runs.
+    """
     host = host_of(address)
     return {**variables, "NODE": address, "NODE_HOST": host, "NODE_NAME": name or host}
 
@@ -43,7 +47,11 @@ def start_command(
 
 
 def may_have_worked(exit_code: int) -> bool:
-    """A reboot ends ssh with 255, and a command on the machine itself with a signal, which a shell reports from 129."""
+    """Whether a restart command that has ended with this exit code may have done its job.
+
+    Only 1 to 128 are plain failures. A reboot ends ssh with 255. It ends a command on the machine itself with a signal,
+    which a shell reports as 129 or more, and Python as a negative code.
+    """
     return exit_code <= 0 or exit_code > 128
 
 
@@ -55,7 +63,7 @@ def process_identity(pid: int) -> str:
         fields = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].decode().split()
     except OSError:
         return ""
-    state, start_time = fields[0], fields[19]
+    state, start_time = fields[0], fields[19]  # the state "Z" is a zombie: it has ended, but nobody has collected it
     return "" if state == "Z" else f"{pid} {start_time} {boot}"
 
 

@@ -10,12 +10,12 @@ from dataclasses import dataclass
 class RollingOptions:
     """The options of one run.
 
-    command       restarts a node; "" if a person does it
-    ready         succeeds once a node may be relied on again; "" for none
+    command       the shell command that restarts a node (--exec); "" if a person does it
+    ready         the shell command that succeeds once a node may be relied on again (--ready); "" for none
     variables     the environment of both commands
     has_terminal  the command that restarts a node may ask the user
     may_ask       a person answers `confirm`
-    words         the options on the command line that a run which continues this one needs, too
+    words         the command-line options that must be given again to continue this run after an interruption
     checks        make quorum checks
     wait          seconds for a node to restart, and as many for each later step of its return
     stable        seconds for which it must then stay up

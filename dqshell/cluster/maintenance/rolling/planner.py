@@ -43,8 +43,8 @@ def await_members(admin: ClusterAdmin, absent: Collection[str] = ()) -> list[Mem
     """Probe the members, and give those that are slow or not ready some time. Returns the members.
 
     All but the `absent` ones are needed. So they are added to `policy.awaited`, the nodes that get the whole --timeout
-    to answer, and the probe is repeated if one of them has failed with less time. A member looks `replaced` by another
-    node while it has no data, so such a member is given a few seconds, too.
+    to answer. If a member has not answered before it was added, the probe is repeated. A new stand-by looks `replaced`
+    by another node until it has data, so a member that looks replaced is given a few seconds, too.
     """
     _, members = admin.members()
     addresses = {one.address for one in members}.difference(absent)
@@ -73,7 +73,7 @@ class Planner:
     down may be in its turn of another rolling restart, which we could not notice in any other way.
 
     absent     the nodes that were down or drained at the start, if the user has chosen to do without them
-    lead_once  the nodes on dqlite 1.18.2
+    lead_once  the nodes on dqlite 1.18.2, which must restart before they lead a second time
     own        the address of the node on this machine, or ""
     """
 
@@ -174,8 +174,8 @@ class Planner:
         Another rolling restart may have taken a node down meanwhile.
 
         An application's new leader may also be late with its heartbeats, so this waits until the application counts the
-        others as online. It does not wait if the drain has lent the node's vote to another member behind the
-        application's back. That member sends no heartbeats when it leads, so the wait would be in vain.
+        others as online. It does not wait if the drain has given the node's vote to another member without the
+        application's knowledge. That member sends no heartbeats when it leads, so the wait would be in vain.
         """
         address = node.address
         if node.is_managed and not has_lent_vote(node, self._admin.view.members()):
@@ -233,7 +233,8 @@ class Planner:
         """Forget the checks that were made before the application promoted one of the present voters.
 
         A check records only the voters that named its leader, so it says nothing about a node that was promoted later.
-        It is kept only if it has all online voters whose roles the application chooses (`is_managed`).
+        So a check is kept only if every online voter has named its leader. This applies only where an application
+        chooses the roles (`is_managed`); in other clusters, all checks are kept.
         """
         state = self._state
         voters = {one.address for one in members if one.is_managed and one.role == VOTER and one.online}

@@ -3,9 +3,9 @@
 The nodes are drained, restarted and undrained one at a time; that is a node's "turn". A NodeReport has the state of one
 node for the command's result. If the run stops, `stopped_by` adds to the error what is done, unknown and left:
 
-    done     restart 10.0.0.3:9001; drain 10.0.0.2:9001
+    done     restarted 10.0.0.3:9001; drained 10.0.0.2:9001
     unknown  whether 10.0.0.2:9001 restarts
-    left     restart 10.0.0.1:9001
+    left     restarting 10.0.0.1:9001
 """
 
 from __future__ import annotations
@@ -68,8 +68,8 @@ def first_reports(
 ) -> dict[str, NodeReport]:
     """The reports at the start of a run, by address, in the order of the nodes' turns.
 
-    `state.named` has the nodes that the user has named, and is empty for all. Those of them that are `absent`, and have
-    no turn, come last.
+    `state.named` has the nodes that the user has named, and is empty if all nodes are to restart. Nodes that were to
+    restart, but are `absent` and so have no turn, come last.
     """
     by_address = {member.address: member for member in members}
     states = dict.fromkeys(state.restarted, NodeState.DONE_EARLIER)

@@ -42,7 +42,7 @@ class Restart:
     `record` is what the drain has saved about the node, such as the weight to restore. `sighting` is what the last poll
     has shown: the node is UNCHANGED if it still answers with its marker, and RESTARTED if it answers without it.
 
-    The command is never ended by us, not even at the time limit: it may be halfway through an upgrade, or between
+    dqshell never kills the command, not even at the time limit: it may be halfway through an upgrade, or between
     stopping the node and starting it.
     """
 
@@ -56,8 +56,10 @@ class Restart:
         self._listener = listener
         self._watch = RestartWatch(turn.address, DrainMarker(turn.marker), network, listener)
         self._process: Popen[bytes] | None = None
-        self._grace: Deadline | None = None  # set when the command has failed
-        # When to say what to do if the node still runs: at once if an earlier run has asked for the restart.
+        # Once the command has failed, the time for which the node may still go down. None until then.
+        self._grace: Deadline | None = None
+        # When to warn that the node still runs (see `_remind`); None if no warning is due. If an earlier run has asked
+        # for the restart, the warning is due at once.
         self._reminder = Deadline(0) if turn.phase is TurnPhase.RESTARTING else None
         self.sighting = Sighting.RESTARTED if turn.phase is TurnPhase.RETURNING else Sighting.UNCHANGED
 
@@ -154,7 +156,11 @@ class Restart:
             self._record.save()
 
     def _running_command(self) -> int | None:
-        """The pid of the command while it runs, be it ours or that of an earlier run."""
+        """The pid of the restart command, whether this run or an earlier one has started it; None if it has ended.
+
+        The first call after our own command has ended also saves its exit code in the turn. After a plain failure, it
+        starts `_grace`. After an exit code that a reboot may have caused, it starts `_reminder`.
+        """
         turn = self._turn
         if self._process is None:
             return running_pid(turn.process)

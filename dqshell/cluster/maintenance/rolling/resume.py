@@ -1,8 +1,9 @@
 """Decide whether a rolling restart resumes an earlier, unfinished one, or starts over.
 
 Suppose that a run has restarted a, has started the user's command for b, and is then interrupted. The next run should
-skip a, and must not reboot b a second time unasked. It resumes if the same nodes are wanted, the saved state is less
-than a day old, and the user has not given the run up by undraining its node. Otherwise it starts over.
+skip a, and must not reboot b a second time unasked. It resumes if the same nodes are wanted, and the saved state is
+less than a day old. Otherwise it starts over. It also starts over if the user has given the earlier run up, by
+undraining the node at which that run stopped.
 
 Either way, the node whose turn was interrupted comes first. Its drain marker, a weight that a node forgets when it
 restarts, tells whether the restart has happened:
@@ -13,13 +14,13 @@ restarts, tells whether the restart has happened:
 
 The run does not wait, but warns and runs the command again, in these cases:
 
-- The node still has its marker, and the command has failed, or the new run has a different command, or it starts over,
-  or the user asks for the repetition.
+- The node still has its marker, and there is a reason to repeat: the command has failed, the new run has a different
+  command or starts over, or the user asks for the repetition.
 - The node answers without a marker, the command has failed, and the new run has a different command. Somebody else may
   have removed the marker.
 - The node answers, and the user has undrained it before it had restarted.
-- The node is back with the old release of an application that is being upgraded, and the command has failed, or is
-  different now, or the run starts over. Waiting would not upgrade the node.
+- The node is back with the old release of an application that is being upgraded, so waiting would not upgrade it. Here,
+  too, the command must have failed, or the new run must have a different command or start over.
 """
 
 from __future__ import annotations
@@ -143,8 +144,9 @@ def _resume_turn(
 ) -> Turn | None:
     """The interrupted turn as the new run takes it up; None if it is dropped. Raises Refused.
 
-    `goes_on`: the new run resumes the earlier one. The phase DRAINING means that the command is run, perhaps again. In
-    a later phase, the run only waits for the node, and that `counts` as its restart only if the run goes on.
+    `goes_on` means that the new run resumes the earlier one. To have the command run again, the turn is set back to the
+    phase DRAINING. If it stays in a later phase, the new run only waits for the node. A run that starts over then
+    clears `turn.counts`, so that it does not take this restart for one of its own.
     """
     node = next((one for one in members if one.address == turn.address), None)
     if node is None:
@@ -192,6 +194,7 @@ def _must_run_again(turn: Turn, node: Member, members: Members, options: Rolling
         return True  # `undrain` has taken the marker away, not a restart
     if node.online and node.marker is None and turn.has_failed and turn.command != command:
         return True
+    # Without our marker, the node is down, has restarted, or was drained by somebody else.
     if node.marker is None or node.marker.weight != turn.marker:
         return False
     return turn.has_failed or turn.command != command or not goes_on or _is_wanted_again(turn, options)

@@ -31,7 +31,11 @@ def wait_until_reliable(
     versions: MemberVersions,
     with_application: bool,
 ) -> None:
-    """Wait as described above, and again if the node may have gone down. Raises TimedOut, NoLeader, Refused."""
+    """Wait as described above, and again if the node may have gone down. Raises TimedOut, NoLeader, Refused.
+
+    `restart.keep_drained` sets the drain marker again if it is gone. Like `why_unsteady`, it returns why the node may
+    have gone down, or "". Without `with_application`, the caller must call `wait_for_application` later.
+    """
     address, listener = report.node.address, admin.listener
     deadline = Deadline(options.wait)
     while True:

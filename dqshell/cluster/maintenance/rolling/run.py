@@ -48,7 +48,7 @@ from .state import Turn, TurnPhase
 _log = Logger(__name__)
 
 _MAX_REPLANS_PER_NODE = 3
-_MAX_MISSED_PROBES = 3  # that a node which is back may miss
+_MAX_MISSED_PROBES = 3  # the undrain is refused if a node that is back has not answered this many probes
 _REBALANCE_WAIT_SECONDS = 2.0  # seconds for an application to finish its own changes of the roles
 
 
@@ -67,7 +67,7 @@ class RollingRestart:
         self._admin = admin
         self._has_moved_leadership = False
         self._replans = 0
-        self._roles_before: dict[int, int] = {}
+        self._roles_before: dict[int, int] = {}  # the roles before the present turn, by id, for its undrain
         self.options = options
         self.untested: list[Member] = []
         self.versions = MemberVersions(admin.view, admin.target, admin.listener)
@@ -80,9 +80,11 @@ class RollingRestart:
         self.reports = first_reports(self._state, members, self.planner.absent, admin.view.names())
 
     def scope(self, is_schedule_binding: bool) -> Assumptions:
-        """What must not change while the user is asked. Each turn checks anew that all nodes are in service.
+        """What must not change in the cluster while the user is asked to approve the run.
 
-        If the schedule is binding, the roles must stay as the user has seen them, too.
+        Nodes may go down, come back or be drained meanwhile, because each turn checks anew that all are in service. The
+        schedule is binding if a person approves it, and no application moves the roles. The roles must then stay as
+        that person has seen them.
         """
         state = self._state
         named = [*state.order, *([state.turn.address] if state.turn else [])]
@@ -108,7 +110,8 @@ class RollingRestart:
             raise stopped_by(error, state) from None
         if self.options.checks and (self._has_moved_leadership or self.schedule.last_transfer):
             self._end_on_best_leader()
-        state.forget()  # last, or a run after an interrupt would restart all nodes again
+        # Delete the state last. If we were interrupted after deleting it, the next run would restart all nodes again.
+        state.forget()
 
     def _has_gone_down_after_all(self, turn: Turn) -> bool:
         """Whether a command that was to be repeated has taken effect while the user was reading the question.
@@ -124,8 +127,8 @@ class RollingRestart:
     def _take_turn(self, node: Member, plan: Plan) -> None:
         report = self.reports[node.address]
         begun = clock.monotonic()
-        # An application may change any role while the node is down. After an earlier drain, only its record knows the
-        # roles.
+        # Remember the roles, because an application may change any of them while the node is down. If the node is
+        # drained already, the present roles are not the original ones, which only the record of that drain has.
         if not node.drained:
             self._roles_before = {one.id: one.role for one in plan.before if one.online}
         self._announce(report, "draining")
@@ -252,6 +255,7 @@ class RollingRestart:
             ) from None
 
     def _put_back(self, node: Member, turn: Turn) -> Undrain:
+        """Undrain the node, with a new plan if the members change meanwhile. Returns the undrain that was done."""
         while True:
             back = self._plan_undrain(node, turn)
             try:
@@ -267,12 +271,14 @@ class RollingRestart:
     def _may_replan(self, plan: Plan, error: Error) -> bool:
         """Whether to plan again, because the members have changed. Applications move roles at any time.
 
-        `lapsed_by` has the changes that have ended the plan's approval. Without any, the step has simply failed, and is
-        not repeated. The `final` changes forbid a new plan, too. Another drain is always final.
+        `lapsed_by` has the changes that have ended the plan's approval. If it is empty, the step has simply failed, and
+        is not repeated. These changes are `final`, and forbid a new plan, too:
 
-        If the plan moves the leadership, each attempt stops the writes, so a node that was lost or has come back is
-        final, too. It does not count that a voter which this run has restarted is cut off from the leader, because
-        that voter may still be catching up.
+        - Another node was drained.
+        - A node was lost or has come back, and the plan moves the leadership, so that each attempt stops the writes.
+
+        A voter that this run has restarted does not count as lost if it is only cut off from the leader, because it may
+        still be catching up. Before returning True, this waits a moment, and probes the cluster again.
         """
         lapsed_by = self._admin.approval_of(plan).lapsed_by
         restarted = self._admin.policy.restarted
@@ -346,6 +352,7 @@ class RollingRestart:
             # One probe may be delayed, and make a near node seem distant.
             samples = [self._admin.members()[1] for _ in range(3)]
             steps = [transfer_to_best(members) for members in samples]
+            # Move the leadership only if every probe has found a better leader.
             if steps[-1] is not None and None not in steps:
                 self._admin.perform(Plan(samples[-1], [steps[-1]]))
         except Error as error:

@@ -82,6 +82,7 @@ def order_nodes(members: Members, pending: Collection[str], checks: bool, own: s
     else:
         # The best leaders form the first group. They restart last, so even on 1.18.2 they may lead in the end.
         followers = _with_last(followers[::-1], own)
+        # The first group is the leader and the last `quorum - 1` followers. The other followers restart before it.
         outside_group = max(len(followers) - (QuorumState(members).quorum - 1), 0)
         order = [*unusable, *followers[:outside_group], leader.address, *followers[outside_group:]]
         if not any(one.needs_restart and one.address == own for one in members):
@@ -115,10 +116,12 @@ def plan_drain(
     if heard is None or not quorum_check.is_needed(plan, node):
         return plan
     if node.leads:
-        # Only this leader is known to reach the node that restarted last. So the others must lead again, if they may.
+        # The leader goes down, and it is the only node that is known to reach the node that restarted last. So forget
+        # the earlier results, which makes the other voters lead again. Only the results of `avoided` voters stay.
         heard = {one.address: heard[one.address] for one in members if one.avoided and one.address in heard}
-    # Rely on those that will stay up longest. Of the restarted ones, take the earliest: the others have started since,
-    # so none has a dead connection to it, on which its vote would be lost.
+    # Choose for the check the voters that will stay up longest: first the restarted ones, then those that are not to
+    # restart (`untouched`), and then those whose turn comes last. Among the restarted ones, the earliest comes first.
+    # The others have started after it, so none has a dead connection to it, on which a vote would be lost.
     untouched = [one.address for one in possible_leaders(members) if one.address not in (*restarted, *order)]
     checked = quorum_check.with_check(plan, node, earlier=heard, order=[*restarted, *untouched, *reversed(order)])
     if checked is None and node.is_managed and substitute(members, node) is not None:
@@ -152,6 +155,7 @@ def foresee(
         leaders = [one.address for one in members if one.leads] + plan.next_leaders
         if known is not None:
             if plan.has_check:
+                # Assume that the check passes, so that all nodes name each of its leaders.
                 known.update(dict.fromkeys(leaders, everyone))
             known.pop(address, None)
         members = _after_restart(plan, former_leaders=set(leaders[:-1]).intersection(lead_once))

@@ -50,8 +50,8 @@ class Turn:
     process       identifies the command's process while it runs (see command.py); otherwise ""
     command_exit  the exit code of the command; None if it is unknown
     has_failed    dqshell has concluded that the command failed, so the next run starts it again
-    counts        False if this run only finishes the turn of a run that it does not resume, so the restart in
-                  that turn does not count for this run
+    counts        whether the node is done after this turn. False if the run has started over, and only finishes this
+                  turn of the earlier run
     """
 
     address: str
@@ -204,7 +204,8 @@ def _cannot_keep(error: Error, advice: str | None = None) -> ConfigurationError:
 def _check_access() -> None:
     """Raise Refused if we lack the permission to read the state of any run.
 
-    Only its content could tell that a state is not this cluster's, because the members may have changed since.
+    The states of all clusters are checked. The name of a folder does not tell whose state it holds, because the members
+    may have changed since it was named.
     """
     base = Path(directories.state(), "rolling")
     try:
@@ -265,7 +266,7 @@ def _parse(path: Path, facts: Any) -> RunState:
         path,
         members={int(id): str(address) for id, address in facts["members"].items()},
         named=list(map(str, facts["named"])),
-        command=facts.get("command"),  # earlier versions lack this key, and the next four
+        command=facts.get("command"),  # the files of earlier dqshell versions lack this key, and the next four
         words=None if facts.get("words") is None else list(map(str, facts["words"])),
         has_agent=bool(facts.get("has_agent")),
         has_ready=bool(facts.get("has_ready")),

@@ -25,11 +25,11 @@ def unfinished_maintenance(members: Sequence[Member]) -> Iterator[Finding]:
     """Yield a warning for a rolling restart that has stopped, and for each other node that was drained here."""
     yield from map(Finding, drain_records.warnings())
     state = readable(members)
-    in_turn = ""
+    in_turn = ""  # the address of the node at which a rolling restart is, or has stopped
     # A run that would start over is not advised, because it would restart nodes a second time.
     if state is not None and not why_start_over(state, state.named, members):
         if state.turn is not None:
-            in_turn = state.turn.address  # `undrain` would give the run up
+            in_turn = state.turn.address
         if (in_turn or state.restarted) and not is_running(members):
             yield _how_to_continue(state, in_turn)
         elif any(member.address == in_turn and not member.answers for member in members):
@@ -38,13 +38,14 @@ def unfinished_maintenance(members: Sequence[Member]) -> Iterator[Finding]:
             )
     for member in drain_records.with_recorded_drains(members):
         if member.address == in_turn:
-            continue
+            continue  # do not advise `undrain` for this node, because that would cancel the rolling restart
         drained = f"{member.address} was drained on this machine"
         if not member.answers and (record := drain_records.readable(member, members)):
             age = time() - record.when
             step = f"When it is back, run this here:\n  {_undrain(member.address)}" if age < _MAX_REBOOT_SECONDS else ""
             yield Finding(f"{drained} {ago(age)}, and is not back", step, member.address, Fact.DRAINED)
         elif member.drained and member.online and member.weight != DRAINED_WEIGHT:
+            # It is drained by this machine's record, but has lost its drain marker, as it does in a restart.
             step = f"If its maintenance is over, then on this machine run:\n  {_undrain(member.address)}"
             yield Finding(f"{drained}, and is back", step, member.address, Fact.IN_MAINTENANCE)
 

@@ -46,7 +46,7 @@ class RestartWatch:
         self._has_warned = False
 
     def poll(self) -> Sighting:
-        """Raises Refused if somebody else has drained the node since."""
+        """Look at the node once, as in the table above. Raises Refused if somebody else has drained it since."""
         if self._connection is not None:
             try:
                 self._keep_marker(self._connection)
