@@ -12,7 +12,8 @@ _PACKAGE = "dqshell.driver"
 _ADVICE = ("absent", "conflicts", "finding", "last_resort", "next_steps", "outage")
 _COST = ("catalog", "estimate", "loops", "nests", "outline", "plan", "samples", "table_sizes")
 
-# Each former module, and those that have its contents today. If several have a name, the last one counts.
+# Maps each former module to the modules that have its contents today. If several of those define the same name, the
+# last definition is used.
 MOVED = {
     "connection": (".node.connection",),
     "cost": (),
@@ -33,7 +34,10 @@ MOVED = {
 
 
 class _Importer:
-    """Makes the former modules. Python asks it last, so it never sees the import of a module that exists."""
+    """An import hook that makes each former module, and fills it with the public names of its present modules.
+
+    The hook is the last one in `sys.meta_path`, so Python asks it only for modules that do not exist.
+    """
 
     def find_spec(self, name: str, _path: object = None, _target: object = None) -> ModuleSpec | None:
         if name.startswith(f"{_PACKAGE}.") and _short(name) in MOVED:

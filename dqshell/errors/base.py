@@ -108,13 +108,14 @@ class Error(Exception):
 
     outcome = Outcome.NOT_APPLIED
     exit_code = ExitCode.FAILED
-    survives = True
-    stays = False
-    may_have_crashed = False
-    was_routine = False
-    may_still_arrive = False
-    may_still_run = False
-    asks_for_rollback = False
+    # The flags below are about different things, which each comment names first.
+    survives = True  # the connection can still be used after this error
+    stays = False  # a part of the work was done, and is not undone, such as the first rows of an INSERT OR FAIL
+    may_have_crashed = False  # the node went away during the request, so the request may have crashed it
+    was_routine = False  # the failed request was a harmless one of dqshell's own, such as opening a database
+    may_still_arrive = False  # the request may be on its way to a node that is still the leader, and take effect later
+    may_still_run = False  # the statement was interrupted, but the node may go on running it
+    asks_for_rollback = False  # the advice tells the user to run ROLLBACK
     advice = ""
     caution = ""
     meaning = ""
@@ -155,14 +156,18 @@ class Error(Exception):
 
             raise error.amended(Effect.INCOMPLETE_RESULT, statement=sql) from None
 
-        Its message, its outcome and `stays` follow from the facts.
+        The `effects` and the `detail` are appended to those of this error, and the `context` is put before its context.
+        New advice replaces the old advice, except for the `caution` at its beginning. The copy's message, outcome and
+        `stays` are derived from all its facts.
         """
         copy = type(self).__new__(type(self))  # without __init__, whose arguments differ between the classes
         if "advice" in replaced:
             replaced.setdefault("asks_for_rollback", False)
         vars(copy).update(vars(self), **replaced)
         if "advice" in replaced:
-            vars(copy).pop("_mismatch", None)  # this is a short form of the old advice (see short_form.py)
+            # `with_mismatch` in short_form.py adds the attribute `_mismatch` to some errors. It holds a short form of
+            # the old advice, which must not be shown in place of the new advice.
+            vars(copy).pop("_mismatch", None)
         if self.caution and "advice" in replaced and "caution" not in replaced:
             copy.advice = _beginning_with(self.caution, copy.advice)
         copy.args = self.args
@@ -192,7 +197,7 @@ class Error(Exception):
 
     @property
     def has_own_advice(self) -> bool:
-        """Whether it was given advice, in place of that of its class."""
+        """Whether this error was given its own advice, which replaces the default advice of its class."""
         return "advice" in vars(self)
 
     @property
@@ -202,7 +207,7 @@ class Error(Exception):
         return name if self.code is None else f"{name} (code {self.code})"
 
     def _worded_details(self) -> tuple[str, ...]:
-        """The details as the message has them. A class may add what its outcome means for one of them."""
+        """The details as the message shows them. Interrupted overrides this, to add that no data is changed."""
         return self.details
 
     def _draw_conclusions(self) -> None:
@@ -214,7 +219,8 @@ class Error(Exception):
             self.outcome = Outcome.APPLIED
         if self.partial is not None and (self.partial.done or self.partial.unknown):
             self.stays = True
-        # The exception of a signal handler keeps its arguments (see driver/node/signals.py).
+        # `args` normally holds just the message, and is updated with it. But an error that was combined with the
+        # exception of a signal handler has that exception's `args`, and keeps them (see driver/node/signals.py).
         has_own_args = self.args != (self.message,)
         self.message = describe(self.context, self.reason, self._worded_details(), self.effects, self.partial)
         if not has_own_args:

@@ -106,7 +106,8 @@ class OperationalError(DatabaseError):
     """The statement has failed for a reason outside of its SQL, such as a full disk."""
 
 
-# From 1.18.3 on, a node that loses the leadership waits for its statements. This goes with any advice to transfer.
+# From 1.18.3 on, a node that loses the leadership answers nothing while it waits for its running statements. So this
+# warning goes with any advice to transfer the leadership.
 NOT_WHILE_IT_RUNS = (
     "Do not move the leadership while the node may be running a long statement, because the node would stop answering"
 )
@@ -115,7 +116,8 @@ NOT_WHILE_IT_RUNS = (
 def how_to_wait() -> str:
     """The first part of the advice for Busy.
 
-    The way to wait longer depends on the command that is running. `choices` has that command's name and options.
+    The way to wait longer depends on the command that is running, whose name and options are in `choices`. A command
+    without the option --wait does not reach a cluster, so it gets the general advice, as `sql` does.
     """
     choices = writer().choices
     if "wait" not in choices.options or choices.command == "sql":  # also the library, the sandbox, and `errors`
@@ -165,10 +167,11 @@ class Interrupted(OperationalError):
         return tuple(f"{one}, but without changing any data" if one == GOES_ON else one for one in self.details)
 
 
-# A server cannot be told to stop a statement before its first row. Up to 1.18.2, it does nothing else in the meantime.
-# If the user tries again, the next leader is blocked, too.
+# A detail for the error of a statement whose answer is no longer awaited. A server cannot be told to stop a statement
+# before its first row. Up to 1.18.2, the server does nothing else in the meantime, and if the user tries again, the
+# statement blocks the next leader, too.
 GOES_ON = "the node may go on running the statement"
-# The advice that goes with GOES_ON on those releases.
+# The advice that goes with GOES_ON on dqlite up to 1.18.2.
 ANSWERS_NOTHING = (
     "The node answers nothing else while it runs the statement. Before you go on, wait for the statement to end, or "
     "restart the node."
@@ -176,7 +179,7 @@ ANSWERS_NOTHING = (
 
 
 def advice_without(error: Error, caution: str) -> str:
-    """The error's advice without its caution, if the caution is this one."""
+    """The error's advice. If the error has this `caution`, with which its advice then begins, that part is cut off."""
     return error.advice[len(caution) :].lstrip() if error.caution == caution else error.advice
 
 
@@ -221,8 +224,8 @@ class PartlyDone(OperationalError):
 def partly_done(error: Error | Cancelled, partial: Partial, advice: str | None = None) -> Error:
     """The error for work of several steps, of which some were applied before `error` stopped it.
 
-    If the exit code of `error` says that nothing was changed, it becomes PartlyDone, so that nobody runs the whole work
-    again.
+    If the exit code of `error` says that nothing was changed, the error is converted to PartlyDone, so that nobody runs
+    the whole work again.
     """
     if isinstance(error, Cancelled):
         error = Interrupted("interrupted")
@@ -336,10 +339,14 @@ def how_to_find_out(
 ) -> str:
     """The advice after an unknown outcome; docs/guides/scripts.md explains each step. `command` is `shell_command`.
 
-    `may_arrive`: the node may still lead, and the request may be in the network, in a proxy, or unread in its socket.
-    `is_only_voter` is true whenever the node must be restarted in place of a transfer: with one voter, or on dqlite
-    1.18.2. `transfer_may_block`: the node may be running the statement, and would answer nothing after a transfer. The
-    statement has the write lock then, so a first test write shows its end.
+    The last step is always a test write, which makes the outcome final. The flags decide which steps come before it:
+
+    - `may_arrive`: the node may still be the leader, and the request may be in the network, in a proxy, or unread in
+      the node's socket. So the leadership must be moved first. Without this flag, the other two are ignored.
+    - `is_only_voter`: the node must be restarted in place of that transfer. Despite its name, this flag is also set on
+      dqlite 1.18.2, whatever the number of voters.
+    - `transfer_may_block`: the node may be running the statement, and would answer nothing after a transfer. So the
+      user first repeats a test write. The statement holds the write lock, so that write succeeds only after its end.
     """
     may_come = "dqshell did not retry the change. It may have been applied, or may still take effect later."
     lead = "dqshell did not retry the change. To make its outcome final, run a test write:"

@@ -103,10 +103,10 @@ class Partial(NamedTuple):
 
 
 CUT_SHORT = Partial("", unknown="everything that the command had begun")
-"""For a command that a bug has ended."""
+"""The Partial of a command that a bug has ended, so that nobody knows how far it had come."""
 
 UNFINISHED_EXPORT = "the export did not finish"
-"""A detail. A message says it in place of the lost transaction and the incomplete result."""
+"""An entry for an error's `details`. With it, the message leaves out TRANSACTION_LOST and INCOMPLETE_RESULT."""
 
 _MAX_CHAINED_CLAUSES = 2  # more are split into sentences
 
@@ -116,9 +116,10 @@ def describe(
 ) -> str:
     """The message of an error with these facts: first what happened, then what became of the work."""
     clauses = [f"{context}: {reason}" if context else reason, *details]
-    # That a statement was applied is its outcome, which a report adds to every message.
+    # `unsaid` has the effects that the message leaves out. APPLIED is always one of them, because the report of an
+    # error states the outcome anyway.
     unsaid = {Effect.APPLIED}
-    if Effect.TRANSACTION_LOST in effects:  # which says the same
+    if Effect.TRANSACTION_LOST in effects:  # its text already says that nothing was applied
         unsaid.add(Effect.TRANSACTION_ROLLED_BACK)
     if UNFINISHED_EXPORT in details:  # the transaction was dqshell's own, and has only read
         unsaid |= {Effect.TRANSACTION_LOST, Effect.INCOMPLETE_RESULT}
@@ -136,7 +137,10 @@ def describe(
 
 
 def _as_next_sentence(clause: str) -> str:
-    """A clause with the punctuation before it. Names, and the phrases that the manual quotes, get no capital."""
+    """The clause with the punctuation that joins it to the text before: "the node is down" gives ". The node is down".
+
+    A clause gets no capital if it may begin with a name, or if the manual quotes it, as it does two of the effects.
+    """
     if clause == Effect.TRANSACTION_LOST.value:
         return f". Now {clause}"
     first_word = clause.partition(" ")[0]

@@ -38,12 +38,13 @@ from .classes import (
 # of Raft's, which have other meanings (leader.c, leaderApplyFrames).
 _TEXTS_OF_SUCCESS = {"not an error", "no more rows available", "another row available"}
 
-# Other texts that `failure_class` looks for.
+# Other texts that `failure_class` looks for. _TELLING_TEXTS has an example of each kind of text that changes what a
+# code means, and `meanings_of` tries them all.
 _ROWS_YIELDED, _NO_STATEMENT, _ALREADY_OPEN = "rows yielded", "no statement", "already open"
 _TELLING_TEXTS = ("no more rows available", "not an error", _ROWS_YIELDED, _NO_STATEMENT, _ALREADY_OPEN)
 
 CORRUPT_VTAB = 267
-"""The only code for damage after which a connection and its transaction go on."""
+"""SQLITE_CORRUPT_VTAB, the only code for damaged data after which the connection and its transaction stay usable."""
 
 # The whole (extended) code is looked up first, then its low byte. Any other code leaves the outcome unknown.
 _WHOLE_CODES: dict[type[DatabaseError], tuple[int, ...]] = {
@@ -101,10 +102,15 @@ _OTHER_CODES = {
 def failure_class(code: int, message: str, request: str) -> type[DatabaseError]:
     """The error class for a FAILURE response to `request` ("exec", "query", "prepare", "membership", ...).
 
-    The text matters only where a code has two meanings. With one of _TEXTS_OF_SUCCESS, the code is one of Raft's, among
-    which 7 means that the leadership is being handed over. Code 12 may mean an unknown statement id, and code 5 a
-    second database on one connection. The generic code 1 may mean that rows were expected and none came, or the
-    reverse.
+    The request and the text matter only where a code has two meanings:
+
+        code      request or text             meaning
+        5         a change of the membership  another such change is under way
+        1         a query, "not an error"     the statement returns no rows, but was sent as a query
+        1         "rows yielded"              the statement returns rows, but was not sent as a query
+        1 to 99   one of _TEXTS_OF_SUCCESS    the code is one of Raft's, whose 7 means that a handover is under way
+        12        "no statement"              the id of the prepared statement is unknown
+        5         "already open"              a second database was opened on one connection
     """
     if request == "membership":
         return MembershipChanging if code == 5 else _BY_CODE.get(code, AdministrationFailed)
@@ -135,7 +141,7 @@ def name_of(code: int) -> str:
 
 
 def known_codes() -> list[int]:
-    """All failure codes with a meaning of their own, in order."""
+    """All failure codes with a meaning of their own, in order: those in the tables, and Raft's 7 for a handover."""
     return sorted(_BY_CODE.keys() | _BY_PRIMARY_CODE.keys() | {7})
 
 

@@ -1,11 +1,13 @@
 """Define the facts from which an error about many nodes gets a short form for a person.
 
-A program gets each node's answer, and the fingerprints of the certificates. For a person, that buries the remedy. So
-these facts let output/report.py name equal answers together, or say in their place:
+The full error has each node's answer, and the fingerprints of the certificates. A program gets all of that, but a
+person would overlook the remedy in it. So output/report.py uses these facts to list the nodes with equal answers
+together, or to replace all answers by one sentence:
 
     error: all 3 nodes reject our certificate, CN=wrong from wrong.crt
 
-They are no part of the library, so errors keep them in private attributes, which the functions here reach.
+These facts are not part of the library's interface. So errors keep them in the private attributes `_mismatch` and
+`_answers`, which the functions here read and set.
 """
 
 from __future__ import annotations
@@ -61,7 +63,7 @@ class Mismatch(NamedTuple):
 
 
 def with_mismatch(error: _AnyError, mismatch: Mismatch | None) -> _AnyError:
-    """Add the short form to an error that was not raised yet. A copy with other advice loses it."""
+    """Add the short form to an error that was not raised yet. `Error.amended` drops it if it replaces the advice."""
     vars(error)["_mismatch"] = mismatch
     return error
 

@@ -47,6 +47,7 @@ class FilesDecoder:
     def feed(self, data: bytes) -> list[FileStart | bytes | FileEnd]:
         """The events in the next piece of the body. Raises RemoteProtocolError if it is malformed."""
         self._data += data
+        # Run `_decode` until it yields None, which asks for more data, or until it ends.
         return list(iter(partial(next, self._steps, None), None))
 
     def _decode(self) -> Iterator[FileStart | bytes | FileEnd | None]:

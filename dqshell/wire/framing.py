@@ -25,9 +25,13 @@ FAILURE, SERVER, WELCOME, SERVERS, DB, STMT, RESULT, ROWS, EMPTY, FILES, METADAT
 
 MAX_SMALL_BODY_BYTES = 1 << 20
 MAX_LARGE_BODY_BYTES = 1 << 31
-"""The longest body in bytes that a FrameReader accepts: MAX_LARGE_BODY_BYTES (2 GiB) for ROWS, where one row can hold
-several values of 1e9 bytes, and for FAILURE, which can have such rows in front of it; no limit for FILES, which is
-never held in memory; MAX_SMALL_BODY_BYTES (1 MiB) for all others."""
+"""The longest bodies that a FrameReader accepts, by the type of the response:
+
+    ROWS        MAX_LARGE_BODY_BYTES (2 GiB), because one row can hold several values of 1e9 bytes
+    FAILURE     the same, because a server may put such rows in front of the failure
+    FILES       as long as a header can express, because this body is never held in memory
+    all others  MAX_SMALL_BODY_BYTES (1 MiB)
+"""
 
 _LIMITS = dict.fromkeys(range(METADATA + 1), MAX_SMALL_BODY_BYTES) | {
     FAILURE: MAX_LARGE_BODY_BYTES,
@@ -169,9 +173,11 @@ class FrameReader:
 def _check_stranger(head: bytes) -> None:
     """Raise RemoteProtocolError if the stream begins like HTTP or TLS.
 
-    Five bytes must suffice, because a TLS alert is shorter than our header. No first response begins like this: as a
-    length, these bytes would mean 500 KiB or more, and the types that can be so long are excluded. A TLS record begins
-    with 0x15 (alert) or 0x16 (handshake), and with a version from 3.1 to 3.4.
+    Five bytes must suffice, because a TLS alert is shorter than our header. A TLS record begins with 0x15 (alert) or
+    0x16 (handshake), and with a version from 3.1 to 3.4.
+
+    As a header of dqlite, those three bytes would announce a body of 500 KiB or more. A first response is that long
+    only if it has one of the _LARGE_RESPONSE_TYPES. So the fifth byte, which would be the type, tells the two apart.
     """
     if head.startswith(b"HTTP/"):
         raise PeerSpeaksHttp("the peer speaks HTTP, not dqlite")

@@ -236,7 +236,7 @@ class Metadata(Response):
     weight: U64
 
 
-_FIRST_DB = bytes(8)
+_FIRST_DB = bytes(8)  # the database id 0 in its encoded form
 _PREPARED = Struct("<II")
 _RESULT = Struct("<qQ")
 REQUESTS: dict[int, type[Request]] = {cls.type: cls for cls in Request.__subclasses__()}
@@ -295,7 +295,7 @@ def _decode(form: type[AnyMessage] | None, frame: Frame) -> AnyMessage:
     end = len(frame.body)
     try:
         message, offset = form.decode_fields(frame.body, 0, end)
-        padded_end = (offset + 7) & -8
+        padded_end = (offset + 7) & -8  # rounds up to a whole word of 8 bytes
         if padded_end < end:
             raise RemoteProtocolError(f"{end - padded_end} bytes too many")
     except RemoteProtocolError as error:
@@ -306,10 +306,12 @@ def _decode(form: type[AnyMessage] | None, frame: Frame) -> AnyMessage:
 def decode_failure(body: bytes) -> Failure:
     """Decode a FAILURE, even a garbled one. Raises RemoteProtocolError.
 
-    If a server fails while it collects rows, it appends the failure to them, and labels everything a failure. Then the
-    code is really the number of columns, and the message the name of the first (dqlite src/gateway.c, query_batch). So
-    if more data follows the message, and columns, rows and a failure fill the body exactly, we read it that way. Failed
-    database dumps do the same after the number of files.
+    If a server fails while it collects rows, it appends the failure to them, and sends all of that as a FAILURE (dqlite
+    src/gateway.c, query_batch). What looks like the code is then the number of columns, and what looks like the message
+    is the name of the first column. The sign of this is a `tail`, which is data behind the supposed message. If the
+    body then consists exactly of columns, rows and a failure, that last failure is returned.
+
+    In the same way, the failure of a database dump can follow the number of files.
     """
     failure, _ = Failure.decode_fields(body, 0, len(body))
     if failure.tail:
@@ -338,8 +340,9 @@ def _behind_rows(body: bytes) -> Failure | None:
         columns, offset = decode_columns(body, end)
         while True:
             code = int.from_bytes(body[offset : offset + 8], "little")
-            # A code is a C int, and its message ends the body. The header of a row can look like a code, too. But then
-            # the supposed message ends too early: at the latest at a NUL in the real code, which is still to come.
+            # The failure begins here if this word fits a C int, and the text behind it reaches the end of the body.
+            # The header of a row may fit a C int, too. But the text behind a header never reaches the end, because
+            # the real code is still to come, and contains NULs.
             if code < 1 << 32:
                 message, behind = decode_text(body, offset + 8, end)
                 if behind == end:

@@ -114,7 +114,7 @@ class Record:
         cls.names = tuple(cls.__annotations__)
         cls.required = sum(not hasattr(cls, name) for name in cls.names)
         cls.layout = [_coders_of(kind) for kind in cls.__annotations__.values()]
-        _KINDS[cls.__name__] = (cls.encode_fields, cls.decode_fields)
+        _KINDS[cls.__name__] = (cls.encode_fields, cls.decode_fields)  # so that a field can have this class as its type
 
     def __init__(self, *values: Any, **named: Any) -> None:
         self.__dict__.update(zip(self.names, values, strict=False), **named)

@@ -25,7 +25,8 @@ from .values import BOOLEAN, ISO8601, UNIXTIME, Value, decode_text, decode_value
 Row = tuple[Value, ...]
 Page = list[Row]
 
-# Tells the compiled module how to write rows; see the beginning of _rows.c.
+# Tells the compiled module how to write rows as text. Its parts are the name of the format, the bytes around the cells,
+# between rows and for a NULL, the separator of CSV, and a function for special values. See the beginning of _rows.c.
 Form = tuple[str, tuple[bytes, ...], bytes, bytes, int, Callable[[Any], str] | None]
 
 
@@ -90,16 +91,18 @@ class RowDecoder:
     the names may differ: if the table was altered after the statement was prepared, SQLite prepares it again on the
     first step, after the names in the first response were written.
 
-    `form` is called after the first response. If it returns a Form, the compiled module turns further rows into text.
-    `is_converted` says that the server has sent a value of the first response as a time or a boolean. It does that
-    because of the column's declared type, and even for a NULL.
+    `form` is a function that `Rows.made_by` sets. It is called once, before the next response is decoded. If it returns
+    a Form, the compiled module turns the further rows into text.
+
+    `is_converted` says that the server has sent a value of the first response as a time or a boolean. A server does
+    that if the column is declared with such a type, and even for a NULL.
     """
 
     def __init__(self) -> None:
         self.columns: list[str] = []
-        self._width = 0  # of a row's header
+        self._width = 0  # the size of a row's header in bytes
         self._prefix = b""  # everything before the rows of the first response
-        self._types: dict[bytes, list[int]] = {}  # by header
+        self._types: dict[bytes, list[int]] = {}  # a cache of the decoded types for each header of a row
         self.is_converted = False
         self.begin()
 
@@ -129,6 +132,7 @@ class RowDecoder:
         try:
             if end < 8 or len(body) % 8 or not (done or body.endswith(PART)):
                 raise RemoteProtocolError("there is no end marker")
+            # The first response is always decoded in Python, which also sets `is_converted`.
             module = compiled() if self._has_begun and self.columns else None
             if module is not None and self.form is not None:
                 self._form, self.form = self.form(), None
@@ -142,7 +146,7 @@ class RowDecoder:
                         "reads any whole table.",
                     )
                 return [], True
-            made: Page | str | None = None
+            made: Page | str | None = None  # the compiled module returns None for rows that it leaves to Python
             if module is not None:
                 count = len(self.columns)
                 made = module.write(body, at, count, self._form) if self._form else module.decode(body, at, count)
@@ -245,9 +249,10 @@ class Rows:
 
 
 def join_rows(result: Rows, width: int) -> None:
-    """Put rows of `width` columns together that the query has split. Call it before any row is read.
+    """Make `result` join consecutive short rows into rows of `width` columns. Call it before any row is read.
 
-    driver/quirks/split_rows.py makes such queries for rows that have more columns than a server can send.
+    If a row has more columns than a server can send, driver/quirks/split_rows.py queries it as several shorter rows.
+    For the width 3, the rows (a, b) and (c, NULL) are joined to (a, b, c).
     """
     if width <= len(result.columns):
         return

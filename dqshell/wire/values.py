@@ -42,7 +42,7 @@ Servers do not notice an overflow. For more parameters, see `ManyParams`.
 
 _NONE = type(None)
 _NULL = bytes(8)
-_PADDING = [bytes(8 - excess) for excess in range(8)]  # the end of a text, including its NUL
+_PADDING = [bytes(8 - excess) for excess in range(8)]  # the NUL and the padding of a text, by its length modulo 8
 _TEXT_PADDING = [padding.decode() for padding in _PADDING]
 _decode_float = Struct("<d").unpack_from
 _decode_integer = Struct("<q").unpack_from
@@ -221,7 +221,8 @@ def _encode_joined(data: bytes, separator: bytes) -> bytes | None:
     Each separator is turned into a tab, which `expandtabs` replaces by 1 to 8 spaces, up to the next multiple of 8.
     These spaces are turned into NULs, which is exactly the end and the padding that a text needs.
     """
-    # After the end of a line, Python counts columns anew. 0xff stands in for the spaces that the texts have.
+    # A text must not contain a NUL. A line end would make `expandtabs` count from 0 again. And 0xff is needed below,
+    # where it stands in for the spaces of the texts, so that those are not turned into NULs.
     if any(byte in data for byte in (b"\0", b"\n", b"\r", b"\xff")):
         return None
     if separator != b"\t" and b"\t" in data:

@@ -24,9 +24,9 @@ _SEARCHES = frozenset(("instr", "replace", "like", "glob", "trim", "ltrim", "rtr
 _COLLECT_VALUES = frozenset(
     "group_concat string_agg json_group_array json_group_object jsonb_group_array jsonb_group_object".split()
 )
-_VALUES_PER_ROW = 100  # that take as long to copy as one row to examine
-_BYTES_PER_ROW = 100  # that take as long to make as one row to examine
-_MAX_DIGITS = 12
+_VALUES_PER_ROW = 100  # copying this many values takes as long as examining one row
+_BYTES_PER_ROW = 100  # making this many bytes takes as long as examining one row
+_MAX_DIGITS = 12  # a longer size is cut to this many digits, which is still far above the limit
 
 
 def weight_of_row(sql: str, rows: float = 1) -> float:
@@ -47,7 +47,11 @@ def weight_of_row(sql: str, rows: float = 1) -> float:
 
 
 def _bytes_made(function: str, following: list[str]) -> int:
-    """The most bytes of one call, by the two tokens after its parenthesis."""
+    """The size that one call asks for, read from the two tokens `following` its opening parenthesis.
+
+    The first argument must be a literal: a size, as in zeroblob(500), or a format, as in printf('%500d', a). Of a
+    format, the largest width or precision counts. Raises Unbounded for anything else, also for a width given as `*`.
+    """
     argument, after = [*following, "", ""][:2]
     is_size = function in _MAKE_BLOBS and argument.isascii() and argument.isdigit()
     is_format = function in _MAKE_TEXTS and argument.startswith("'") and not re.search(r"%[-+ #,!.0-9]*\*", argument)

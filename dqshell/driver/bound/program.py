@@ -82,7 +82,7 @@ class _Block(NamedTuple):
     first: int
     last: int
     kind: str  # "loop", "subroutine", "coroutine" or "once"
-    register: int = 0  # by which it is called
+    register: int = 0  # of a subroutine or coroutine: the p1 of the instructions that call it
 
     def has(self, address: int) -> bool:
         return self.first <= address <= self.last
@@ -176,11 +176,13 @@ class Program:
         return self._runs_of_innermost([block for block in self._blocks if block.has(instruction.address)])
 
     def _runs_of_innermost(self, blocks: Sequence[_Block]) -> float:
+        """How often the last of these blocks runs; 1 if there is none. The others must enclose it."""
         if not all(blocks[-1].is_within(outer) for outer in blocks):
             raise Unbounded("dqshell does not understand its query plan")
         return self._runs_of(blocks[-1]) if blocks else 1
 
     def _runs_of(self, block: _Block) -> float:
+        """`_work_out` with a cache. Raises Unbounded if the count of a block depends on itself."""
         if block not in self._runs:
             self._runs[block] = None
             self._runs[block] = self._work_out(block)
@@ -206,8 +208,8 @@ class Program:
     def _rounds(self, loop: _Block, entries: float) -> float:
         """The total number of rounds of a loop that is entered `entries` times.
 
-        A loop over one cursor begins anew at each entry, so its rows are multiplied. For any other loop, they are
-        added.
+        A loop over one cursor begins anew at each entry, so the cursor's rows are multiplied by `entries`. The rows of
+        coroutines, sorters and windows are each met only once, so they are added to `entries`.
         """
         if self._code[loop.last].opcode == "DecrJumpZero":  # an index is searched once more, for its NULLs
             return 2 * entries
@@ -295,7 +297,11 @@ class Program:
         return [opening.p2 for opening in openings]
 
     def _argument_bytes(self, search: Instruction) -> float:
-        """The size of a table function's first argument, if that is a literal or a stored value; otherwise infinity."""
+        """The size of a table function's first argument, if that is a literal or a stored value; otherwise infinity.
+
+        The code before the VFilter `search` is read backwards, to find what fills the argument's register. String8
+        loads a literal into the register p2, and Column loads a stored value into the register p3.
+        """
         register = search.p3 + 2  # VFilter has its plan at p3, then the number of arguments, then the arguments
         widest = 0.0
         for one in reversed(self._code[: search.address]):

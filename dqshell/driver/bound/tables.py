@@ -38,7 +38,7 @@ _MAX_PRAGMA_ROWS = 2000  # the rows of a pragma_ function, such as one for each 
 _SCHEMA_TABLE = SchemaObject("table", "sqlite_master", "sqlite_master", 1, "")
 _JSON_TABLES = frozenset(("json_each", "json_tree", "jsonb_each", "jsonb_tree"))
 _TABLES_OF_PAGES = ("_data", "_segments", "_segdir")  # suffixes of a full-text index's tables with many entries a row
-_ENTRIES_PER_PAGE = 2000
+_ENTRIES_PER_PAGE = 2000  # the entries that one row of those tables counts as
 _SEARCH_MODULES = frozenset(("fts3", "fts4", "fts5", "rtree", "rtree_i32"))
 
 
@@ -93,6 +93,7 @@ class Tables:
         return [one for one in self._triggers if fold(one.table) == table]
 
     def is_changed(self, table: str) -> bool:
+        """Whether the transaction may have changed rows of this table."""
         return not self.is_known or table in self.inserted or table in self.rewritten
 
     @property

@@ -37,7 +37,7 @@ from .tables import SLOW_PRAGMAS, Tables
 _ROWS_PER_WRITE = 5  # writing one row takes as long as examining this many
 _BYTES_PER_ROW = 10  # when a whole database is checked or rewritten, this many bytes count as one row
 _MAX_PASSES = 4  # for triggers that fill the tables which other triggers read
-_MAX_CHANGES = 2000  # that one statement sets off, counting each trigger's step and each foreign key's action once
+_MAX_CHANGES = 2000  # changes that one statement may set off; a trigger's step or a foreign key's action counts as one
 
 
 class _Change(NamedTuple):
@@ -45,7 +45,7 @@ class _Change(NamedTuple):
 
     columns   those that an update sets
     replaces  OR REPLACE is in effect, which a trigger takes over from its statement
-    causes    the triggers and foreign keys that are running meanwhile
+    causes    the chain of triggers and foreign keys that has led to this change
     """
 
     table: str
@@ -73,7 +73,7 @@ class Work:
         self._has_new_children: set[str] = set()  # tables to which a foreign key from this transaction refers
         self._may_break_keys = False  # whether the present statement may violate a foreign key, even for a moment
         self._inserted: Counter[str] = Counter()  # the rows that the present statement inserts, by table
-        self._changes = 0  # counted up to _MAX_CHANGES
+        self._changes = 0  # how many changes the present statement has set off so far; see _MAX_CHANGES
 
     @property
     def tables(self) -> list[str]:
@@ -81,7 +81,7 @@ class Work:
         return list(self._tables.scanned)
 
     def after(self, statement: Statement, times: int = 1) -> None:
-        """The transaction has run this statement before. Its time does not count, but its effects do."""
+        """Record an earlier statement of the transaction. Its work does not count, but its effects on the tables do."""
         if statement.pragma is not None and statement.pragma[0] == "defer_foreign_keys":
             self._defers_keys = True
         try:
@@ -299,9 +299,9 @@ class Work:
         """Whether SQLite may search the child table of this key for each changed parent row.
 
         For a DELETE it always does, and for an UPDATE if that may change the key. For an INSERT, it searches only while
-        some child row lacks its parent. With an immediate key, only the present statement can have left such a row.
-        With a deferred key, any earlier statement of the transaction can have, by inserting a child, or by updating or
-        deleting any row.
+        some child row lacks its parent. If the key is immediate, only the present statement can have left such a row.
+        If the key is deferred, an earlier statement of the transaction can have left one, too: by inserting a child, or
+        by updating or deleting any row.
         """
         tables = self._tables
         if change.event == "INSERT":

@@ -61,7 +61,7 @@ class RejectedRow:
 
     @property
     def line(self) -> int:
-        """Its line, if it comes from a file."""
+        """The row's line in a file. For such a row, `origin` is a tuple that begins with the line."""
         return self.origin[0]  # type: ignore[no-any-return]
 
 
@@ -87,13 +87,14 @@ class InsertStatement(BulkWork):
         self._to_send: deque[Pack] = deque()  # packs for the running statement, with equal numbers of rows
         self.width = width
         self.most = most_rows(width)
-        # The numbers of rows that occur when a full statement is halved again and again. They are worth preparing.
+        # The numbers of rows that occur when a full statement is halved again and again, rounded down and up: for 51
+        # rows, these are 51, 25, 26, 12, 13 and so on. Statements of these sizes recur, so they are worth preparing.
         self._usual = {rows for half in range(8) for rows in (self.most >> half, -(-self.most >> half))}
         self._before, self._behind = around
         self._defaults = defaults
         self.is_bad = False  # over a quarter of the last pack was bad, so the next one is tried row by row
         self.changed = 0  # rows changed by the last run
-        self._statements: dict[int, Statement] = {}
+        self._statements: dict[int, Statement] = {}  # the INSERT for each number of rows
 
     def sql(self, rows: int) -> str:
         """The statement for this many rows."""
@@ -111,7 +112,10 @@ class InsertStatement(BulkWork):
         return f"({','.join(values)})"
 
     def run(self, session: Session, packs: Sequence[Pack]) -> None:
-        """Insert these rows."""
+        """Insert these rows. Consecutive packs with equal numbers of rows share one statement.
+
+        The session gets this object in place of parameters. It checks the statement as usual, and then calls `send`.
+        """
         self._to_encode = deque(pack for pack in packs if not pack.is_encoded)
         self.changed = 0
         for count, same_size in groupby(packs, lambda pack: pack.count):
@@ -176,7 +180,7 @@ class Batch:
         self._stops = stops
         self.sent = 0  # the rows that the server has accepted; bad ones do not count
         self.inserted = 0  # those of them that are in the table afterwards
-        self.bad: dict[tuple[int, int], Error] = {}  # why rows cannot be inserted, by pack and position
+        self.bad: dict[tuple[int, int], Error] = {}  # the error of each bad row, by (index of pack, index of row)
         self.fell_short = False  # only self_references.py sets it: good rows before the bad one were not inserted
         self._is_saved = False  # whether there is a savepoint before the current rows
 
@@ -208,7 +212,7 @@ class Batch:
         self._release()
 
     def _insert_carefully(self, number: int, first: int, count: int) -> None:
-        """Insert some rows of a pack. If that fails, try each half separately."""
+        """Insert `count` rows of the pack `number`, from the row `first` on. If that fails, try each half alone."""
         if self.bad and self._stops:
             return
         error = self._attempt(self._packs[number].part(first, count))
@@ -238,7 +242,7 @@ class Batch:
                 raise BadRow(error) from None
             if self._is_saved:
                 session.run(f"ROLLBACK TO {_SAVEPOINT}")
-            return error.with_traceback(None)  # which would keep all these rows in memory
+            return error.with_traceback(None)  # the traceback would keep all these rows in memory
         self._release()
         return None
 

@@ -9,8 +9,8 @@ writers wait no longer than necessary. It is kept until its COMMIT is confirmed.
 the batch is sent again to the next leader.
 
 If a row violates a constraint, the batch is rolled back, and sent again in small transactions. These are "careful":
-each INSERT has a savepoint, so that a bad row is left out, and only noted in `batch.bad` (see batch.py). BadRow is
-raised instead if the insert is not careful, or if the row ends the transaction or fails its COMMIT.
+each INSERT has a savepoint, so that a bad row is left out, and only noted in `batch.bad` (see batch.py). In a
+transaction that is not careful, a bad row raises BadRow. So does a row that ends the transaction or fails its COMMIT.
 
 Unless the caller has a transaction, each of these methods calls the next:
 
@@ -61,18 +61,20 @@ class Bulk:
     raises an error: the rows before it are applied, the rows after it are not. A COMMIT without an answer is an error,
     unless the session can find out its outcome (exactly_once).
 
-    `references` are the foreign keys of the table to itself. With them, the rows of a batch may come in any order. If
-    the load stops at a bad row, and rows before it refer to rows after it, none of that batch is applied. If a deferred
-    foreign key fails the COMMIT of such a batch, it is inserted once more, and `has_orphan` is asked after each
-    statement whether one of its rows lacks a parent.
+    `references` are the foreign keys of the table to itself. With them, the rows of a batch may come in any order (see
+    self_references.py). That has two consequences:
+
+    - If the load stops at a bad row, and an earlier row refers to a later one, no row of that batch is applied.
+    - If a deferred foreign key fails the COMMIT, the batch is inserted once more. After each statement, `has_orphan` is
+      then asked whether a row of that statement lacks its parent.
 
     Counters:
 
-        applied     rows that are certainly in the table, or went through the view if it `is_view`
+        applied     rows that are certainly in the table. With `is_view`, all rows that the view has accepted
         not_new     good rows that were not inserted, because of `merge`, a conflict clause or a trigger
         settled     the sum of `applied`, `not_new`, and the rows that were given to `reject`
         pending     rows that wait to be sent
-        doubtful    rows after the settled ones whose COMMIT had no answer
+        doubtful    rows of the transaction whose COMMIT had no answer. They follow those that `settled` counts
         stopped_at  the bad row that raised the error
         fell_short  whether some good rows before that one were not applied either
 
@@ -80,8 +82,8 @@ class Bulk:
     raise or wait, and returns whether more work is left.
 
     If a transaction is open, the rows become part of it, and the caller commits it. A batch cannot be rolled back by
-    itself then, so it is careful from the start. `careless`: the caller gives up the whole transaction if a row fails,
-    so no savepoints are needed, which saves time.
+    itself then, so it is careful from the start. With `careless`, the caller promises to give up the whole transaction
+    if a row fails. Then no savepoints are needed, which saves time.
     """
 
     def __init__(
@@ -123,7 +125,7 @@ class Bulk:
         self._most_bytes = size
         self._reject = reject
         self._packs: list[Pack] = []
-        self._rows: list[Row] = []  # that are not in a pack yet
+        self._rows: list[Row] = []  # the pending rows that are not in a pack yet
         self._origins: list[object] = []
         self._size = 0  # of the pending rows, in bytes
 
@@ -202,7 +204,7 @@ class Bulk:
         except BadRow:
             _log.info("a batch has a bad row, and was rolled back; looking for that row")
             # Finding the bad rows takes long, so do it in small transactions that let other writers in.
-            few = max(MAX_CAREFUL_BATCH_ROWS // self._insert.most, 1)
+            few = max(MAX_CAREFUL_BATCH_ROWS // self._insert.most, 1)  # packs for each transaction, of `most` rows each
             for begin in range(0, len(packs), few):
                 self._commit(packs[begin : begin + few], careful=True)
 
@@ -222,7 +224,8 @@ class Bulk:
             self._apply(batch, careful)
         except OutcomeUnknown:
             self.doubtful = self._settled_rows(batch)
-            if self._reject is not None:  # a row is better reported twice than never
+            # Report the bad rows although the batch may have to be repeated: twice is better than never.
+            if self._reject is not None:
                 for rejected in batch.rejected():
                     self._reject(rejected)
             raise
@@ -256,7 +259,7 @@ class Bulk:
             self._commit(half, careful=True)
 
     def _settled_rows(self, batch: Batch) -> int:
-        """The good rows, which alone count as `sent`, and the bad ones if `reject` takes them."""
+        """The number of rows that this batch deals with for good: the good ones (`sent`), and those for `reject`."""
         if self._reject is None:
             return batch.sent
         return batch.sent + len(batch.bad)

@@ -39,7 +39,7 @@ def can_join(session: Session, target: StatementTarget, updates: bool = False) -
     if fold(target.schema) not in ("", "main", "temp"):
         return False
     schema = schema_of(session)
-    # Our own triggers only look at the new row.
+    # dqshell's own triggers do not prevent joining, because they only look at the new row.
     objects = [entry for entry in schema.objects(table=target.name) if not entry.name.startswith(OUR_NAME_PREFIX)]
     if any(entry.kind in ("trigger", "view") for entry in objects):
         return False
@@ -49,11 +49,17 @@ def can_join(session: Session, target: StatementTarget, updates: bool = False) -
     overwrites = updates or target.on_conflict == "REPLACE"
     if not any(_may_mend_a_key(schema, table, overwrites) for table in tables):
         return True
-    return session.run("PRAGMA foreign_keys").fetchall() == [(0,)]  # as in a dump
+    return session.run("PRAGMA foreign_keys").fetchall() == [(0,)]  # foreign keys are off, as while a dump is run
 
 
 def _may_mend_a_key(schema: SchemaReader, table: SchemaObject, overwrites: bool) -> bool:
-    """Whether a row may mend a foreign key that an earlier row of this table has broken."""
+    """Whether a row may mend a foreign key that an earlier row of this table has broken.
+
+    A joined INSERT would then succeed, although the single INSERT of the earlier row fails. There are two such cases:
+
+    - The table refers to itself, so a later row may be the missing parent.
+    - A row may overwrite another row, and the table has foreign keys or is the parent of some.
+    """
     parents = {folded_name(name) for word, name in pairwise(tokens(table.sql)) if word == "REFERENCES"}
     if fold(table.name) in parents:
         return True

@@ -10,8 +10,10 @@ So the rows go into a temporary table, whose trigger does the work for one row a
     SELECT RAISE(IGNORE) WHERE changes();
     INSERT INTO products (id, price) VALUES (NEW.id, NEW.price);
 
-Only a new row gets past the trigger. So the server's count of inserted rows is that of the new ones. Whatever else the
-steps have to tell, they `note` in a second temporary table.
+Only a new row gets past the trigger. So the server's count of inserted rows is that of the new ones.
+
+The statements of the trigger are called "steps", and the importer writes them (importing/conflicts.py). A step can
+report a finding to the importer with a "note": it inserts a word, such as "keyless", into a second temporary table.
 
 A "place" is the position of a column in a row. A "lookalike" is a second value that a field of a file may stand for:
 `export` writes both the number 1 and the text '1' as 1 in CSV. It is sent in a further column beside the value.
@@ -42,16 +44,16 @@ _NOTES = "dqshell_notes"
 class Merge(NamedTuple):
     """What to do with each row. Names are SQL.
 
-    columns  those that the rows have values for
-    updated  those of them that may be set in an existing row
+    columns  the columns for which the rows have values
+    updated  those of the columns that may be set in an existing row
     steps    returns the statements of the trigger, which get the values from `incoming_value`. Its arguments are:
              1. the places that were DEFAULT in all rows so far. Setting such a column to itself would fire its triggers
              2. the places that have had lookalikes, which the statements get from `incoming_lookalike`
              3. the places in which a lookalike was a blob or an empty text
     notes    collects the words that these statements `note`
 
-    `may_try_insert`: as long as there are no lookalikes, a plain INSERT may be tried first, because it either does the
-    same as the steps, or fails and leaves no trace.
+    `may_try_insert` allows a plain INSERT to be tried first, as long as there are no lookalikes. The caller sets it if
+    such an INSERT either does the same as the steps, or fails and leaves no trace.
 
     A session can use only one Merge. It needs PRAGMA temp_store=MEMORY, because a temporary file crashes old servers.
     """
@@ -100,7 +102,7 @@ class MergeStatement(InsertStatement):
         self._unused = set(range(self.width))  # places that have been DEFAULT in all rows so far
         self._lookalike_places: list[int] = []  # places that have had lookalikes
         self._blob_or_empty: set[int] = set()  # places in which a lookalike was a blob or an empty text
-        self._setups: dict[str, str] = {}  # by the name of the temporary table
+        self._setups: dict[str, str] = {}  # the SQL from `_setup`, by the name of its temporary table
 
     def samples(self) -> list[tuple[str, int]]:
         samples = super().samples()
@@ -142,7 +144,8 @@ class MergeStatement(InsertStatement):
     def _incoming(self) -> str:
         """The name of the temporary table. It changes whenever the trigger needs other steps.
 
-        The sizes suffice for that, because the first collection only shrinks, and the other two only grow.
+        The steps depend on three collections of places, whose sizes are part of the name. Any change alters a size,
+        because `_unused` only shrinks, and `_lookalike_places` and `_blob_or_empty` only grow.
         """
         return f"{_INCOMING}_{len(self._unused)}_{len(self._lookalike_places)}_{len(self._blob_or_empty)}"
 
@@ -151,10 +154,11 @@ class MergeStatement(InsertStatement):
     ) -> Result:
         """Send a pack with its values written into the SQL, for a server that cannot take so many parameters.
 
-        They go into a second temporary table first, or the server would compile the trigger anew for each pack.
+        The SQL then differs for each pack, so the server would compile the trigger anew each time. To avoid that, the
+        rows go into a table without a trigger (`waiting`), from which one prepared statement passes them on.
         """
         name = self._incoming
-        if not sql.startswith(f"INSERT INTO {name} "):
+        if not sql.startswith(f"INSERT INTO {name} "):  # this is the plain INSERT into the real table
             return super()._send_literals(connection, sql, pack, reply_timeout)
         waiting = f"{name}_waiting"
         setup = f"CREATE TEMP TABLE IF NOT EXISTS {waiting} AS SELECT * FROM {name} LIMIT 0; DELETE FROM {waiting}"
@@ -164,6 +168,7 @@ class MergeStatement(InsertStatement):
         return connection.exec_again(handing_on, reply_timeout=reply_timeout())
 
     def _setup(self, name: str) -> str:
+        """The SQL that makes the temporary table `name`, its trigger and the table of notes, and empties the tables."""
         merge = self._merge
         columns = [f"{column} AS {_VALUE}{place}" for place, column in enumerate(merge.columns)]
         columns += [f"NULL AS {_LOOKALIKE}{place}" for place in self._lookalike_places]

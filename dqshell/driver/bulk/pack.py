@@ -7,8 +7,9 @@ known to be applied, because a group must be sent again after a failover, or in 
     JoinedPack  the same as bytes from a file, b"1,a,2,b", which `import` encodes without a Python value for each field
     OneRequest  several whole statements of a script
 
-A "place" is a position, counted from 0. A "lookalike" is a second value that a field of a file may stand for, such as
-the number 1 beside the text '1'. Only `import --on-conflict` has those (see merge.py).
+A "place" is a position, counted from 0: that of a row in its pack for `row` and `origin`, and otherwise that of a
+column in a row. A "lookalike" is a second value that a field of a file may stand for, such as the number 1 beside the
+text '1'. Only `import --on-conflict` has those (see merge.py).
 """
 
 from __future__ import annotations
@@ -60,7 +61,7 @@ class Pack:
 
     @staticmethod
     def together(rows: Sequence[Pack]) -> Pack:
-        """One pack for these, which have one row each."""
+        """Join packs of one row each into one pack."""
         pack = Pack([value for row in rows for value in row.values], rows[0].width, lambda place: rows[place].origin(0))
         for place in {place for row in rows for place in row.lookalikes}:
             pack.lookalikes[place] = [row.lookalikes.get(place, [None])[0] for row in rows]
@@ -171,7 +172,10 @@ class OneRequest(BulkWork):
         return [(text, 1) for text in self.texts]
 
     def continues(self, earlier: BulkWork) -> bool:
-        """Whether this request only goes on with the `earlier` one: it inserts plain values into the same tables."""
+        """Whether this request only inserts plain values, into tables that the `earlier` request has filled, too.
+
+        sessions/retry_rule.py then assumes that this request is as quick as the earlier one was.
+        """
         tables = self._tables_filled()
         return isinstance(earlier, OneRequest) and None not in tables and tables <= earlier._tables_filled()
 

@@ -37,9 +37,9 @@ class ParentsFirstBatch(Batch):
     its pack and its place in that pack.
 
     A row is "bad" if the server rejects it. With `careful`, a Batch searches for the bad rows, and records them in
-    `bad`. Without `careful`, the first bad row raises BadRow. While this class reorders, it always searches, but
-    without `careful` it gives up after MAX_CAREFUL_BATCH_ROWS bad rows. `stops` means that the load ends at the first
-    bad row.
+    `bad`. Without `careful`, the first bad row raises BadRow. Reordered rows are an exception: they are searched even
+    without `careful`, and BadRow is then raised only after MAX_CAREFUL_BATCH_ROWS bad rows. `stops` means that the load
+    ends at the first bad row.
 
     These attributes are those of Batch:
 
@@ -80,11 +80,13 @@ class ParentsFirstBatch(Batch):
     def _insert_reordered(self, careful: bool) -> None:
         """Insert all rows, parents first. If a bad row stops the load, insert only the rows before it in the file.
 
-        Those can fail in turn, as when one of them refers to a later row. Then none is inserted: see `fell_short`.
+        Those earlier rows can fail, too, as when one of them refers to a later row. Then no row is inserted, and
+        `fell_short` is set.
         """
         if self._insert_first(len(self._positions), careful):
             return
-        # The load stops at a bad row. To be resumed, it must have exactly the rows before some place in the file.
+        # The load stops at a bad row, and all rows were rolled back. It can be resumed only if the table has exactly
+        # the rows up to some line of the file. So insert the rows that come before the first bad one.
         bad = self.bad
         self.fell_short = not self._insert_first(self._positions.index(min(bad)), careful)
         self.bad = bad
@@ -120,7 +122,7 @@ class ParentsFirstBatch(Batch):
 
     @cached_property
     def _parents(self) -> list[list[int]]:
-        """For each row, those that it refers to."""
+        """For each row, the indexes of the rows of this batch that it refers to."""
         rows = [self._packs[number].row(place) for number, place in self._positions]
         parents: list[list[int]] = [[] for _ in rows]
         for reference in self._references:
@@ -166,6 +168,9 @@ def _groups(parents: Sequence[Sequence[int]], largest: int) -> Iterator[list[int
     """Split the rows into the smallest groups that need no parent from a later group.
 
     Only a cycle makes a group of several rows. It is cut off at `largest` rows.
+
+    A row's rank is its position in the order that has parents first. `needed` is the highest rank of any parent of the
+    rows so far, so a group can end as soon as it has reached that rank.
     """
     order = list(_parents_first(parents))
     ranks = {row: rank for rank, row in enumerate(order)}
@@ -178,7 +183,10 @@ def _groups(parents: Sequence[Sequence[int]], largest: int) -> Iterator[list[int
 
 
 def _parents_first(parents: Sequence[Sequence[int]]) -> Iterator[int]:
-    """All rows, by a depth-first search. It has its own stack, because a chain may be as long as the batch."""
+    """Yield all rows, each after its parents, except in a cycle.
+
+    The depth-first search has its own stack, because a chain of parents may be as long as the batch.
+    """
     seen: set[int] = set()
     for start in range(len(parents)):
         path = [] if start in seen else [start]

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from ...shell_command import shell_command
 from ...wire.messages import VOTER, ServerInfo
 
-# See releases.WAITS_FOR_STATEMENTS.
+# From 1.18.3 on, a node that loses the leadership waits for its running statements (releases.WAITS_FOR_STATEMENTS).
 KEEP_THE_LEADER = "Do not move the leadership yet, because the node would stop answering while it runs the statement"
 
 
@@ -19,12 +19,15 @@ def is_only_voter(members: Sequence[ServerInfo]) -> bool:
 
 
 def how_to_transfer(node: str) -> str:
-    """This command is also right if the node has lost the leadership in the meantime."""
+    """The advice to move the leadership away from `node`. It stays right if the node loses the leadership meanwhile."""
     return f"run `{shell_command('dqshell', 'transfer', '--away-from', node)}`"
 
 
 def how_to_restart(node: str, members: Sequence[ServerInfo]) -> str:
-    """For a node that may lead. `members` is empty if they are not known."""
+    """The advice to restart a node that may be the leader, after a transfer if there is another voter.
+
+    `members` is empty if the members are not known.
+    """
     if is_only_voter(members):
         return f"restart {node}"
     if not members:

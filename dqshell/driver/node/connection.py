@@ -122,9 +122,9 @@ class Connection(Exchange, ABC):
         super().__init__(stream, address, timeout)
         self.server: messages.Server | None = None
         self.reply_timeout: Patience | None = None
-        self.release: object = None  # the releases that the node may run, cached by quirks/releases.py
+        self.release: object = None  # the range of dqlite releases that the node may run, cached by quirks/releases.py
         self.dial: Dial = dial
-        self.find_loss: Callable[[str, Awaited], str] | None = None  # asks if the network lost an answer
+        self.find_loss: Callable[[str, Awaited], str] | None = None  # see `_inquiry`
         self._prepared: dict[int, str] = {}  # the SQL of statements that are not finalized, by their ids
         self._room = 0  # the size of the largest answer that `make_room` has asked for
         self._kept: dict[str, messages.Stmt] = {}  # the prepared statements of `exec_again`, by their SQL
@@ -317,7 +317,7 @@ class Connection(Exchange, ABC):
     def arrived(self, queries: Iterable[str]) -> Iterator[tuple[list[str], Page]]:
         """The columns and rows of these queries, which were sent in advance, as far as they are here already.
 
-        It never waits, and ends before the first answer that is not a whole, plain result. `query` reads that one.
+        It never waits. It stops at a failure, an incomplete result, or one that `is_converted`, which `query` reads.
         """
         if self._spool is not None and self._spool.frames:
             return
@@ -339,9 +339,9 @@ class Connection(Exchange, ABC):
             yield decoder.columns, page
 
     def has_sent(self, sql: str) -> bool:
-        """Whether the next answer belongs to this very string, which was sent in advance.
+        """Whether the next answer belongs to this query, because the query was sent in advance.
 
-        An equal string that is run later needs a fresh answer.
+        The strings are compared with `is`, because another query with equal text needs a fresh answer.
         """
         return bool(self._ahead) and self._ahead[0] is sql and not (self._awaiting or self._closed)
 
@@ -449,8 +449,8 @@ class Connection(Exchange, ABC):
     def foresee(self, *requests: tuple[messages.Request, int]) -> None:
         """Send requests, with their schema bytes, that will be made next in this order.
 
-        Making one of them then only reads its answer. So a distant node costs one wait instead of one for each.
-        Another request discards the answers that were not read, so foresee nothing that does harm if it is not made.
+        After `foresee((Leader(), 0), (Cluster(), 0))`, `leader()` and `cluster()` only read their answers, which saves
+        a round trip. Any other request discards the unread answers, so foresee only what is harmless if it is unused.
         """
         encoded = [messages.encode(request, schema) for request, schema in requests]
         if [*self._ahead][: len(encoded)] == encoded:
@@ -466,7 +466,7 @@ class Connection(Exchange, ABC):
 
     @contextmanager
     def aside(self) -> Iterator[None]:
-        """Allow requests while answers wait in the temporary file, which must have all of them (see `read_on`)."""
+        """Allow other requests in the middle of a result. `read_on` must have put all unread answers into `_spool`."""
         assert not self.has_unread_results
         paused = self._awaiting, self._has_queries, self._ahead, self._spool, self._decoder, self._query
         self._awaiting, self._ahead, self._spool, self._decoder = False, deque(), None, RowDecoder()
@@ -499,9 +499,9 @@ class Connection(Exchange, ABC):
         A lost answer therefore raises NodeUnreachable in place of OutcomeUnknown.
 
         The first request carries the handshake. So if the node has never answered, the error blames the handshake, and
-        NotSent becomes NodeUnreachable, too. The advice is then a guess of the stream: `if_silent` for a node that
-        stays silent, and `if_ended` for one that has closed the connection. `mismatch_if_ended` is the short form of
-        the latter.
+        NotSent becomes NodeUnreachable, too. The advice is then one of the stream's guesses at the cause: `if_silent`
+        if the peer stays silent or speaks HTTP, and otherwise `if_ended`. For a peer that has closed the connection,
+        `mismatch_if_ended` is added as the short form of that advice (see errors/short_form.py).
         """
         was_heard = self._heard
         try:
@@ -583,7 +583,7 @@ class Connection(Exchange, ABC):
             try:
                 raise error
             finally:
-                del error  # its traceback has this variable, and that cycle would keep a dropped session and its locks
+                del error  # a reference cycle through its traceback would keep a dropped session alive, with its locks
         raise self._broken(RemoteProtocolError(f"answered with {answer}"))
 
     def _decode(self, frame: Frame) -> messages.Response:
@@ -594,9 +594,9 @@ class Connection(Exchange, ABC):
 
 
 class Unsent:
-    """A context for requests of our own before a statement. If the connection fails, the statement was not sent.
+    """A context for the driver's own requests before the user's statement, which has not been sent at that point.
 
-    Raises NotSent, or TimedOut at the statement's time limit. Other errors pass unchanged.
+    So OutcomeUnknown becomes NotSent, and TimedOut says that the statement was not sent. Other errors pass unchanged.
     """
 
     def __init__(self, connection: Connection) -> None:
@@ -621,10 +621,10 @@ def make_room(
 ) -> None:
     """Enlarge the node's buffer if these queries need that (see wide_rows.py). Raises as `query` does.
 
-    Every method that sends a query calls it. The request is not sent along with the queries, because a node that
-    refuses it during a checkpoint might still run those.
+    Every method that sends a query calls this first. The buffer is enlarged by an extra query, whose syntax error has a
+    message of the needed length.
 
-    The buffer is enlarged by a query whose syntax error has a message of the needed length.
+    The extra query is sent alone, because a node that refuses it during a checkpoint might still run the real queries.
     """
     room = max(connection._room, at_least)
     for sql in queries:

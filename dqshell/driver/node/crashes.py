@@ -33,7 +33,11 @@ def may_ask_another(error: Error) -> bool:
 
 
 def died_in_routine(error: Error) -> bool:
-    """Whether the node went away during or between routine requests, so that one more leader may be tried."""
+    """Whether the node went away during or between routine requests, so that one more leader may be tried.
+
+    It went away between two requests if it could not be reached, or if the connection was found dead before sending.
+    A node that has only stayed silent (NoAnswer) does not count as gone.
+    """
     if error.may_have_crashed:
         return error.was_routine
     return isinstance(error, (NodeUnreachable, NotSent)) and not isinstance(error.__cause__, NoAnswer)
@@ -42,7 +46,8 @@ def died_in_routine(error: Error) -> bool:
 def with_one_more_leader(ask: Callable[[], _Answer]) -> _Answer:
     """Call `ask`, which runs queries of our own on a session. If the leader fails meanwhile, call it once more.
 
-    Each query must read the schema, or pass once over a table. The bound of the retry rule is too rough for those.
+    Each query must only read the schema, or pass once over a table. Such queries are harmless to repeat, although the
+    rough estimate of their work in sessions/retry_rule.py might forbid that.
     """
     try:
         return ask()

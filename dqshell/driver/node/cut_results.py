@@ -64,9 +64,14 @@ def safe_to_send_ahead(queries: Sequence[str], in_transaction: bool) -> Sequence
 class Cleanup:
     """Discards the unread results of one connection when it closes. Exchange calls it through its `Cleaner` protocol.
 
-    The function `is_deposed` tells whether another node leads, and `has_lock` whether the connection may hold the write
-    lock. Both default to `bool`, which returns False. `goes_on_when_deposed` is true for the releases that do not stop
-    their queries when another node takes over. The cluster's `members` decide whether a transfer can be advised.
+    is_deposed            a function that tells whether another node has taken the leadership
+    has_lock              a function that tells whether the connection may hold the write lock
+    goes_on_when_deposed  true for the releases that do not stop their queries when another node takes over
+    members               the cluster's members, which decide whether a transfer can be advised
+    overdue               the number of a request whose result sessions/background.py has already discarded for as long
+                          as is allowed, so that the time limit does not apply a second time; -1 if there is none
+
+    Both functions default to `bool`, which returns False.
     """
 
     limits: Limits = field(default_factory=Limits)
@@ -75,7 +80,7 @@ class Cleanup:
     has_lock: Callable[[], bool] = bool
     goes_on_when_deposed: bool = False
     members: Sequence[ServerInfo] = ()
-    overdue: int = -1  # the number of a request whose result has used up the time limit already (see background.py)
+    overdue: int = -1
 
     def patience(self, silent: float) -> float:
         """The seconds to wait for more data after so many `silent` ones. Raises NoAnswer to give the node up."""
@@ -104,7 +109,7 @@ class _Rest:
         self._has_lock = cleanup.has_lock()  # now, because the session goes on to other transactions
         self._is_check = connection.is_checking or cleanup.listener.is_checking
         self._begun = clock.monotonic()
-        self._is_explained = False
+        self._is_explained = False  # whether `_show_progress` has given its notice, which it does only once
         self._is_recalled = Event()  # tells the thread to stop
         self._reading = Lock()  # held by the thread
         _unfinished.add(self)
@@ -112,10 +117,11 @@ class _Rest:
     def finish(self) -> None:
         """Discard the results, or leave that to a thread, and close the socket.
 
-        A first signal, such as Ctrl-C, is postponed until this is done. A second one stops the discarding.
+        A first signal, such as Ctrl-C, is postponed until the results are discarded. A second signal stops the
+        discarding, or leaves it to a thread if the user is at the prompt.
 
-        If the connection closes because of an interrupt (`was_interrupted`), that was the first one, and it is already
-        being raised. So the second is not raised as well, unless it is a SystemExit.
+        If the connection closes because of an interrupt (`was_interrupted`), that interrupt counts as the first signal,
+        and is already being raised. Then the second signal is raised only if it is a SystemExit.
         """
         was_interrupted = isinstance(sys.exc_info()[1], (KeyboardInterrupt, Interrupted))
         postponed: BaseException | None = None
@@ -164,21 +170,27 @@ class _Rest:
 
     @property
     def _is_small(self) -> bool:
+        """Whether only one result is unread, and its SQL shows that it is too small to be cut off."""
         return has_small_result(self._connection.query_sql) and not self._connection.has_sent_ahead
 
     @property
     def _is_flowing(self) -> bool:
+        """Whether rows have begun to arrive (`is_streaming`), and the last ones came only a moment ago."""
         return self._connection.is_streaming and clock.monotonic() - self._connection.last_used < _STALLED_AFTER_SECONDS
 
     @property
     def harmless_end(self) -> str:
-        """How to end the query without a restart; "" if there is no way."""
+        """The advice to end the query by a transfer, which avoids a restart; "" if a transfer would not work.
+
+        A transfer works if rows flow, the release stops its queries when deposed, and another voter is known.
+        """
         cleanup = self._cleanup
         if not self._is_flowing or cleanup.goes_on_when_deposed or is_only_voter(cleanup.members):
             return ""
         return how_to_transfer(self._connection.address) if cleanup.members else ""
 
     def _limit(self) -> float:
+        """The seconds after which the discarding is given up. See the table at the top of this module."""
         limits = self._cleanup.limits
         if not self._connection.is_awaiting:  # only queries sent in advance are left, and nobody has cancelled them
             return max(limits.discard, SILENCE)
@@ -189,8 +201,9 @@ class _Rest:
     def _discard_some(self) -> bool:
         """Discard for a moment. Returns whether nothing more will arrive.
 
-        If the node is silent and deposed, the wait ends as if the connection had failed. But it goes on while there is
-        a `harmless_end`, because such a node ends the query when it next sends rows.
+        If the node is silent and deposed, the wait ends as if the connection had failed. The exception is a node for
+        which a transfer is being advised (`harmless_end`). That node ends the query when it next sends rows, so the
+        wait goes on.
         """
         is_silent = min(self._spent, clock.monotonic() - self._connection.last_used) >= _NOTICE_AFTER_SECONDS
         if self._failure is None and is_silent and not self.harmless_end and self._cleanup.is_deposed():
@@ -223,6 +236,11 @@ class _Rest:
         return True
 
     def _work(self) -> None:
+        """Discard the results in the thread, without a time limit, until they end or `recall` is called.
+
+        `way_out` is the advice to transfer the leadership, which is withdrawn if the rows stop flowing. Without that
+        advice, the user is told after a while to restart the node.
+        """
         node = self._connection.address
         with self._reading:
             way_out = harmless_end()  # the module's function: a transfer must suit all queries in the background
@@ -306,8 +324,9 @@ class _Rest:
         connection = self._connection
         if failure.may_have_crashed and not connection.is_relayed:
             return  # the node has ended, and its queries with it
-        # A silent node that has sent no rows yet learns that it was deposed before it sends any, and ends the query.
-        # On a release that goes on instead, only a result that is too small to be cut does no harm.
+        # The warning is needed if rows had begun to arrive, or if the connection may hold the write lock. Otherwise,
+        # the node learns that it was deposed before it sends any rows, and ends the query. But some releases go on
+        # with the query. They need the warning, too, unless every unread result is too small to be cut off.
         goes_on = self._cleanup.goes_on_when_deposed and not all(map(has_small_result, connection.unread_queries))
         if connection.is_streaming or self._has_lock or goes_on:
             _tell(
@@ -317,6 +336,7 @@ class _Rest:
             )
 
     def _give_up(self, when: str) -> None:
+        """Warn that the query may stay open. If its rows had begun to arrive, also mark the node for a restart."""
         connection = self._connection
         node = connection.address
         if connection.is_streaming:
@@ -345,7 +365,8 @@ class _Rest:
     def _cure(self) -> str:
         """The advice for a query that stays open: restart the node, after a transfer if that is safe.
 
-        After a failure, we cannot see whether rows still flow. So then it only counts whether they had begun to.
+        A node counts as still computing if no rows flow. After a failure of the connection, we cannot see the flow, so
+        the node counts as computing if it had not sent any rows.
         """
         node = self._connection.address
         # A transfer blocks a node that is still computing. On 1.18.2, it crashes one that has a write transaction.
@@ -354,12 +375,12 @@ class _Rest:
             restart = f"restart {node}"
         else:
             restart = how_to_restart(node, self._cleanup.members)
-        if self._is_small and self._failure is None:  # it was given only a moment, and will probably end by itself
+        if self._is_small and self._failure is None:  # we have waited only briefly, so the query will probably end
             return restart
         return f"{restart}. If the node does not shut down, use `kill -9`; no committed data is lost"
 
 
-_unfinished: set[_Rest] = set()
+_unfinished: set[_Rest] = set()  # the results that are being discarded in this process
 _in_background: set[_Rest] = set()  # those of them that have a thread
 
 
@@ -369,7 +390,7 @@ def is_discarding() -> bool:
 
 
 def harmless_end() -> str:
-    """How to end all queries in the background without a restart; "" if there is none, or no way."""
+    """The advice for one transfer that ends all queries in the background; "" if there is no such query or transfer."""
     ways = {rest.harmless_end for rest in list(_in_background)}
     return ways.pop() if len(ways) == 1 else ""
 

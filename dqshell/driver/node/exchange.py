@@ -57,19 +57,23 @@ TRACE_VARIABLE = "DQSHELL_TRACE"
 Patience = Callable[[float], float]
 
 _BUFFER_BYTES = 1 << 18
-_PAGE_BYTES, _SECONDS_PER_PAGE = 4096, 2.0  # a proxy may acknowledge a request at once, and pass it on this slowly
+# A proxy may acknowledge a request at once, and pass it on slowly. So each page of a request delays an inquiry.
+_PAGE_BYTES, _SECONDS_PER_PAGE = 4096, 2.0
 _DROPPED = "the network loses the packets of this connection"
 _ONE_PACKET_BYTES = 536  # every link passes a request up to this size in one packet
 _MAX_READ_AHEAD_BYTES = 1 << 22  # bytes that `read_on` stores at most
-# The header of the answer to DESCRIBE, and the length of the whole answer.
+# The header of the answer to DESCRIBE, and the length of the whole answer. `discard` uses that answer as an end marker.
 _DESCRIBED, _DESCRIBED_LENGTH = encode_frame(METADATA, 0, bytes(16))[:8], 24
 
 _all: WeakSet[Exchange] = WeakSet()
 
 
 def _leave_all_to_parent() -> None:
-    """Close a forked child's copies of the sockets. It would read its parent's answers, and keep its transactions open
-    after the parent has closed them."""
+    """Close a forked child's copies of the sockets.
+
+    Otherwise, the child could read its parent's answers, and would keep the parent's transactions open after the parent
+    has closed their connections.
+    """
     for exchange in list(_all):
         exchange.leave_to_parent()
 
@@ -123,7 +127,8 @@ class Exchange:
         discarded  how many bytes of those have arrived
 
     `is_streaming`: the first rows of a result have arrived, and more are to come.
-    `was_unacknowledged`: when the connection failed, the node lacked a part of the request, or its machine was gone.
+    `was_unacknowledged` is set when the connection closes during a request. It is true if the node's machine had not
+    received the whole request, or was gone.
     """
 
     trace_file: ClassVar[TraceFile | None] = None  # the program's; without it, TRACE_VARIABLE may name one
@@ -152,7 +157,7 @@ class Exchange:
         self._closed = False
         # Requests that were sent in advance, and whose answers were not read yet: as bytes, or queries as their SQL.
         self._ahead: deque[bytes | str] = deque()
-        self._skipped: bytes | str = b""  # the one of them whose answer is being discarded
+        self._skipped: bytes | str = b""  # the request from `_ahead` whose answer `skip_ahead` is discarding
         _all.add(self)
 
     def set_timeout(self, seconds: float) -> None:
@@ -174,7 +179,10 @@ class Exchange:
         self._close(None)
 
     def _close(self, failure: Error | None) -> None:
-        """`failure`: why nothing more can be read."""
+        """Close the connection. If results are unread and there is a `cleanup`, closing the socket is left to that.
+
+        `failure` says why nothing more can be read. It is None if the rest of the results can still be discarded.
+        """
         if self._closed:
             return
         self.was_unacknowledged = self._awaiting and self._lacks_acknowledgement()
@@ -216,7 +224,7 @@ class Exchange:
 
     @property
     def is_orphaned(self) -> bool:
-        """Whether it is closed, and the node may not learn of that."""
+        """Whether we have closed the connection while its packets were being lost, so the node may think it open."""
         return self._stream.is_orphaned
 
     @property
@@ -238,7 +246,8 @@ class Exchange:
     def has_unread_results(self) -> bool:
         """Whether the node may still have rows to send.
 
-        That is so if more answers are outstanding (the awaited one, and those of `_ahead`) than `read_on` has stored.
+        The caller has yet to read one answer if `_awaiting` is true, and one for each request in `_ahead`. If `read_on`
+        has stored all of those answers already, the node has nothing left to send.
         """
         stored = 0 if self._spool is None else self._spool.answers
         return self._has_queries and not self._closed and self._awaiting + len(self._ahead) > stored
@@ -268,7 +277,8 @@ class Exchange:
     ) -> None:
         """Send a request, unless that was done in advance. Raises NotSent, ConnectionLost, and as `reply_timeout`.
 
-        `only_asks`: it cannot change anything, so it may arrive late.
+        `has_queries` means that the request asks for rows. `only_asks` means that it cannot change anything. Such a
+        request does no harm if it arrives late, so the kernel need not drop it when the connection ends.
         """
         if self._closed:
             raise NotSent("the connection is closed", node=self.address)
@@ -315,7 +325,8 @@ class Exchange:
                 lost = self._lost(error)
                 # From the first byte on, the node may have got the whole request.
                 raise self._broken(lost if sent or self._stream.has_asked else NotSent(lost.message)) from None
-            # A signal handler often raises just after a send, whose count is then lost. It may have sent the rest.
+            # A signal handler often raises just after a send, so that `sent` misses the bytes of that send. If those
+            # may have completed the request, an answer may come, and `cleanup` stays in charge of it.
             if not isinstance(error, Error) and self._stream.has_asked and len(data) - sent <= MAX_SEND_BYTES:
                 self._may_be_incomplete = True
             else:
@@ -330,7 +341,7 @@ class Exchange:
         time begins at 0 again whenever a piece arrives.
         """
         begun = 0.0
-        was_late = False
+        was_late = False  # whether the one extra wait after the time limit has been granted
         try:
             if self._spool is not None and self._spool.frames:
                 raise_if_interrupted()  # these frames need no wait, which would notice an interrupt
@@ -342,7 +353,7 @@ class Exchange:
                     # This process was stopped (Ctrl-Z, a frozen machine), and the answer arrived in the meantime.
                     was_late, silent = True, self.timeout - 0.01  # allows one more, short wait
                 self._receive(reply_timeout, silent)
-            if not self._ahead:  # this answers the last request, so all have arrived
+            if not self._ahead:  # the node has got all our requests, so a reset would have nothing to discard
                 self._reset_at_end(False)
         except RemoteProtocolError as error:
             raise self._broken(error) from None
@@ -367,7 +378,9 @@ class Exchange:
         return frame
 
     def _receive(self, reply_timeout: Patience | None, silent: float) -> None:
-        moment = getattr(reply_timeout, "moment", 0.0)  # seconds for which an interrupt waits for the answer
+        """Wait for the next bytes, and feed them to `_reader`. The node has been silent for `silent` seconds so far."""
+        # The `reply_timeout` of routing/reply.py has a `moment`: the seconds to go on waiting after an interrupt.
+        moment = getattr(reply_timeout, "moment", 0.0)
         while True:
             wait = self._wait(reply_timeout, silent)
             try:
@@ -404,9 +417,11 @@ class Exchange:
         """Check the network after `silent` seconds without data. Raises ConnectionDropped.
 
         Returns the seconds of silence to go on with. If packets still move, the link is only slow, so for a
-        `reply_timeout` the count starts at 0 again. `is_sent` says that the whole request has been sent. If the silence
-        lasts after that, an inquiry tests on other connections whether the answer was lost (see silence.py). No
-        inquiry is begun if the fixed `timeout` ends the wait before the next check.
+        `reply_timeout` the count starts at 0 again.
+
+        If the silence lasts, an inquiry tests on other connections whether the answer was lost (see silence.py). An
+        inquiry begins only if the whole request has been sent (`is_sent`), and the wait `goes_on` beyond the next
+        check, at which its result is read.
         """
         silence = self._silence = self._silence or Silence(
             self._stream.tcp, step=self._step, seconds=min(silent, CHECK_INTERVAL_SECONDS)
@@ -429,8 +444,9 @@ class Exchange:
     def _given_up(self, error: OSError) -> Error:
         """The error for a connection that acknowledges nothing any more.
 
-        If the request is large and new connections work, its packets will never pass, and an orderly end would wait
-        behind them. A reset does pass, and releases our locks.
+        If a large request is being retransmitted although new connections work, the network drops large packets. An
+        orderly end of the connection would wait behind those packets for ever. So the connection is reset instead,
+        which takes one small packet, and makes the node release our locks.
         """
         lost, tcp = self._lost(error), self._stream.tcp
         with suppress(OSError):
@@ -496,7 +512,7 @@ class Exchange:
         connection can only be closed. Raises ConnectionLost.
 
         An exception may have come at any point of reading, so the frames cannot be counted. But requests are answered
-        in order: the answer to one more of them marks the end.
+        in order. So a DESCRIBE request is sent, and everything has arrived when the data ends with its answer.
         """
         deadline = Deadline(seconds)
         if self._may_be_incomplete:  # a new request could be read as the rest of the last one, so await an answer
@@ -519,6 +535,7 @@ class Exchange:
 
     def _count_discarded(self, data: memoryview) -> None:
         self.discarded += len(data)
+        # Discarded data is not parsed, so a whole page of it is taken as the sign that rows are arriving.
         self.is_streaming = self.is_streaming or self.discarded >= _PAGE_BYTES
         self.last_used = clock.monotonic()
 

@@ -21,7 +21,7 @@ def patience(wait: float, step: float) -> float:
 class Limits:
     """Time limits in seconds.
 
-    step       each step with one node; and the silence of a statement after which other nodes are asked who leads
+    step       each step with one node. If a statement is silent for this long, other nodes are asked who leads
     wait       the search for a leader; with 0, each node is asked, but no election is awaited
     busy       retries while another writer holds the database
     statement  a hard limit for a statement; None for none

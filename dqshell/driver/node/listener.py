@@ -16,7 +16,7 @@ class Listener:
     """Receives messages other than results. This base class logs warnings and dangers, and ignores the rest."""
 
     works_on = False
-    """Whether a person is waiting to type more, so that unwanted results are discarded in the background."""
+    """Whether the user goes on working at the prompt. If so, unwanted results are discarded in the background."""
     is_checking = False
     """Whether the running query only checks a statement that has not been sent yet."""
 
@@ -39,7 +39,8 @@ class Listener:
     def danger(self, message: str) -> None:
         """A notice that a node may crash or be damaged, or that writes may go to another cluster.
 
-        It is never hidden: a listener that does not override `notice` gets it as a warning.
+        It is never hidden. The `notice` of this base class shows nothing, so unless a subclass overrides that method,
+        the message goes to `warning`.
         """
         if getattr(self.notice, "__func__", None) is Listener.notice:
             self.warning(message)
@@ -47,7 +48,7 @@ class Listener:
             self.caveat(message)
 
     def urgent_notice(self, message: str) -> None:
-        """A `danger` that must not wait for the reader of the results, because a node waits for us."""
+        """A `danger` to show at once, even if a pager has not taken the earlier output, because a node waits for us."""
         self.danger(message)
 
     def detail(self, message: str) -> None:

@@ -34,6 +34,7 @@ class RestartMark(Enum):
 
     # Only earlier versions set this one, for the time of a large commit. It counts only on a node that does not lead.
     COMMITTING = 0x2D1
+    # The node has lost the leadership during a large commit, and may keep changes that the other nodes do not have.
     LOST_COMMIT = 0x2D2
     # A client has left something open: a query, or on dqlite 1.18.2 a transaction. A restart alone mends that.
     CUT_RESULT = 0x2D3
@@ -46,14 +47,15 @@ class RestartMark(Enum):
         return "it lost the leadership during a large commit, and may keep changes that the other nodes do not have"
 
 
-# The reason for CUT_RESULT on a release that keeps no transactions.
+# A more exact reason for CUT_RESULT, for the releases on which only a query can stay open, and no transaction.
 KEEPS_A_QUERY = "an unfinished query is stuck open on it, so it may crash after about 30 MB of further writes"
 
 
 def how_to_mend(node: str, after_transfer: bool = False, may_lead: bool = False) -> str:
-    """The advice for a node that may have kept a lost commit. Its next snapshot would make that permanent.
+    """The advice for a node with the mark LOST_COMMIT. Its next snapshot would make its wrong changes permanent.
 
-    `may_lead`: the node may be the leader again by the time that the user reads this, and could hand over.
+    `after_transfer` means that this text follows the advice to transfer the leadership. `may_lead` means that the node
+    may be the leader again by the time that the user reads this, and could hand over.
     """
     restart = f"Right after that, restart {node}" if after_transfer else f"Restart {node} now, before it leads again"
     then = "Then"
@@ -79,6 +81,7 @@ def split_weight(weight: int) -> tuple[int, RestartMark | None]:
 
 
 def _split(weight: int) -> tuple[int, RestartMark | None]:
+    """Like `split_weight`, but a drain marker keeps its details."""
     mark = _MARKS.get(weight >> _WEIGHT_BITS)
     if mark is None:
         return weight, None
@@ -92,7 +95,7 @@ def _joined(weight: int, mark: RestartMark | None) -> int:
 
 
 def set_mark(connection: Connection, mark: RestartMark) -> None:
-    """Mark the node until it restarts, unless it has such a mark already. Raises DatabaseError."""
+    """Mark the node until it restarts. An existing mark is kept, unless it is COMMITTING. Raises DatabaseError."""
     weight, present = _split(connection.describe().weight)
     if present in (None, RestartMark.COMMITTING):
         connection.weight(_joined(weight, mark))

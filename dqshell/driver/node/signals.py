@@ -37,7 +37,10 @@ def is_from_program(error: BaseException) -> bool:
 
 
 class _NoException(type):
-    """Makes a class that `except Error` catches, and `except Exception` does not, although Error is an Exception."""
+    """A metaclass that removes Exception from the ancestors of a class.
+
+    `except Error` catches a KeyboardInterrupt that was combined with an Error, but `except Exception` must not.
+    """
 
     def mro(cls) -> list[type]:
         return [base for base in super().mro() if base is not Exception]
@@ -46,10 +49,14 @@ class _NoException(type):
 def with_outcome(raised: BaseException, verdict: Error) -> BaseException:
     """The exception for a statement that `raised` has stopped. It has the attributes of `verdict`.
 
-    It is an instance of both their classes. But SystemExit and the like stay what they are, so that no clause for
-    errors catches them.
+    What is returned depends on `raised`:
 
-    For `Cancelled`, which is dqshell's own Ctrl-C, the verdict itself is returned.
+    - For `Cancelled`, which is dqshell's own Ctrl-C, it is the verdict itself.
+    - For an Exception or KeyboardInterrupt, it is a copy that is an instance of both classes. The copy keeps the
+      original in `_raised`.
+    - For SystemExit and the like, it is `raised` itself, so that no clause for errors catches it. The same holds if the
+      classes cannot be combined. `raised` then keeps the verdict in `_verdict`, and its original attributes in
+      `_own_attributes`, from which `without_outcome` restores them.
     """
     if isinstance(raised, Cancelled):
         return verdict
@@ -110,7 +117,11 @@ def with_other_outcome(error: BaseException, change: Callable[[Error], Error]) -
 
 
 def without_statement(error: BaseException) -> BaseException:
-    """The interrupt that `error` reports, without the outcome of a statement that the program does not know about."""
+    """The same interrupt as `error`, but with a plain Interrupted as its verdict.
+
+    Use this if the interrupted statement was the driver's own, such as the COMMIT of a batch. The program knows nothing
+    of that statement, and would take its outcome for that of the whole call.
+    """
     plain = Interrupted("interrupted")
     return with_outcome(without_outcome(error), plain).with_traceback(error.__traceback__)
 

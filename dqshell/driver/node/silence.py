@@ -29,11 +29,12 @@ Inquiry = Callable[[], str]
 class Awaited(NamedTuple):
     """A description of the answer that a connection waits for, from which an inquiry judges whether it was lost."""
 
-    is_made: bool  # it is a dump, or the rest of a frame. A node finishes those before it answers anybody else
-    query: str  # the statement whose rows it is, or ""
+    # True if the answer is a dump, or the rest of a frame. A node finishes making those before it answers anybody else.
+    is_made: bool
+    query: str  # the SQL of the query whose rows are awaited, or ""
     has_begun: bool  # the first rows have arrived
-    database: str | None  # that the connection has opened
-    endpoint: tuple[str, int] | None  # the host and port at its other end
+    database: str | None  # the database that the connection has opened
+    endpoint: tuple[str, int] | None  # the host and port at the other end of the connection
 
 
 class Silence:
@@ -43,12 +44,13 @@ class Silence:
         self._tcp = tcp
         self._step = step
         self._begun = clock.monotonic() - seconds
-        self._findings: Inbox | None = None  # of the inquiry that is under way
+        self._findings: Inbox | None = None  # receives the result of the running inquiry; None if none is running
 
     def has_moved(self) -> bool:
         """Whether data has moved since the last call, however slowly. Raises ConnectionDropped, OSError.
 
-        The connection counts as lost if the node's machine acknowledges nothing for two steps, or an inquiry says so.
+        The connection counts as lost if the node's machine acknowledges nothing for twice `step` seconds, or if an
+        inquiry has found a loss.
         """
         if self._tcp is not None and self._tcp.watch(2 * self._step):
             self._begun, self._findings = clock.monotonic(), None

@@ -28,13 +28,13 @@ class TraceFile:
     def __init__(self, path: str, with_values: bool, warn: Callable[[str], None]) -> None:
         self.with_values = with_values
         self.is_open = False
-        self.connections = count(1)  # numbers them
+        self.connections = count(1)  # gives each traced connection its number
         self._path = path
         self._warn = warn
         self._descriptor = -1
 
     def __del__(self, close: Callable[[int], None] = os.close) -> None:  # `os` may be gone when Python ends
-        if self._descriptor >= 0:  # not earlier, because another thread may be about to write
+        if self._descriptor >= 0:  # it is closed only here, because another thread may be about to write
             close(self._descriptor)
 
     def open(self) -> None:
@@ -61,7 +61,7 @@ class TraceFile:
             while data:
                 data = data[os.write(self._descriptor, data) :]
         except OSError as error:
-            if error.errno is None:  # a program's own time limit
+            if error.errno is None:  # not from the file, but from the program, such as a TimeoutError of its alarm
                 raise
             self.give_up(error)
 

@@ -35,8 +35,12 @@ def long_syntax_error(size: int) -> str:
 
 
 def room_for(sql: str, present: int = 0) -> int:
-    """The bytes to which the server's buffer must have grown before this query; at least the `present` ones."""
-    # Most queries need not be split into tokens.
+    """The size in bytes that the server's buffer needs for this query. It is at least the `present` size.
+
+    A query that lists more than MAX_SAFE_COLUMNS columns needs room for the largest page, and one with `*` gets room
+    for a page of this machine. Any other query needs nothing.
+    """
+    # A quick look for stars and commas spares most queries the splitting into tokens. count(*) is only one column.
     has_new_star = present < _LOCAL_PAGE_BYTES and "*" in sql.replace("(*)", "")
     if present >= LARGEST_PAGE_BYTES or not (has_new_star or sql.count(",") >= MAX_SAFE_COLUMNS):
         return present
@@ -65,6 +69,7 @@ def _result_list(sql: str) -> list[str]:
 
 
 def _first_row(after_values: Iterator[str]) -> list[str]:
+    """The tokens of the first row behind VALUES, without what is in nested parentheses."""
     words = []
     depth = 0
     for word in after_values:

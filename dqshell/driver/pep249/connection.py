@@ -67,6 +67,7 @@ def autocommit_flag(autocommit: object) -> bool:
         raise ConfigurationError(f"autocommit: expected {error}") from None
 
 
+# The verbs of the statements before which no transaction is begun. "" is the verb of an empty statement.
 _BEGIN_NO_TRANSACTION = frozenset(("", "PRAGMA", "VACUUM", "ATTACH", "DETACH"))
 
 
@@ -172,7 +173,10 @@ class Connection:
         self._end_transaction(ROLLBACK)
 
     def _end_transaction(self, sql: str) -> None:
-        """As in sqlite3, first wait for the statement of another thread, which may be about to begin a transaction."""
+        """Run `sql`, which is COMMIT or ROLLBACK, if there is a transaction.
+
+        As in sqlite3, this first waits for the statement of another thread, which may be about to begin a transaction.
+        """
         self._notice_fork()
         with self._lock:
             self._check_open()
@@ -185,7 +189,7 @@ class Connection:
         """Disconnect. This rolls back an open transaction."""
         self._is_closed = True
         self._notice_fork()
-        with self._lock:  # or another thread's statement could lose its BEGIN, and be applied at once
+        with self._lock:  # closing between another thread's BEGIN and its statement would apply that at once
             self.session.close()
 
     def _check_open(self) -> None:
@@ -214,11 +218,12 @@ class Connection:
     def _prepare(self, statement: Statement, may_begin: bool) -> None:
         """Get ready for a statement: receive what is left of the last result, and begin a transaction if necessary.
 
-        No transaction is begun while one is open, or is lost and awaits `rollback`. But if it was the BEGIN that failed
-        (Stage.UNBEGUN), no work was lost, so the program may just try its statement again, as in sqlite3.
+        No transaction is begun while one is open, or while a lost one awaits `rollback`. A transaction whose BEGIN has
+        failed (Stage.UNBEGUN) also counts as lost, but it has lost no work. So it needs no `rollback`, and the program
+        may just try its statement again, as in sqlite3.
 
         `has_only_read` stays true through queries, and through PRAGMAs that only set something for the connection
-        (`is_local`), because these leave the transaction nothing to commit. Any other statement ends it.
+        (`is_local`), because these leave the transaction nothing to commit. Any other statement makes it false.
         """
         self._check_open()
         ends = statement.control in (BEGIN, COMMIT, ROLLBACK)
@@ -299,7 +304,7 @@ class Connection:
             lock.release()
 
     def _pragma(self, statement: Statement) -> Result:
-        """Run a PRAGMA, or answer it here: busy_timeout, and foreign_keys where it is postponed.
+        """Run a PRAGMA. busy_timeout and a postponed foreign_keys are answered here, without asking the node.
 
         SQLite ignores a change of foreign_keys inside a transaction, which a mere query may have begun here. So if the
         transaction has only read, the change is postponed until the transaction writes or ends. If it has written, the
@@ -313,7 +318,7 @@ class Connection:
                 session.limits.busy = int(argument) / 1000
             return Result.of_value(session.node, "timeout", round(session.limits.busy * 1000))
         if name == "foreign_keys" and session.transaction.is_open:
-            if argument is None and self._foreign_keys.value is not None:
+            if argument is None and self._foreign_keys.value is not None:  # report the postponed value as if it was set
                 return Result.of_value(session.node, name, self._foreign_keys.value)
             if argument is not None and self.has_only_read:
                 self._foreign_keys.set(argument)
@@ -448,10 +453,10 @@ class Cursor:
         return self
 
     def _run_script(self, script: str) -> None:
-        """Run the statements. If an error comes after some were committed, it says how many (`applied`).
+        """Run the statements. If an error comes after some were committed, the error says how many (`applied`).
 
-        `came_after_commit`: the error is an interrupt that came when its statement was already applied. `verdict_of` is
-        None for an exception that does not tell the outcome of a statement.
+        A statement also counts as committed if an interrupt came just after its commit (`came_after_commit`). An
+        exception that carries no outcome, so that `verdict_of` returns None, is raised unchanged.
         """
         connection = self.connection
         try:

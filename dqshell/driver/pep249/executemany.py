@@ -47,14 +47,15 @@ _SUBQUERY = frozenset(("SELECT", "IN"))  # a joined INSERT would evaluate a subq
 
 _log = Logger(__name__)
 
-_MAX_UNJOINED_ROWS = 4  # rows that take less time one by one than the question whether they can be joined
+_MAX_UNJOINED_ROWS = 4  # sending so few rows one by one is faster than finding out whether they can be joined
 
 
 class ManyRows:
     """Runs `statement` for each of some rows. `changed` counts the rows of the table that were changed.
 
-    Inside a transaction, an error leaves some rows behind, which the caller rolls back. Outside, rows are applied in
-    batches, or one by one if it is no INSERT; an error leaves those before it, and says so.
+    Inside a transaction, the caller must roll back the rows that were written before an error. Outside a transaction,
+    the rows of an INSERT are committed in batches, and those of other statements one by one. After an error, the
+    earlier rows then stay applied, and the error says so.
 
     The iterator of the rows is the program's own code, and may run statements on the same connection. So `receive`,
     which reads the rest of an open result, is called before anything is sent.
@@ -93,7 +94,7 @@ class ManyRows:
                 raise
             raise after_changes(error, applied) from None
         finally:
-            self._failure = None  # its traceback has this object, and that cycle would keep a dropped session's locks
+            self._failure = None  # a reference cycle through its traceback would keep a dropped session's locks
 
     def _load(self, rows: Iterable[Any]) -> None:
         """Apply the rows outside of a transaction, on whichever node leads."""
@@ -119,8 +120,10 @@ class ManyRows:
         if insert is None or insert.width > MAX_PARAMS:
             self._one_by_one(left)
             return
-        if is_part and self._session.transaction.lock is not Lock.WRITE:  # get the lock before `_may_join` reads
-            self._one_by_one(islice(left, 1))  # a transaction that reads first may be unable to write
+        # `_may_join` reads the schema, and a transaction that reads first may be unable to write (BusySnapshot). So the
+        # first row is inserted alone, which takes the write lock.
+        if is_part and self._session.transaction.lock is not Lock.WRITE:
+            self._one_by_one(islice(left, 1))
         self._receive()
         self._width = insert.width
         self._most = most_rows(self._width) if self._may_join(insert) else 1
@@ -163,9 +166,12 @@ class ManyRows:
     def _take_list(self, rows: Iterator[Any]) -> None:
         """Convert the rows of a whole statement at a time, which is faster.
 
-        If that fails, `_take` converts the same rows one by one, so that those before the bad one are kept, and it
-        raises that row's error. If no row fails then, the first exception had another cause, such as a time limit of
-        the program. It is raised, and these rows are not sent.
+        If that fails, `_take` converts the same rows one by one. It keeps those before a bad row, and raises that row's
+        error. If `_take` finds no bad row, the first exception decides what happens:
+
+        - After an Error, the work goes on. The rows only had a form that `_values` cannot convert, such as mappings.
+        - Any other exception had another cause, such as a time limit of the program. It is raised, and these rows are
+          not sent.
         """
         while chunk := list(islice(rows, self._most)):
             self._send()
@@ -205,6 +211,7 @@ class ManyRows:
         self._send(is_all=True)
 
     def _send(self, is_all: bool = False) -> None:
+        """Pass the rows in `_taken` to the Bulk, which sends them when its batch is full, or at once with `is_all`."""
         if self._failure is not None:
             raise self._failure
         self._check_transaction()
@@ -226,9 +233,10 @@ class ManyRows:
 
 
 def applied_rows(error: BaseException, changed: int) -> str:
-    """Describe what a call has applied, if it had `changed` rows before the statement that `error` has stopped.
+    """Describe what a call of several statements had applied when `error` stopped it, such as "3 rows changed".
 
-    Returns "" if that is nothing, or if the error has no outcome.
+    `changed` counts the rows of the earlier statements. Returns "" if nothing was applied, or if the error carries no
+    outcome.
     """
     if verdict_of(error) is None:
         return ""

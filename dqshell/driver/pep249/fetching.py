@@ -24,7 +24,10 @@ Values = tuple[Value, ...]
 
 
 class Unfetched:
-    """The rows of a result that were not fetched yet. `left` iterates over them. Unwanted ones are not kept."""
+    """The rows of a result that were not fetched yet. `left` iterates over them.
+
+    `is_wanted` turns false when the cursor gives the rows up. `receive` then reads them without keeping them.
+    """
 
     __slots__ = ("_pages", "is_wanted", "left")
 
@@ -36,17 +39,20 @@ class Unfetched:
     def discard(self, in_finalizer: bool = False) -> None:
         """Give the rows up. If an open query endangers this node, they are read to their end now.
 
-        `in_finalizer`: the garbage collector calls this, so an interrupt cannot be raised, and is kept for later.
-
-        A signal handler's exception therefore arrives only at the connection's next use, if it was raised while a
-        dropped cursor read its rows. In other finalizers, Python only prints such an exception.
+        `in_finalizer` means that the garbage collector calls this for a dropped cursor. Python only prints an exception
+        that leaves a finalizer. So if an interrupt or a signal handler's exception comes while the rows are read, it is
+        kept, and raised at the connection's next use.
         """
         self.is_wanted = False
         if isinstance(self._pages, Pages):  # the result comes from a node, and may still be arriving
             self._pages.close(in_finalizer)
 
     def receive(self) -> None:
-        """Read all rows, so that the node can answer something else. A failure is raised when a fetch reaches it."""
+        """Read all rows into memory, so that the node can answer something else.
+
+        A failure of the query belongs to its cursor, so it is raised only when a fetch reaches it. An interrupt is
+        raised at once, and the cursor later gets ReadCutOff.
+        """
         rows: list[Values] = []
         try:
             if self.is_wanted:
@@ -86,7 +92,7 @@ def row_maker(cursor: Any) -> Callable[[Values], Any] | None:
 
 @lru_cache(maxsize=256)
 def _cursor_of_sqlite(names: tuple[str, ...]) -> Any:
-    """A cursor with these columns, because sqlite3.Row takes their names from no other class."""
+    """A real sqlite3 cursor with these column names, because sqlite3.Row accepts no other kind of cursor."""
     import sqlite3
 
     with closing(sqlite3.connect(":memory:")) as connection:

@@ -23,7 +23,10 @@ _OVERLAPS_FOR_WARNING = 20
 
 
 class Overlaps:
-    """The transactions of this process that the default of `begin` has begun for a query, by node and database."""
+    """Tracks the transactions of this process that a query has begun implicitly.
+
+    For each node and database, `_series` has the number of overlaps in a row, and the transactions seen there.
+    """
 
     def __init__(self) -> None:
         self.reset()
@@ -34,6 +37,7 @@ class Overlaps:
         self._series: dict[tuple[str | None, str], tuple[int, WeakSet[Transaction]]] = {}
 
     def began(self, session: Session) -> None:
+        """Count the transaction that the session has just begun, if the leader's release may have the flaw."""
         if not session.kind.may(DIES_OF_READERS):
             return
         if not self._lock.acquire(blocking=False):  # a signal handler must not wait for the code that it interrupts

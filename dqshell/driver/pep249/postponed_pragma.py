@@ -9,8 +9,8 @@ SQLite ignores that PRAGMA inside a transaction. In sqlite3, a query begins none
 The setting only concerns writes, so it can wait for the first one. If another client has written since the query, the
 write gets BusySnapshot, as it would have in the old transaction.
 
-For the same reason, BEGIN and VACUUM succeed in a transaction that has postponed the PRAGMA and written nothing: that
-transaction is ended first.
+In sqlite3, BEGIN and VACUUM also work after queries. So if one of them comes while the PRAGMA is postponed, the
+transaction, which has written nothing, is ended first.
 """
 
 from __future__ import annotations
@@ -36,7 +36,11 @@ class PostponedPragma:
         self.value = int(turns_on(argument))
 
     def before(self, statement: Statement) -> None:
-        """Set the PRAGMA if the time has come. Raises BusySnapshot, and as Session.run does."""
+        """Set the postponed PRAGMA if this statement needs it. Raises BusySnapshot, and as Session.run does.
+
+        Inside a transaction, it stays postponed through queries, COMMIT, ROLLBACK, and PRAGMAs that only set something
+        for the connection. Any other statement, such as a write, needs it.
+        """
         transaction = self._session.transaction
         if self.value is None or transaction.is_lost:
             return
@@ -49,8 +53,11 @@ class PostponedPragma:
             self._replace_transaction()
 
     def _end_transaction(self) -> None:
-        """A COMMIT can fail with an unknown outcome, which the program would take for that of its own statement. So
-        there is one only if a rollback may undo something, such as a write that was made directly on the session."""
+        """End the transaction, by ROLLBACK if possible.
+
+        A COMMIT can fail with an unknown outcome, which the program would take for that of its own statement. So COMMIT
+        is used only if the transaction has changes, such as a write that was made directly on the session.
+        """
         self._session.run(COMMIT if self._session.transaction.has_changes else ROLLBACK)
 
     def _apply(self) -> None:
@@ -58,7 +65,7 @@ class PostponedPragma:
         self.value = None
 
     def _replace_transaction(self) -> None:
-        """End the transaction, set the PRAGMA, and begin another. Raises BusySnapshot if that sees other data."""
+        """End the transaction, set the PRAGMA, and begin another. Raises BusySnapshot if the data may have changed."""
         session = self._session
         if session.run("PRAGMA foreign_keys").fetchall() == [(self.value,)]:
             self.value = None
@@ -80,7 +87,10 @@ class PostponedPragma:
             raise BusySnapshot("database is locked", code=517, node=session.node)  # SQLITE_BUSY_SNAPSHOT
 
     def _snapshot(self) -> object:
-        """What identifies the data that the transaction sees. Each connection counts versions for itself."""
+        """A value that identifies the data that the transaction sees.
+
+        It includes the connection, because PRAGMA data_version can be compared only within one connection.
+        """
         version = self._session.run("PRAGMA data_version").fetchall()
         return version, self._session._state.link.connection
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 from datetime import date, datetime, time
 from time import localtime
 
-# In SQLite, a value has a type, and a column has none. So these are equal to nothing in a cursor's `description`.
+# In SQLite, a value has a type, and a column has none. So the type codes in a cursor's `description` are None, and
+# never equal one of these.
 STRING, BINARY, NUMBER, DATETIME, ROWID = str, bytes, float, datetime, int
 Date, Time, Timestamp, Binary = date, time, datetime, bytes
 DateFromTicks, TimestampFromTicks = date.fromtimestamp, datetime.fromtimestamp

@@ -88,7 +88,7 @@ class DeclaredTypes:
         self.unguarded = unguarded
         self._triggers: ValueTriggers | None = None  # of this connection
         self._created: set[str] = set()  # tables that this session has created since the whole schema was read
-        self._may_be_undone = False  # whether the open transaction has changed the schema
+        self._may_be_undone = False  # whether the open transaction has changed the schema, which a rollback would undo
         self._was_just_checked = False  # whether no statement has relied on the last check of the version yet
         self._checked_at = 0.0
         self._recent_writes: deque[tuple[str, str]] = deque(maxlen=_MAX_RECENT_WRITES)  # see _table_of
@@ -97,13 +97,14 @@ class DeclaredTypes:
     def _forget(self) -> None:
         """Forget everything that depends on the schema."""
         self.generation += 1
-        self._version: object = None
-        self._known_words: set[str] = set()  # of statements for which the version was checked
-        self._whole: TypedColumns | None = None
+        self._version: object = None  # the answer to PRAGMA schema_version; None until it is checked
+        self._known_words: set[str] = set()  # the words of statements for which the version was checked
+        self._whole: TypedColumns | None = None  # what we know of the whole schema; None until it is read
         self._part: TypedColumns | None = None  # the tables that writes have reached, while the whole is not read
         self._side_effects: SideEffects | None = None
         self._written: dict[tuple[RowChange, ...], list[GuardedTable]] = {}  # see _tables_written
-        self._result_names: dict[str, list[str] | None] = {}  # by query; None if it is sent as it is
+        # For each query, the names of its columns if it must be rewritten, and None if it is sent as it is.
+        self._result_names: dict[str, list[str] | None] = {}
         self._returning: dict[str, tuple[str, list[str]]] = {}  # see _rewrite_returning
 
     def connected(self, connection: Connection, is_open: bool) -> None:
@@ -209,9 +210,11 @@ class DeclaredTypes:
         return list(takewhile(lambda query: not typed.may_be_returned_by(query), behind))
 
     def _long_names_of_star(self, connection: Connection, sql: str) -> list[str] | None:
+        """The names of the columns of a query with `*`, if they are too long for the server; otherwise None."""
         return self._whole_schema(connection).wide.long_names(sql, partial(self._ask, connection))
 
     def _ask_for_names(self, connection: Connection, sql: str) -> list[str]:
+        """Ask the server for the names of a query's columns, without running the query."""
         from .expressions import names_of
 
         try:
@@ -252,6 +255,11 @@ class DeclaredTypes:
     def _query_expressions(
         self, connection: Connection, sql: str, names: list[str], params: Params, behind: Sequence[str], limit: Patience
     ) -> Rows:
+        """Run the query in the form that returns expressions, and give its columns these `names`.
+
+        If that form fails, `_compile` raises any error in the user's own SQL. Otherwise the names may be out of date.
+        They are read again, and the query is repeated if their number has changed.
+        """
         from .expressions import as_expressions
 
         _log.debug("rewriting the query to return expressions: it may have DATETIME or BOOLEAN columns, or long names")

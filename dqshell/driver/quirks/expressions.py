@@ -114,7 +114,7 @@ def returning_expressions(sql: str, columns: Mapping[str, str]) -> str:
 
     `columns` has the declared type of each column of the changed table, by name. It is empty if no column is typed.
     """
-    # Other columns must stay as they are: here, +price would return the REAL 2.0 as the integer that is stored for it.
+    # Only typed columns get a +. After RETURNING, +price would turn the REAL 2.0 into the integer 2 that SQLite stores.
     typed = {fold(name): name for name, kind in columns.items() if needs_fitting(kind.upper())}
     words = read_tokens(sql)
     returning = next(place for place, word in enumerate(words) if word.depth == 0 and word.upper() == "RETURNING")
@@ -168,7 +168,7 @@ def _as_expression(item: ResultColumn, written: str, typed: Mapping[str, str]) -
         return written
     if is_column_name(value) and folded_name(value[-1]) in typed:
         name = typed[folded_name(value[-1])]
-    elif value[0].depth > 0 and value[0].upper() in ("SELECT", "VALUES", "WITH"):
+    elif value[0].depth > 0 and value[0].upper() in ("SELECT", "VALUES", "WITH"):  # a subquery
         name = item.text
     else:
         return written

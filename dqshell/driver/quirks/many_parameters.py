@@ -33,9 +33,9 @@ _MAX_POWER_OF_TWO = 1 << 62  # the greatest power of two that is an integer in S
 
 
 def with_values(sql: str, values: Sequence[Value], ask: Callable[[str], Page] | None) -> str:
-    """The statement without parameters. It must be one that compiles. `ask` runs a query on the server, if it can.
+    """The statement with these values in place of its parameters. The caller must have checked that it compiles.
 
-    Raises LocalProtocolError.
+    `ask` runs a query on the server, and is None if there is no server to ask. Raises LocalProtocolError.
     """
     _log.debug("writing %d parameters into the statement, because this server counts only 255", len(values))
     exact = _exact_floats(values, ask)
@@ -55,7 +55,7 @@ def with_values(sql: str, values: Sequence[Value], ask: Callable[[str], Page] | 
 
 
 def _exact_floats(values: Sequence[Value], ask: Callable[[str], Page] | None) -> set[float]:
-    """The floats among these values that the server reads from their decimal digits without an error."""
+    """The floats among these values that the server reads from their decimal digits without rounding them."""
     floats = list({value for value in values if type(value) is float and value and isfinite(value)})
     if ask is None or not floats:
         return set()
@@ -64,7 +64,7 @@ def _exact_floats(values: Sequence[Value], ask: Callable[[str], Page] | None) ->
 
 
 def _aliases(sql: str, words: Sequence[Token]) -> Iterator[Edit]:
-    """Give its present name to each column of a result that is named after a text with a parameter."""
+    """Keep the names of result columns that contain a parameter: `SELECT ? + 1` gets the alias "? + 1"."""
     for place, word in enumerate(words):
         if word.upper() not in ("SELECT", "RETURNING"):
             continue

@@ -68,7 +68,9 @@ def with_remains(
 ) -> DatabaseError:
     """The error with what remains of `statement`, which must be the last one that was run on the connection.
 
-    A wrong type for a column of a STRICT table is a case of its own, which wrong_types.py handles.
+    There are three results: some rows stay, nothing stays, or that is unknown. `stays=True` marks an error after which
+    changes stay, or may stay in the open transaction. A wrong type for a column of a STRICT table is a case of its own,
+    which wrong_types.py handles.
 
     Temporary objects are read only if the connection has some (`has_temporary`). On any other connection, the read
     would create the temporary schema. After that, a transaction cannot set temp_store, which CREATE TEMP needs on old

@@ -34,8 +34,8 @@ _OFF = ("0", "off", "no", "false")
 _ON = ("1", "on", "yes", "true")
 
 _MANAGED = "dqlite manages this itself, and this server would reject the statement, or crash now or at a later write"
-# Dangerous PRAGMAs: the arguments that are safe (None: no argument), the servers that it concerns (None: all), and the
-# reason. Other servers refuse the dangerous forms themselves.
+# For each dangerous PRAGMA: its safe arguments (None stands for no argument), the releases that it endangers (None
+# stands for all), and the reason for the refusal. The other releases refuse the dangerous forms themselves.
 _DANGEROUS: dict[str, tuple[tuple[str | None, ...], Releases | None, str]] = {
     "count_changes": ((None, *_OFF), None, "every change would return a row, and the second one crashes the server"),
     "hard_heap_limit": ((None, "0"), None, "it limits the memory of the whole server, which then answers no request"),

@@ -36,7 +36,8 @@ OUR_NAME_PREFIX = "dqshell_declared_"
 class Releases:
     """The releases from `first` to `last`. "" means from the beginning, or to this day.
 
-    This stands for something that they do, or for a kind of servers that cannot be told apart.
+    Such a range has two uses. A flaw, such as LOSES_RETURNING, is the range of releases that have it. A "kind" is a
+    range of releases that `identify` cannot tell apart (see KINDS).
     """
 
     def __init__(self, first: str, last: str) -> None:
@@ -149,8 +150,8 @@ ABORTS_ON_WAL = Releases("1.18.3", "1.18.4")
 """A node aborts at every start if its snapshot has a WAL, as nodes before 1.17.0 wrote it."""
 
 READS_ONE_COMPRESSION = Releases("1.18.3", "")
-"""A node does not start from a compressed snapshot if its program turns compression off, nor from another one if it
-does not."""
+"""A node starts only from a snapshot that matches its setting: an uncompressed one if its program turns compression
+off, and otherwise a compressed one."""
 
 CRASHES_ON_DUMP = Releases("1.18.3", "")
 """DUMP overruns the heap while the transaction that made the database smaller is only in the WAL (vfs.c,

@@ -40,6 +40,7 @@ class ResultColumn:
 
     @property
     def has_alias(self) -> bool:
+        """Whether the last word is an alias, as in `a AS b` or `count(*) n`, but not in `a AND b` or `X'00'`."""
         if len(self.words) < 2:
             return False
         before, last = self.words[-2:]
@@ -132,6 +133,7 @@ def _long_names(query: str) -> list[str] | None:
 
 
 def fill_a_page(names: Sequence[str]) -> bool:
+    """Whether these names of columns leave no room for a row in a page of a result."""
     return sum(map(_size_on_the_wire, names)) >= _RESULT_PAGE_BYTES
 
 

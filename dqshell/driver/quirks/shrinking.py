@@ -107,7 +107,7 @@ class Shape(NamedTuple):
 
     @property
     def is_large(self) -> bool:
-        """Whether it cannot have shrunk to this size without a checkpoint becoming due."""
+        """Whether the database is so large that a VACUUM, which writes every page, would have made a checkpoint due."""
         return self.pages >= CHECKPOINT_PAGES and not self.auto_vacuum
 
     @property

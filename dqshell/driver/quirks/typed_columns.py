@@ -80,6 +80,7 @@ class TypedColumns:
 
     @property
     def are_none(self) -> bool:
+        """Whether no table has a typed column."""
         return not self._columns
 
     @property

@@ -91,8 +91,8 @@ class ValueTriggers:
     ) -> None:
         """Prepare for a statement that may change the schema.
 
-        ALTER drops all our triggers. A statement that creates or drops a table affects only that table. Any other
-        CREATE leaves the triggers as they are, and after anything else, none of them is trusted.
+        Before ALTER, we drop all our triggers. A statement that creates or drops a table affects only the triggers of
+        that table. Any other CREATE affects none. After any other statement, all triggers are created anew when needed.
         """
         target = statement.target
         if statement.verb == "ALTER":  # dropping a column fails if a trigger names it

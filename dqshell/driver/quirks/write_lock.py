@@ -56,7 +56,10 @@ def _repeat(leader: Connection, request: Callable[[], _T], seconds: float, pause
 
 
 def _for_this_release(error: Busy, leader: Connection) -> Busy:
-    """The advice of the class leaves the choice of the release to the reader."""
+    """Replace the general advice of Busy, which covers all releases, with the advice for this leader's release.
+
+    The error stays as it is if it is of a subclass, if it has advice of its own, or if the release is not known.
+    """
     if type(error) is not Busy or error.has_own_advice or not isinstance(leader.release, Releases):
         return error
     return error.amended(advice=how_to_get_the_lock(leader.address, (), leader.release))

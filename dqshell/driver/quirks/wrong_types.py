@@ -20,6 +20,7 @@ from ..node.connection import Connection
 
 _SQLITE_MISMATCH, _SQLITE_CONSTRAINT_DATATYPE = 20, 3091
 _ABORT = 2  # the second operand of a Halt that undoes the statement
+# The instructions that go on to a further row, or run a trigger. Without them, a statement writes only once.
 _MORE_THAN_ONE_WRITE = frozenset(("Next", "Prev", "VNext", "SorterNext", "Yield", "RowSetRead", "Program"))
 
 
@@ -36,6 +37,7 @@ def with_rows_in_doubt(error: DatabaseError, statement: Statement, connection: C
 
 
 def _may_keep_rows(statement: Statement, connection: Connection) -> bool:
+    """Whether the statement may write several rows, and SQLite keeps no journal with which to undo the first ones."""
     try:
         program = connection.query(f"EXPLAIN {statement.sql}").fetchall()
     except DatabaseError:  # some servers can explain only statements that read

@@ -140,7 +140,8 @@ class Remembered:
         direct = next((one for one in sightings if set(one.servers) <= set(servers)), None)
         if direct is None or same_cluster(direct.members, newest.members):
             return newest.members
-        # The remaining lines are older than both. If one has the cluster of `newest`, the server has left that.
+        # `sightings` goes on with the lines before `direct`. If one of them has the cluster of `newest`, the server was
+        # in that cluster first, and has left it since.
         is_former_cluster = any(same_cluster(newest.members, older.members) for older in sightings)
         return direct.members if is_former_cluster else newest.members
 
@@ -161,10 +162,12 @@ class Databases:
 
     Each line has the members of a cluster, and a name in hexadecimal, because it may contain any character.
 
-    usual    names from the user's configuration
-    vouched  those of them that may be opened without a check (see databases.look_up)
-    doubted  those of them that need a check even if an application uses that name
-    empty    those that were opened, and had nothing in them
+    These names are kept only in memory:
+
+        usual    names from the user's configuration
+        vouched  configured names that may be opened without a check (see databases.look_up)
+        doubted  configured names that need a check even if an application uses the same name
+        empty    names that were opened, and whose database had nothing in it
 
     A cluster of one node that was rebuilt at the same address cannot be told from the earlier one. So a remembered name
     is opened there without a check, which leaves an empty database. The name is checked again once the cluster has
@@ -253,10 +256,11 @@ class Databases:
     def _history(self, members: Sequence[ServerInfo]) -> Iterator[tuple[Sequence[ServerInfo], str]]:
         """Yield the members and the last word of each line about this cluster, the newest first, back to a recovery.
 
-        A line is about this cluster if its members match the present ones, or those of the oldest line so far. So the
-        search follows the cluster back through its changes of members. A list is not `distinctive` if it has only a
-        first node, because any new cluster at that address has the same list. Such a line counts only if no newer line
-        shows one of these members in another cluster.
+        The lines are read backwards. A line is about this cluster if its members match the present ones, or those of
+        the oldest line that has matched so far. So the search follows the cluster back through its changes of members.
+
+        A line that lists only a first node is not `distinctive`, because any new cluster at that address has the same
+        list. Such a line is skipped if a newer line shows one of our members in another cluster.
         """
         earliest = members  # of the lines so far
         related = set(_as_words(members))

@@ -59,9 +59,13 @@ def same_cluster(known: Iterable[Identified], listed: Iterable[Identified]) -> b
 def descends_from(known: Iterable[Identified], listed: Iterable[Identified]) -> bool:
     """Whether `listed` members have belonged to the `known` cluster, however few they are.
 
-    That is so if both lists share a member with a generated, random id, or if all listed members are known ones, and
-    not only a first node. It can hold where `same_cluster` does not: after most members were replaced, or for a
-    recovered part of the cluster. The other members may then still be running.
+    That is so in two cases:
+
+    - Both lists share a member with a generated, random id.
+    - All listed members are known ones, and at least one of them is not a first node.
+
+    This can hold where `same_cluster` does not: after most members were replaced, or for a recovered part of the
+    cluster. The members that are no longer listed may then still be running.
     """
     return _descends_from(keys(known), keys(listed))
 
@@ -93,7 +97,7 @@ def distinctive(members: Collection[MemberKey]) -> bool:
 
 
 def _is_first_node(member: MemberKey) -> bool:
-    """Whether it has an id with which a node makes a cluster of itself."""
+    """Whether the member has one of the ids that the founder of a cluster gets."""
     id, _ = member
     return id in FIRST_IDS
 

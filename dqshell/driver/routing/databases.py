@@ -85,12 +85,13 @@ def look_up(
 def _looking_for(database: str, *, is_routine: bool) -> AbstractContextManager[None]:
     """Turn the death of a node during this block into an error that says what it was asked.
 
-    `is_routine`: no node is known to die of these requests.
+    `is_routine` says that the requests in the block are not known to crash any node.
     """
     return suspecting(f"dqshell's check whether the database {database!r} exists", is_routine=is_routine)
 
 
 def _is_blank(connection: Connection) -> bool:
+    """Whether nothing was ever written to the open database."""
     from ..quirks.shrinking import Shape  # most runs open a database that is known
 
     return Shape.of(connection).is_blank
@@ -141,8 +142,8 @@ def find(
 ) -> str:
     """The name of the database that the cluster would open for this name; "" if it would create one.
 
-    `kind` is the leader's, if that is known. Raises an error if the leader cannot be asked, or if a node dies. A
-    follower may not know a new database yet, so the leader confirms that there is none.
+    `kind` is the range of releases that the leader may run, if that is known. Raises an error if the leader cannot be
+    asked, or if a node dies. A follower may not know a new database yet, so the leader confirms that there is none.
     """
     followers = [member for member in members if member.address != leader and member.role != SPARE]
     if kind is not None and kind.may(CRASHES_ON_DUMP):
@@ -172,8 +173,10 @@ def found_by(
 ) -> str:
     """The name of the database that one node would open for this name, as for `find`. Raises DatabaseError.
 
-    If DUMP may crash the node, the name is opened instead if the node `leads`, and a follower returns "". With
-    `members`, it is first checked that the node is the member that this list has at its address. `seems_missing`:
+    Usually the node is asked with DUMP. If DUMP may crash it, a node that `leads` opens the name instead, and for a
+    follower the result is "".
+
+    With `members`, we first check that the node belongs to the cluster with these members. `seems_missing` says that
     another node has found no such database, so DUMP is expected to be harmless.
     """
     with closing(_Copies(address, network, preparing, members)) as copies:
@@ -204,7 +207,7 @@ class _Copies:
         self._network = network
         self._silence = min(_COPYING_SILENCE_SECONDS, network.timeout)
         self._connection: Connection | None = None
-        self._large = _LARGE_DATABASE_BYTES
+        self._large = _LARGE_DATABASE_BYTES  # `content` stops reading a copy of more bytes than this
 
     def connect(self) -> Connection:
         """The connection, or a new one if it was closed while a large database arrived."""
@@ -222,12 +225,12 @@ class _Copies:
     def name_of(self, database: str, kind: Releases) -> str:
         """The name of the database that the node opens for this name; "" if there is none.
 
-        A negative `content` means a large database, and KINDS[0] the oldest releases. If the node does not answer DUMP,
-        or cannot make the copy, the database is taken to exist.
+        If the node does not answer DUMP, or cannot make the copy, the database is taken to exist.
 
-        `true_name` costs further copies of the database, one of them to learn whether the server compares only the
-        beginnings of names. The oldest releases all do. So for a large database there, it is called only if a longer
-        name fits, too. Asking for longer names that do not exist costs no copy.
+        On a server that may compare only the beginnings of names, `true_name` finds the full name. That costs further
+        copies, one of them only to learn how the server compares. The oldest releases (KINDS[0]) are known to compare
+        beginnings. So for a large database there (a negative `content`), we first try the longer names, which costs no
+        copy unless one exists. `true_name` is then called only if one of them leads to the same database.
         """
         try:
             content = self.content(database)
@@ -270,7 +273,7 @@ class _Copies:
                 raise
         if not size:
             return 0
-        return size << 32 | checksum
+        return size << 32 | checksum  # the checksum has 32 bits, and the size keeps the result above 0
 
     def true_name(self, database: str, content: int) -> str:
         """The full name of the database with this content.
@@ -305,7 +308,7 @@ def apply_log(
     So a query is sent, at first without opening a database. Only if the leader refuses that is the name looked up and
     opened, and the query sent again.
     """
-    query = QuerySql(0, "SELECT 1")
+    query = QuerySql(0, "SELECT 1")  # 0 is the id of the connection's database
     answer = connection.ask(query)
     if not (isinstance(answer, Failure) and answer.code == _NOT_OPEN_CODE):
         return True

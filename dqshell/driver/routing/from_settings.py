@@ -85,7 +85,7 @@ def application_of(chosen: ChosenSettings, variables: Mapping[str, str]) -> Appl
 
 
 def idle_limit(chosen: ChosenSettings) -> float | None:
-    """The setting idle_timeout, as Limits takes it."""
+    """The setting idle_timeout in seconds, for `Limits.idle`. None if it is not set; 0 means "never"."""
     if chosen["idle_timeout"] is None:
         return None
     return chosen.seconds("idle_timeout")
@@ -110,9 +110,10 @@ def usable(servers: GivenServers) -> list[str]:
 
 
 def credentials(chosen: ChosenSettings, is_watched: bool = False) -> Tls | None:
-    """The certificates that are configured; None for plain TCP, so that most scripts do not import more.
+    """The certificates that are configured; None for plain TCP, so that most scripts need not import the TLS code.
 
-    `is_watched` says whether somebody would see a warning if any server is trusted. Raises ConfigurationError, Refused.
+    `is_watched` says that a user is at the terminal, and would see the warning about --insecure. Otherwise, --insecure
+    is refused unless the configuration file sets it. Raises ConfigurationError, Refused.
 
     With the transport tcp, the settings for TLS are ignored. But the options --ca, --pin and --server-name are
     errors, because the user would rely on a check that is not made.

@@ -110,7 +110,7 @@ class Census:
 
     def __init__(self, cluster: KnownCluster) -> None:
         self._cluster = cluster
-        self._known = self._known_at_first = cluster.members
+        self._known = self._known_at_first = cluster.members  # `move_to` replaces `_known`
         self._trusted_servers = [] if self._known else cluster.servers
         self._listed = [] if self._known else cluster.listed_members
         self._lists: dict[str, list[ServerInfo]] = {}
@@ -138,6 +138,7 @@ class Census:
                 self._sort()
 
     def _sort(self) -> None:
+        """Divide the nodes that have given a list into `own` and `strangers`, by the table at the top of this file."""
         own = {address for address in self._lists if address == self._witnessed or self._is_as_named(address)}
         trusted = [self._known, *(self._lists[address] for address in own)]
         while trusted:
@@ -155,8 +156,8 @@ class Census:
         If the cluster.yaml has the address, the node's list must fit that file. Otherwise no named server may list a
         different node at this address.
 
-        A cluster.yaml no longer fits if fewer than half of its members remain, and none of those has a generated id.
-        The user then needs a current file.
+        The list fits the cluster.yaml if both have a member with the same generated id, or if `same_cluster` accepts
+        it, which needs at least half of the file's members. If it does not fit, the user needs a current file.
         """
         if address not in self._trusted_servers:
             return False
@@ -212,14 +213,14 @@ class Census:
             if answering <= kept and (answering or any(descends_from(members, listed) for members in trusted)):
                 return address
             addresses = {member.address for member in listed}
-            # Silence is not enough, because a silent voter may come back.
+            # Each voter's address must be in another cluster. A voter that is only silent may come back.
             all_are_replaced = not self.answering and voters <= addresses.union(self.in_other_clusters)
             if (all_are_replaced and address in self._cluster.servers) or self._has_remained(address):
                 return address
         return None
 
     def _has_remained(self, stranger: str) -> bool:
-        """Whether it is a named server that lists only known members, and no other member answers.
+        """Whether the stranger is a named server that lists only known members, while none of our own nodes answers.
 
         A first node that remains alone cannot be told from a new cluster, so the user's choice of address decides.
         A session also demands that its database has tables there (see Link).
@@ -262,6 +263,7 @@ class Census:
 
         Known members are not replaced with those of a successor: only a session does that, and tells its user.
         """
+        # `follow` replaces the list, so it is the same object only if no other thread has updated it.
         if self._cluster.members is self._known_at_first and not (self.has_moved and self._known_at_first):
             self._cluster.follow(members, self.in_other_clusters)
 

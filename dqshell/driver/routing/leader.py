@@ -110,8 +110,8 @@ class Search:
     def run(self, wait: float, patient: bool = False, spent: float = 0.0, *, at_most: float = inf) -> Connection:
         """Return a connection to the leader, with `server` set.
 
-        The search takes at most `wait` seconds, of which `spent` have already passed. It ends early if all nodes were
-        asked and none was reachable, unless it is `patient`. Raises NoLeader, and Refused if only another cluster
+        The search takes at most `wait` seconds, of which `spent` have already passed. If all nodes were asked and none
+        was reachable, it ends early, unless `patient` is true. Raises NoLeader, and Refused if only another cluster
         answers.
 
         Until each node has answered or failed once, the limit is `for_first_answers` instead. That is long enough for
@@ -198,7 +198,7 @@ class Search:
         for address in [named, *listed]:
             if address and address not in self._candidates:
                 self._candidates[address] = _Candidate(address)
-        if not named:  # this node knows no leader, so the others need not wait for its head start
+        if not named:  # this node knows no leader, so end the head start, and ask the remaining nodes at once
             for other in self._candidates.values():
                 if other.verdict is None:
                     other.due = 0.0
@@ -230,7 +230,7 @@ class Search:
             candidate.verdict, candidate.due = None, 0.0
 
     def _nobody_there(self) -> bool:
-        """Whether every known node was asked, and only nodes of other clusters have answered, if any."""
+        """Whether every known node has either failed to answer, or turned out to belong to another cluster."""
         verdicts, others = self.verdicts, self.census.in_other_clusters
         answering = [verdict for verdict in verdicts if verdict.answered and verdict.address not in others]
         return len(verdicts) == len(self._candidates) and not answering

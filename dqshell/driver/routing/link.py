@@ -85,6 +85,9 @@ class Link:
         may_open    says whether the database can be opened without creating it, given the leader and the members
         questions   returns the queries that follow each opening of the database, given the members
         has_lock    says whether the connection may hold the write lock
+
+    `listener` passes messages to the user, and `limits` has the time limits; the limit for finding a leader is
+    `limits.wait`.
     """
 
     def __init__(
@@ -276,8 +279,11 @@ class Link:
             return None
 
     def has_moved(self) -> bool:
-        """Whether the connected node has lost the leadership, as far as it or the others know. Takes at most two
-        seconds."""
+        """Whether the connected node has lost the leadership. Takes at most two seconds.
+
+        It has if it names another leader or none, or if another node says that it leads. If the connected node cannot
+        be asked on a second connection, the result is False.
+        """
         assert self.connection is not None
         try:
             with self.network.connect(self.connection.address, _LEADER_CHECK_SECONDS) as another:
@@ -348,9 +354,9 @@ class Link:
     def _check_successor(self, leader: str, members: list[ServerInfo]) -> None:
         """Check the leader of a cluster that has taken the place of ours. Raises Refused.
 
-        It is refused if it is a first node that is the only member, and is not known to have tables in our database.
-        Such a node may have lost its data, and founded a new cluster. A list of members is `distinctive` unless it has
-        only a first node.
+        A first node that is the only member may have lost its data, and founded a new cluster. So such a leader is
+        accepted only if it has tables in our database. Any other list of members is `distinctive`, and needs no check.
+        Nor is there a check on the first contact, when no members are known yet.
         """
         known = self.cluster.members
         if not known or distinctive(keys(members)):
@@ -448,7 +454,10 @@ class Link:
         self.is_bare = False
 
     def keep(self, setting: Statement, name: str, in_transaction: bool) -> None:
-        """Remember a PRAGMA for later connections, unless it ends with the transaction or is ignored inside one."""
+        """Remember the PRAGMA `name`, to repeat it on later connections.
+
+        Two are left out: defer_foreign_keys ends with the transaction, and SQLite ignores foreign_keys inside one.
+        """
         if name == "defer_foreign_keys" or (name == "foreign_keys" and in_transaction):
             return
         key = setting.pragma_schema, name
@@ -482,6 +491,7 @@ def _open(connection: Connection, database: str, questions: Sequence[str]) -> No
     spilled from its 2 MB of cache. Seen on 1.11: error 522, "disk I/O error", at the CREATE INDEX after the 30,000
     INSERTs of a dump.
     """
+    # In a request, 0 is the id of the database. In `foresee`, it is the version of the request's format.
     requests = [Open(database), ExecSql(0, _KEEP_IN_CACHE), *[QuerySql(0, question) for question in questions]]
     try:
         connection.foresee(*[(request, 0) for request in requests])

@@ -47,6 +47,7 @@ class LostLocks:
         return os.path.join(self._directory, name[:250])  # file systems allow 255 bytes
 
     def note(self, node: str, database: str) -> None:
+        """Record that a connection to this node was lost just now, while it may have held the write lock."""
         _of_this_process[node, database] = time()
         if self._directory:
             with suppress(OSError):

@@ -114,7 +114,7 @@ def check_members(
     members = leader.cluster()
     kinds = _ask(members, network)
     unchecked = []
-    if flaw is CANNOT_SHRINK:
+    if flaw is CANNOT_SHRINK:  # a silent spare does not stop a VACUUM, and gets only a notice
         unchecked = [member.address for member in members if member.role == SPARE and kinds[member.address] is None]
     who = _with_flaw(flaw, {address: kinds[address] for address in kinds if address not in unchecked})
     if who:

@@ -47,10 +47,14 @@ def check_servers(
 def _is_of_another_cluster(
     answer: Answer, leader: str, members: Sequence[ServerInfo], answers: Mapping[str, Answer]
 ) -> bool:
-    """A different list alone proves nothing: a removed node keeps its old list, but cannot elect a leader with it.
+    """Whether the server that gave this `answer` belongs to another cluster than our `leader` with its `members`.
 
-    If the server names another leader, it counts if it still lists itself, or if its list is not of our cluster. If it
-    names none, it counts if a majority of its voters is among the `answers`, and has the same list.
+    A different list alone proves nothing: a removed node keeps its old list, but cannot elect a leader with it. So the
+    server belongs to another cluster only in these cases:
+
+    - Its list shares no member with ours.
+    - It names another leader, and either still lists itself, or has a list that is not of our cluster.
+    - It names no leader, but a majority of its voters is among the `answers`, and has the same list.
     """
     if not answer.members:
         return False

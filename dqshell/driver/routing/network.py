@@ -41,8 +41,10 @@ class Network:
         self.dial = dial_ or dial
         self.transport = transport
         self.application: Application | None = None  # what runs the nodes, if that is known
-        self.remembered: Remembered | None = None  # has other members, in case the named servers do not answer
-        self.lost_locks = LostLocks()  # our own connections that nodes may still keep
+        # The members that earlier commands have stored on disk. They are tried if the named servers do not answer.
+        self.remembered: Remembered | None = None
+        # The write locks that nodes may still hold for connections that we have lost.
+        self.lost_locks = LostLocks()
         self.via = Via()  # the tunnels that `dial` uses, for hints
 
     @property
@@ -55,7 +57,7 @@ class Network:
         self.application = application
 
     def brief(self, seconds: float) -> float:
-        """The timeout for a step that should take only so many seconds. One that the user has given is never cut."""
+        """The timeout for a short step: at most `seconds`, unless the user has given a timeout, which then applies."""
         return self.timeout if self.is_timeout_given else min(self.timeout, seconds)
 
     def for_watching(self, seconds: float) -> float:
@@ -73,9 +75,13 @@ class Network:
     def connect_to_member(
         self, address: str, members: Sequence[ServerInfo], timeout: float | None = None
     ) -> Connection:
-        """Connect to an address from this list of members. Raises as `connect` does, also if another cluster has it."""
+        """Connect to an address from this list of members. Raises as `connect` does.
+
+        It also raises NodeUnreachable if the node there has a leader, and lists the members of another cluster.
+        """
         connection = self.connect(address, timeout)
         try:
+            # Send both requests at once; the next line only reads the answers. 0 is the version of a request's format.
             connection.foresee((Leader(), 0), (Cluster(), 0))
             has_leader, listed = bool(connection.leader().address), connection.cluster()
             if has_leader and not same_cluster(members, listed):
@@ -86,6 +92,7 @@ class Network:
         return connection
 
     def _find_loss(self, address: str, awaited: Awaited) -> str:
+        """What the network has lost of an overdue answer, in words; "" if the node may still be working on it."""
         from .packet_loss import find_loss  # seldom needed, and it loads what reads SQL
 
         return find_loss(self.dial, self.timeout, address, awaited)

@@ -91,18 +91,23 @@ class _NetworkTest:
         connection.ask(_SMALL_QUERY)
 
     def _conclusion_if_idle(self, kind: Releases) -> str:
-        """What was lost, given that the node has answered our test queries; "" if it may still be working.
+        """Decide whether the awaited answer was lost, given that the node has answered all our test queries.
 
-        `kind` has the releases that the node may run. `awaited.is_made` is true for a copy of a database, and for the
-        rest of a frame (a message of the protocol). Any node finishes these before it answers others, so they were
-        lost. For a query, the same holds only on releases that answer nothing else while they run one (RUNS_ALONE).
-        `awaited.has_begun` says that the first rows of that query have arrived.
+        Returns the loss in words, or "" if the node may still be working on the request. The answer was lost if the
+        node would have finished it before answering the test queries. That is so in two cases:
+
+        - The answer is a copy of a database, or the rest of a message that has begun to arrive (`awaited.is_made`).
+          Every node finishes these before it answers anybody else.
+        - The request is a read, and the node answers nothing else while it runs a statement (RUNS_ALONE).
+
+        `kind` is the range of releases that the node may run, and `kind.may(FLAW)` tells whether one has that flaw.
         """
         if self.awaited.is_made:
             return _LOST
         # A write may be waiting for a lock, or for the voters.
         if not (kind.may(RUNS_ALONE) and Statement(self.awaited.query).reads):
             return ""
+        # The first rows have arrived. Old releases never send the rest if they lose and regain the leadership.
         if self.awaited.has_begun and kind.may(FORGETS_RESULTS):
             return "the node is idle, so it has forgotten the rest, or the network has lost it"
         return _LOST

@@ -57,7 +57,8 @@ def remembered_cluster(network: Network, cluster: KnownCluster) -> KnownCluster 
 def still_belong(servers: Sequence[str], before: Sequence[ServerInfo], now: Sequence[ServerInfo]) -> bool:
     """Whether the named servers, which were among the members `before`, are still among the members `now`.
 
-    If no member had their address, as with a tunnel, they may stand for any member. Then all must still be there.
+    If no member had the address of a named server, as with a tunnel, we cannot tell which member was meant. Then all
+    members from `before` must still be there.
     """
     return keys(_members_at(servers, before) or before) <= keys(now)
 

@@ -56,7 +56,7 @@ class ReplyTimeout:
     def __init__(
         self, link: Link, limit: float | None = None, moment: float = 0.0, listener: Listener | None = None
     ) -> None:
-        self.moment = moment  # seconds by which an interrupt is delayed
+        self.moment = moment  # seconds for which the connection still waits for the answer after Ctrl-C
         self.has_rows = False  # whether the answer is expected to have rows; the caller sets this
         self._link = link
         self._listener = listener or link.listener
@@ -68,7 +68,8 @@ class ReplyTimeout:
     def __call__(self, silent: float) -> float:
         """How many seconds to wait now, after `silent` seconds without data. Raises NoAnswer, TimedOut."""
         limits = self._link.limits
-        if not (silent or self.has_rows) and self._limit is None:  # the first wait for a short answer
+        # A shortcut for the usual case: the first wait for an answer without rows, and no limit for the statement.
+        if not (silent or self.has_rows) and self._limit is None:
             self._time_asking_others = 0.0
             return min(limits.step, limits.silence or _PAUSE_SECONDS, _PAUSE_SECONDS)
         self._check_after_gap(silent)
@@ -89,7 +90,11 @@ class ReplyTimeout:
         return max(min(wait, left), 0.001)
 
     def _check_after_gap(self, silent: float) -> None:
-        """If we have not read for a while, make sure that reading more does not crash the node. Raises NoAnswer."""
+        """Raise NoAnswer if reading the rest of a result would crash the node (CRASHES_ON_LATE_READERS).
+
+        That happens if the node has lost the leadership while we were not reading. So the check is made only when we
+        come back to a result after a pause of our own, and not while the node is `silent`.
+        """
         link = self._link
         now = clock.monotonic()
         gap, self._last_call = now - self._last_call, now

@@ -97,8 +97,8 @@ class Vote:
         self._all_voters = [member for member in members if member.role == VOTER]
         self._others = [voter.address for voter in self._all_voters if voter.id != voters.leader.id]
         self._seconds = voters.timeout if seconds is None else seconds
-        self._following: set[str] = set()
-        self._refusals = 0
+        self._following: set[str] = set()  # the other voters that have named the leader
+        self._refusals = 0  # how many have named another leader or none, or have failed to answer
         if search:  # it has asked some voters already, and their answers count
             asked = search.asked
             self._answers = search.named

@@ -37,7 +37,7 @@ class Atomic:
         self._writes = write
         self._meanwhile = meanwhile
         self._is_discarded = False
-        self._savepoint = ""  # none if the transaction is the block's own
+        self._savepoint = ""  # the name of the block's savepoint; "" if the block has a transaction of its own
 
     def discard(self) -> None:
         """Let the end of the block undo its work."""
@@ -68,7 +68,11 @@ class Atomic:
             raise
 
     def _undo(self) -> None:
-        """Leave nothing of the block. Raises only an interrupt, and only when that is done."""
+        """Roll the block back. If the rollback fails, close the connection, which ends the whole transaction.
+
+        The connection stays if the block has only read, inside the user's transaction. After an interrupt, the rollback
+        is repeated, and only then is the interrupt raised. No other Error is raised.
+        """
         session = self._session
         try:
             self._send_rollback()

@@ -40,7 +40,8 @@ def in_own_transaction(
 ) -> Result:
     """Run a change of rows or of the schema in its own transaction, with the same result as without one.
 
-    `commits_apart`: the COMMIT must not be in the request of the statement.
+    BEGIN, the statement and COMMIT share one request if possible. A statement that returns rows needs three requests.
+    The COMMIT also gets its own request after a change of the schema, and if the caller sets `commits_apart`.
     """
     _log.debug("wrapping the %s in BEGIN IMMEDIATE and COMMIT, which this server needs", statement.verb)
     try:

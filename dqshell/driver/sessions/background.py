@@ -62,7 +62,7 @@ class Keeper:
         self._state = state
         self.when_free: Callable[[], None] | None = None
         self._lock = RLock()
-        self._depth = 0  # how many `with` the owner of the lock is in
+        self._depth = 0  # how many nested `with keeper` blocks the owner of the lock has entered
         self._interrupt: BaseException | None = None  # was raised during `drop`, and is raised at the next `with`
         self._is_working = False  # whether a thread is running `_work`
         self._ran = 0.0  # when the last statement was answered
@@ -237,7 +237,10 @@ class Keeper:
                 self._is_working = False
 
     def _read_on(self) -> bool:
-        """Store what has arrived. Returns whether to go on."""
+        """Store the rows that have arrived in the temporary file. Returns whether to call this again.
+
+        It stops when the result has ended, when the program has caught up with the node, and after an error.
+        """
         with self:
             connection = self._state.link.connection
             if connection is None or not self._has_unread_results or not self._is_behind:
@@ -270,7 +273,7 @@ class Keeper:
                 self._lock.release()
 
     def leave_to_parent(self) -> None:
-        """Forget the threads of the parent of a fork."""
+        """In a forked child, reset the lock and the state of the parent's threads, which do not exist here."""
         self._lock, self._is_working = RLock(), False
         self._depth, self._interrupt = 0, None
 
@@ -387,6 +390,7 @@ _watcher = _Watcher()
 
 
 def readers() -> list[Keeper]:
+    """The keepers of all sessions in this process that have an open read which endangers their node."""
     return [keeper for keeper in list(_all) if keeper.is_reading]
 
 
@@ -398,7 +402,7 @@ def blocks_writers() -> bool:
 def finish_all() -> None:
     """Read the rest of all results. Python calls this at exit; a program that ends in another way must do it."""
     with ExitStack() as stack:  # so that an interrupt does not skip the others
-        stack.callback(finish_discarding)  # the last
+        stack.callback(finish_discarding)  # this runs last, because callbacks run in reverse order
         for keeper in list(_all):
             stack.callback(keeper.finish)
 

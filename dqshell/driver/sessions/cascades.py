@@ -40,7 +40,8 @@ class Cascades:
     def of_delete(self, delete: Statement, params: Params) -> list[str]:
         """The other tables in which something happens if this DELETE is run.
 
-        The text after FROM becomes a query, without RETURNING. If a LIMIT follows that, no table is reported.
+        The deleted rows are found by a query that is made of the text between FROM and RETURNING. A LIMIT stands after
+        RETURNING, and would be cut off with it. So for a DELETE that has both, no table is reported.
         """
         assert delete.target is not None
         words = read_tokens(delete.sql)

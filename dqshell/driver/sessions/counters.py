@@ -76,7 +76,7 @@ class Counters:
         self._temporary = temporary
         self._uses: CounterUses | None = None
         self._uses_generation = 0  # of the schema that `_uses` was read from
-        self._running: Statement | None = None
+        self._running: Statement | None = None  # from `prepare` until `succeeded` or `failed`
         self.forget()
 
     def forget(self) -> None:
@@ -200,6 +200,7 @@ class Counters:
             self._disturbed[LAST_INSERT_ROWID] = _ROWID_OF_BATCH
 
     def _end_doubt(self, may_be_applied: bool) -> None:
+        """Count the counters in `_in_doubt` as lost if their statement may have been applied on the old connection."""
         if may_be_applied:
             self._lose(self._in_doubt, _WITH_CONNECTION)
         self._in_doubt = ()
@@ -220,7 +221,10 @@ class Counters:
         return self._refusal_of_disturbed(statement)
 
     def _refusal_of_disturbed(self, statement: Statement) -> Refused | None:
-        """Commit tokens disturb counters all the time. So this costs no request, and reads only the statement."""
+        """The error if the statement's own text reads a disturbed counter; otherwise None.
+
+        Views and triggers are not searched. That would cost requests, and commit tokens disturb counters all the time.
+        """
         if not self._disturbed or not counters_called(statement.sql):
             return None
         from .counter_uses import called_by

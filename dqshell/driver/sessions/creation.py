@@ -52,9 +52,11 @@ _MAX_TRIAL_STEPS = 1_000_000  # of SQLite's virtual machine: some 10 ms. A state
 class Creation:
     """Guards against creating `database` by mistake.
 
-    If `allowed` is True, any statement is run. If it is None, the listener's method `creates` is called before the
-    database is created, and may refuse by raising an error. If it is False, nothing is run in a database that does not
-    exist: `creates` is called with False, and raises the refusal.
+    `allowed` says whether a missing database may be created:
+
+        True   Yes, by any statement.
+        None   Yes, by a statement that creates something. `listener.creates` is called first, and may raise to refuse.
+        False  No, so nothing is run in it. `listener.creates` is called with False, and raises the refusal.
 
     `known` has the names that were found in the cluster. Other names are looked up before they are opened. Without
     `known`, any name is opened. Session calls these arguments `create` and `databases`.
@@ -101,7 +103,10 @@ class Creation:
         return True
 
     def check(self, connection: Connection, statement: Statement) -> Result | None:
-        """Check a statement that may create the database. Returns a result if the statement needs no database.
+        """Check a statement that may create the database.
+
+        Returns None if the caller is to send the statement, and a result if it was handled without a database. A
+        database that is open but has never had a schema (`is_new`) also counts as one that is about to be created.
 
         Raises ProgrammingError (no such database), Refused, and DatabaseError if the connection fails.
         """
@@ -271,7 +276,7 @@ def _try(statement: Statement, trial: sqlite3.Connection) -> None:
     try:
         trial.execute(sql)
     except sqlite3.ProgrammingError:
-        # Python misses the values of parameters only after SQLite has compiled the statement.
+        # Python complains of missing parameters only after SQLite has compiled the statement, so the SQL is valid.
         if not parameter_names(sql):
             raise
     except sqlite3.OperationalError as error:

@@ -71,6 +71,7 @@ class QuickRuns:
         self._batch = batch if seconds_per_request < QUICK_SECONDS else None
 
     def has(self, sql: str, values: Sequence[object]) -> bool:
+        """Whether this statement, with these values, has a quick run that still counts as evidence."""
         run = self._runs.get(_key(sql, values))
         if run is None:
             return False

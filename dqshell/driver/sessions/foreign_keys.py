@@ -7,8 +7,9 @@ ignores it inside a transaction, in silence:
     BEGIN; PRAGMA foreign_keys=OFF; CREATE TABLE new_authors(...); INSERT INTO new_authors SELECT * FROM authors;
     DROP TABLE authors;   -- would delete all books, so it is refused
 
-sending.py calls this module before each write. A statement is refused only if other tables would lose rows of which
-the session has made no copy, and its earlier statements show that those rows should stay:
+sending.py calls this module before each write. A statement is refused only if two things hold: other tables would lose
+rows that the session has not copied, and the session's earlier statements show that those rows should stay. These are
+the cases:
 
     DROP TABLE, DELETE      after a PRAGMA foreign_keys=OFF that this transaction has ignored
     DROP TABLE              of a table whose rows were copied to a successor: a similar table that the session has
@@ -77,8 +78,9 @@ class ForeignKeys:
         self._repeats: dict[str, int] = {}  # for each such table, the statements in a row that added no new source
         self._declared: set[str] = set()  # tables that the session has created with a list of columns, or as temporary
         self._should_be_off = False  # the open transaction has ignored PRAGMA foreign_keys=OFF
-        self._dropped: dict[str, list[str]] = {}  # for each table copied and dropped in it, the tables that lost rows
-        self.is_deferring = False  # whether PRAGMA defer_foreign_keys waits for its transaction
+        # For each table that the open transaction has copied and then dropped, the tables that lost rows by the DROP.
+        self._dropped: dict[str, list[str]] = {}
+        self.is_deferring = False  # PRAGMA defer_foreign_keys=ON was set outside a transaction; see `_defer_again`
         self.announced: Sequence[str] = ()  # the user has just agreed that the next statement reaches these tables
 
     def are_enforced(self, connection: Connection) -> bool:

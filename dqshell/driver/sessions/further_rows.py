@@ -33,8 +33,12 @@ class MeasuredDelete(Statement):
         self._total_before = int(str(total))
 
     def after(self, connection: Connection, reply_timeout: Patience, changed: int, has_virtual_tables: bool) -> None:
-        """Call this when it has `changed` these rows. It raises nothing, because the statement has succeeded."""
-        # A virtual table has no triggers or foreign keys, but it writes to tables of its own.
+        """Call this after the DELETE, which has reported `changed` rows.
+
+        It raises nothing, because the DELETE has succeeded.
+        """
+        # The query returns no row if the DELETE was from a virtual table. Such a table has no triggers or foreign keys,
+        # but total_changes() also counts its writes to its internal tables.
         name = text_literal(self.target.name if self.target else "")
         is_target = f"type = 'table' AND name = {name} COLLATE NOCASE"
         is_virtual = f"EXISTS (SELECT 1 FROM sqlite_master WHERE {is_target} AND rootpage = 0)"

@@ -55,12 +55,12 @@ class IdleTransaction:
         self.has_fetched = False
         self._state = state
         self._ran = 0.0  # when the last statement was answered
-        self._active = 0.0  # the same, or when rows were last fetched
+        self._active = 0.0  # when the last statement was answered or rows were last fetched, whichever is later
         self._is_warned = False
         self._others: OtherWriters | None = None
         self._watched = 0.0  # `transaction.began` of the transaction for which `_others` watches
         self._version: object = None  # PRAGMA data_version of the snapshot that was given up; None if there is none
-        self._reason = ""
+        self._reason = ""  # why the last rollback was made
         self._is_by_limit = False  # whether `act` made the last rollback, and not another caller of `release`
 
     def restart_clock(self) -> bool:
@@ -74,7 +74,10 @@ class IdleTransaction:
 
     @property
     def may_expire(self) -> bool:
-        """Whether there is a transaction that may have to be ended."""
+        """Whether there is a transaction that may have to be ended, by the table at the top of this file.
+
+        One that has already given up its snapshot holds nothing, and need not be ended.
+        """
         link, transaction = self._state.link, self._state.transaction
         if not transaction.is_open or link.is_bare or self._version is not None:  # bare: no database is open
             return False
@@ -100,9 +103,10 @@ class IdleTransaction:
         return self._state.link.limits.idle
 
     def watch_others(self) -> None:
-        """Start or stop watching other writers. They are watched only if no time `limit` ends the transaction anyway.
+        """Start or stop watching other writers.
 
-        This does not need the session's thread lock, so it also works during a long query.
+        They are watched if the transaction may expire, has read or written, and has no time `limit` that ends it
+        anyway. This does not need the session's thread lock, so it also works during a long query.
         """
         link, transaction = self._state.link, self._state.transaction
         node, began = link.address, transaction.began

@@ -15,8 +15,9 @@ request with an error. We then know that it is large, and send the COMMIT by its
 
 That check compares with two numbers from the beginning of the transaction: total_changes(), and the pages in use.
 Asking for them would cost a round trip each time. So a "first check" is sent with the BEGIN. It fails only if the
-numbers that we know are out of date, and its error then quotes the present ones. It may share a request with BEGIN only
-if that takes the write lock, because any second statement of a request waits for another writer, without a limit.
+numbers that we know are out of date, and its error then quotes the present ones. The first check shares a request only
+with a BEGIN that takes the write lock. After a plain BEGIN, it could wait for another writer without a limit, as any
+second statement of a request can.
 
 The commits of other clients can make a transaction look large. That happens only if they come after a plain BEGIN, and
 before the transaction has read anything or has got the write lock.
@@ -75,8 +76,9 @@ REWRITING = ("ALTER", "REINDEX")  # these may write pages anew, and change neith
 _IN_USE = "page_count - freelist_count"
 _COUNTS = "FROM pragma_page_count, pragma_freelist_count"
 _MEASURE = f"SELECT total_changes(), {_IN_USE} {_COUNTS}"
-# A row would not tell which of two checks has stopped a request, and so whether the statement between them has run. So
-# the first one fails instead. It names a schema that does not exist, and the error quotes that name, with both numbers.
+# One request can have both the first check and the check before the COMMIT. If each returned a row, we could not tell
+# which has stopped the request, and so whether the statement between them has run. So the first check fails instead.
+# It names a schema that does not exist, and the error quotes that name, which contains both numbers.
 _FAIL = f"SELECT 1 FROM pragma_table_info('t', printf('dqshell_measured_%d_%d', total_changes(), {_IN_USE}))"
 _FAILED = r"unknown database '?dqshell_measured_(\d+)_(\d+)'?"
 _TOLERATED_ROWS, _TOLERATED_PAGES = LARGE_COMMIT_ROWS // 4, LARGE_COMMIT_PAGES // 4  # the first check's limits
@@ -115,6 +117,7 @@ class LargeCommits:
         self._unanswered: tuple[str, Error] | None = None  # the node and the error of a commit that is not settled
 
     def _is_exposed(self, members: Sequence[ServerInfo], flaw: Releases) -> bool:
+        """Whether the checks are needed: they are on, the leader may have the flaw, and it can lose the leadership."""
         if self._is_off or not self._link.kind.may(flaw):
             return False
         return sum(member.role == VOTER for member in members) > 1  # a single voter never loses the leadership
@@ -167,7 +170,7 @@ class LargeCommits:
             return connection.exec(terminated(begin) + self._first_check(), reply_timeout=limit)
         except DatabaseError as error:
             if self._take_numbers(error):
-                return Result(0, 0)
+                return Result(0, 0)  # the BEGIN has succeeded; it has no last_insert_id and no changed rows
             if not connection.closed and not isinstance(error, Busy):
                 with suppress(ProgrammingError):  # ROLLBACK fails if it was the BEGIN that had failed
                     connection.exec(ROLLBACK)
@@ -310,7 +313,8 @@ class LargeCommits:
             return
         node, error = unanswered
         if outcome is Outcome.NOT_APPLIED:
-            if self._link.address != node:  # if we are still connected to it, it has shown that it lacks the commit
+            # If the outcome came from that same node, the node has shown that it lacks the commit.
+            if self._link.address != node:
                 self._damaged = node
                 self._mark(node)
         elif isinstance(error, LeadershipLost) or not self._still_leads(node):

@@ -129,10 +129,11 @@ class Load:
 
     @property
     def must_wait(self) -> bool:
+        """Whether a large load has lost its leader, and so must call `wait` before it goes on."""
         return self.is_running and bool(self._failed) and self._has_warned and self._size > LARGE_LOAD_BYTES
 
     def stopped_by(self, error: Error) -> None:
-        """Name the likely cause in a warning if the load ends before it could `wait`, as when no leader is left."""
+        """Warn of the likely cause if this error ends a load that `must_wait`, as when no leader is left."""
         is_loss = error.exit_code in (ExitCode.NO_LEADER, ExitCode.NOT_APPLIED, ExitCode.UNKNOWN)
         if is_loss and self.must_wait and not self._has_named_cause:
             self._has_named_cause = True

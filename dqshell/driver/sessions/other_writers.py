@@ -67,7 +67,7 @@ class OtherWriters:
         self.write_much = self.write_steadily = self.is_blind = False
         self.wrote_after = 0.0
         self._last_look: tuple[float, int, int] | None = None  # the arguments of the last call of `see`
-        self._growth = 0
+        self._growth = 0  # pages by which the database has grown, without subtracting any that were freed
         self._series = 0  # polls that have found a commit since the last pause of _SERIES_GAP_SECONDS
         self._commits: deque[float] = deque(maxlen=_STEADY_WRITING_LOOKS)  # the times of polls that found a commit
 

@@ -110,6 +110,7 @@ def danger_of_retry(error: DatabaseError, statement: Statement, transaction: Tra
 
 
 def _may_be_failover(error: DatabaseError, statement: Statement) -> bool:
+    """Whether the error may come from the loss of the leader, so that the next leader could run the statement."""
     if isinstance(error, ServerFailed):
         return statement.control == BEGIN and error.reason == _EXEC_FAILED
     return isinstance(error, (NotApplied, ConnectionLost, LeadershipLost, NoAnswer))

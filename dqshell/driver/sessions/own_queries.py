@@ -66,9 +66,9 @@ class OwnQueries:
     def _connection(self) -> Iterator[Connection | None]:
         """The session's connection, if it is ready for queries. Otherwise None.
 
-        It is not ready if no database is open on it (`is_bare`), or if the transaction or temporary objects were lost.
-        If the leadership or the transaction is lost inside the block, the error is suppressed, and the caller goes on
-        after the block.
+        The connection is not ready if no database is open on it (`is_bare`), or if the transaction or temporary objects
+        were lost. If the leadership or the transaction is lost inside the `with` block, the error is suppressed, and
+        the caller goes on after the block.
         """
         state, keeper = self._state, self._keeper
         with keeper:

@@ -127,8 +127,8 @@ class RetryRule:
     ) -> None:
         """The statement has failed on this connection. Make it the suspect if it may have stopped the node.
 
-        An error `may_have_crashed` the node if that went away during the request. It `was_routine` if the request was
-        one of our own, of which no node is known to die.
+        `error.may_have_crashed` says that the node went away during the request. `error.was_routine` says that the
+        request was one of our own, which are not known to crash any node.
         """
         if statement.control or error.was_routine or not connection.closed:
             return
@@ -163,8 +163,11 @@ class RetryRule:
         return _advice_about(suspect, suspect.grounds) if suspect.grounds else ""
 
     def check_next(self, statement: Statement, had_changes: bool) -> None:
-        """For a script that goes on after errors, and may have the same mistake in many lines: refuse another long
-        statement while the node of the first one is missing. Raises Refused, NoLeader."""
+        """Refuse a statement that may run for long, while the node that the suspect may have hung is still missing.
+
+        This is for a script that goes on after errors, and may have the same mistake in many lines. Raises Refused,
+        NoLeader.
+        """
         suspect = self.suspect
         if suspect is None or statement.control or not self.objection():
             return
@@ -206,8 +209,8 @@ class Attempts:
         self._rule = rule
         self._most = most
         self._is_short = is_short
-        self._earlier = rule.suspect  # it belongs to other work
-        self._failures = self._deaths = 0
+        self._earlier = rule.suspect  # a suspect from before this work, which does not count against it
+        self._failures = self._deaths = 0  # all failed attempts, and those that got no answer from the node
 
     def failed(self, error: Error) -> None:
         """An attempt was certainly not applied. Returns when the next one may begin, and otherwise raises the error."""

@@ -79,7 +79,14 @@ class Run:
         return self._settlement
 
     def result(self, params: Params | Mapping[str, Value] | BulkWork) -> Result:
-        """Return the result. Raises an Error whose `outcome` says what became of the statement."""
+        """Return the result. Raises an Error whose `outcome` says what became of the statement.
+
+        Three kinds of exceptions are told apart:
+
+        - One of our own Errors already has its outcome.
+        - An unexpected one, such as MemoryError, is replaced by an Error if `_endangers_outcome` says so.
+        - One from the program, such as KeyboardInterrupt, is raised with the verdict attached.
+        """
         result = values = None
         try:
             try:
@@ -103,7 +110,7 @@ class Run:
             finally:
                 self._state.link.listener.waiting("")
         except BaseException as error:
-            # A signal handler can raise anywhere, also in the clauses above. So this one is around them.
+            # A signal handler can raise anywhere, also in the `except` clauses above. So this `try` encloses them.
             if isinstance(error, Exception) and not isinstance(error, Error) and self._endangers_outcome(error):
                 raise self.settlement.after_unexpected(error) from error  # from one of those clauses
             if not is_from_program(error):
@@ -225,8 +232,8 @@ class Run:
     def _with_objection(self, verdict: DatabaseError, cause: DatabaseError) -> DatabaseError:
         """Add the retry rule's objection to the error, so that the user is not advised to repeat what we would not.
 
-        This is skipped if the statement has timed out, or may have crashed its node. After a crash, there is no leader
-        that the rule could ask.
+        Only a verdict of "not applied" gets it. It is left out if the statement has timed out, or may have crashed its
+        node. After a crash, there is no leader that the rule could ask.
         """
         objection = ""
         if isinstance(verdict, NotApplied) and not cause.may_have_crashed and not isinstance(cause, TimedOut):
@@ -259,9 +266,9 @@ class Run:
     def _after_failure(self, error: Error) -> None:
         """Protect the statements that follow, if they rely on this one.
 
-        They are stopped after a BEGIN has failed, and after a lost connection or a time limit has kept a temporary
-        object from being made. A mistake in the SQL, such as `BEGIN IMMEDIATELY`, stops nothing, as in SQLite.
-        An error `survives` if it leaves the connection usable.
+        They are refused if this was a BEGIN. They are also refused if this was to make a temporary object, and has
+        failed by a time limit or a lost connection (the error's `survives` is false). But after a mistake in the SQL,
+        such as `BEGIN IMMEDIATELY`, they run, as in SQLite.
         """
         self._log_outcome(error)
         self._state.counters.failed(error)

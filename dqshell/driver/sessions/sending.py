@@ -62,8 +62,9 @@ _log = Logger(__name__)
 _CHANGES_SCHEMA = ("ALTER", "CREATE", "DROP", "REINDEX")
 _OPENERS = (BEGIN, SAVEPOINT)
 
-# The answer of servers from 1.18.2 on to a query that could not begin, as RETURNING and EXPLAIN of a write cannot while
-# another one writes (gateway.c, handle_query_sql_done_cb). We never send a second statement that it could mean.
+# From 1.18.2 on, servers give this error if a query could not begin. That happens to RETURNING, and to EXPLAIN of a
+# write, while another client writes (gateway.c, handle_query_sql_done_cb). Its literal meaning, that a second statement
+# follows the query, cannot apply, because we never send one.
 _NOT_BEGUN = "nonempty statement tail"
 
 
@@ -87,7 +88,8 @@ class Sender:
     phase           how far the present attempt has come
     was_sent_ahead  the statement is a query that was sent along with another, so the next attempt only reads
     unread_rows     the result of a query that has succeeded, if not all of its rows have arrived yet
-    kept_rows       how many rows it had changed when it failed, if our COMMIT may have overwritten that count since
+    kept_rows       how many rows the statement had changed when it failed; None unless our COMMIT may have overwritten
+                    changes() since
 
     These parts of the session's `state` steer it:
 
@@ -127,11 +129,11 @@ class Sender:
         # No release crashes on an ordinary change of rows, so the most common statements skip those checks.
         is_ordinary = statement.changes_rows and not (statement.returning or statement.mentions("sqlite_"))
         self._is_checked = not (state.unsafe or is_ordinary)
-        self._has_values_in_text = False
-        self._replaced_call: tuple[str, str] | None = None  # the text that replaces changes(), and its spelling
-        self._has_lost_leader = False  # during a routine request before the statement
-        self._would_commit = False  # in the present attempt
-        self._requests_before = 0  # on this connection, before the statement
+        self._has_values_in_text = False  # whether `_with_many` has written the parameters into the SQL
+        self._replaced_call: tuple[str, str] | None = None  # our text for changes(), and the user's original text
+        self._has_lost_leader = False  # whether a leader has already died in `_prepare`; see `_check_lost_leader`
+        self._would_commit = False  # whether the present attempt makes changes permanent if it succeeds
+        self._requests_before = 0  # how many requests the connection had sent before the statement
         self.begun = clock.monotonic()
         self._result: Result | None = None  # of a change of rows, once it has succeeded in the present attempt
         self._notice = ""  # for after the statement has succeeded
@@ -176,7 +178,7 @@ class Sender:
     # Before the statement is sent.
 
     def _with_many(self, connection: Connection, params: Sequence[Value]) -> Params:
-        """Encode more parameters than a byte counts, or write them into the statement for a server that needs it."""
+        """The parameters to send if there are more than 255. For the oldest servers, they go into the SQL instead."""
         link = self._state.link
         if self._has_values_in_text:  # an earlier attempt has done it
             return ()
@@ -234,7 +236,7 @@ class Sender:
             error = suspected("a request that dqshell sent to prepare for the statement", error, is_routine=True)
         if isinstance(error, NotSent) or not died_in_routine(error):
             return
-        connection.close()  # the request may have used another one
+        connection.close()  # the failed request may have used another connection, so this one may still be open
         if self._has_lost_leader:
             raise error from None
         self._has_lost_leader = True
@@ -276,6 +278,15 @@ class Sender:
 
     def _send_wrapped(self, connection: Connection, params: Params | BulkWork) -> Result:
         """Send the statement, in a transaction of its own or with a commit token if it needs that.
+
+        The first of these cases that applies decides:
+
+            a change of rows in an open transaction    is sent as it is
+            PRAGMA delete_database                     gets BEGIN and COMMIT (autocommit.py)
+            exactly_once `concerns` the statement      it goes through `once`, which adds the commit token
+            `_needs_own_transaction` is true           it gets BEGIN and COMMIT (autocommit.py)
+            VACUUM                                     is treated as a large commit (large_commits.py)
+            anything else                              is sent as it is
 
         `commits_apart`: the COMMIT needs a request of its own (see `_commit`). `goes_alone`: the statement must not
         share a request with the commit token or the COMMIT.
@@ -413,9 +424,11 @@ class Sender:
     ) -> messages.Result:
         """`_execute` outside a transaction. Whatever begins one goes through large_commits.py.
 
-        That module adds a query which checks the size of the database. It is needed only if `commits.are_dangerous`,
-        and the request `begins` a transaction. Deleting the database needs no size. A BEGIN or SAVEPOINT with
-        parameters gets no check either, because `begin_with_lock` and `begin_without_lock` would drop the parameters.
+        That module adds a query which checks the size of the database. The check is needed only if
+        `commits.are_dangerous` is true and the request `begins` a transaction. Even then, two statements get none:
+
+        - PRAGMA delete_database, for which the size does not matter.
+        - A BEGIN or SAVEPOINT with parameters, which `begin_with_lock` and `begin_without_lock` would drop.
         """
         commits, statement = self._state.commits, self.statement
         execute = partial(self._execute, connection, params, limit, then_commit=then_commit)

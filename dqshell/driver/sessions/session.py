@@ -136,14 +136,15 @@ class Session:
         self._state = state = State(link, unsafe=unsafe, readonly=readonly)
         transaction, commits = state.transaction, state.commits
         self.keeper = Keeper(state, IdleTransaction(state))
-        # With True, even a query would create the database. So a read-only session gets None, which needs a CREATE.
+        # With `create=True`, even a query would create the database. So a read-only session gets None instead. Then
+        # only a statement such as CREATE TABLE creates the database, and the session refuses those.
         self.creation = creation = Creation(database, state, None if readonly and create else create, databases)
         self.transaction, self.temporary, self.reads = state.transaction, state.temporary, state.reads
         self.counters, self.declared, self.foreign_keys = state.counters, state.declared, state.foreign_keys
         self.retry_rule, self.load = state.retry_rule, state.load
         self._process = getpid()
-        self._run: Run | None = None  # the latest
-        self._once: ExactlyOnce | None = None
+        self._run: Run | None = None  # that of the latest statement, for `in_flight`
+        self._once: ExactlyOnce | None = None  # adds the commit tokens; the setter in the next line makes it
         self.exactly_once = exactly_once
 
     def __enter__(self) -> Session:

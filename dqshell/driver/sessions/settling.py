@@ -72,7 +72,7 @@ class Settlement:
         self._state = state
         self._once = sender.once
         self._sender = sender
-        self._was_run_again = False  # after a doubt was settled
+        self._was_run_again = False  # whether the statement was repeated because its token showed it as not applied
 
     # Errors of the server or the connection.
 
@@ -135,7 +135,8 @@ class Settlement:
     def _how_to_find_out(self, node: str | None, may_arrive: bool) -> str:
         link = self._state.link
         by_restart = needs_restart(link.members, link.kind)
-        # A COMMIT is short. And if it was lost, its transaction keeps the lock, so no test write would succeed.
+        # A transfer can block a node that is still running the statement. That is no concern for a COMMIT, which is
+        # short. And a COMMIT that was lost leaves the lock held, so no test write would succeed without a transfer.
         transfer_may_block = not self._sender.statement.control and link.kind.may(WAITS_FOR_STATEMENTS)
         return how_to_find_out(shell_command, may_arrive, link.database, node, by_restart, transfer_may_block)
 

@@ -51,7 +51,7 @@ class Reads:
 
     @property
     def is_open(self) -> bool:
-        """Whether any read is unconfirmed."""
+        """Whether any read is unconfirmed, on this connection or an earlier one. It is not about open transactions."""
         return self.unconfirmed or bool(self.lost)
 
     def take_lost(self) -> str:
@@ -69,7 +69,7 @@ class State:
         temporary    temporary objects and attached databases
         counters     the values of last_insert_rowid(), changes() and total_changes()
         rows         those of the last query, while the server may still be sending them
-        reads        the chance to confirm that they were current
+        reads        the reads that are not confirmed yet; only their own connection can confirm them
 
     `declared` knows which values the server converts, and `commits` watches large commits. `unsafe`: do not check
     whether a statement crashes the server. `look_back` is called with each new connection, to settle in-doubt
@@ -184,8 +184,8 @@ class State:
         leader, and otherwise the reason.
 
         On dqlite 1.18.2 (KEEPS_TRANSACTIONS), a transaction that was left open on a former leader hides later commits.
-        There, a vote alone never confirms a read, so the result is always False. But the later check is not enough
-        either, so the voters are asked before each read, and a failed vote is noted in `reads.lost`.
+        There, each read needs both a vote before it and the check afterwards. So the voters are always asked, a failed
+        vote is noted in `reads.lost`, and the result is always False.
         """
         link = self.link
         vote, link.vote = link.vote, None

@@ -47,7 +47,7 @@ class Stage(Enum):
     # The ways of being lost:
     CUT_OFF = auto()  # its connection has ended
     INHERITED = auto()  # it goes on in the process that has forked this one
-    UNBEGUN = auto()  # the statement that should begin it has failed, and none of its writes has come since
+    UNBEGUN = auto()  # its BEGIN or SAVEPOINT has failed, and the user has tried no write since
     EXPIRED = auto()  # it was rolled back between two statements, and the user does not know that yet
     UNDONE = auto()  # the server has nothing of it, and the user was told
 
@@ -66,12 +66,12 @@ class Event(Enum):
     USER_RETRIES = auto()  # the next statement repeats the SAVEPOINT that has failed to begin the transaction
 
 
-# An event that a stage does not list leaves it as it is. So nothing but these lines leads out of a loss.
+# An event that is not listed for a stage changes nothing. So a lost transaction can end only by the events below.
 TRANSITIONS = {
     Stage.NONE: {
         Event.BEGAN: Stage.OPEN,
         Event.BEGIN_FAILED: Stage.UNBEGUN,
-        Event.ROLLED_BACK: Stage.UNDONE,  # the user counts on one that has ended, as with --transaction
+        Event.ROLLED_BACK: Stage.UNDONE,  # it has ended, but the user still counts on it, as with --transaction
     },
     Stage.OPEN: {
         Event.ENDED: Stage.NONE,
@@ -135,8 +135,8 @@ class Transaction:
         self.unbegun = self.undone = ""
         self._is_outdated = False  # see `was_undone`
         self._is_connected = False
-        self._failed_savepoint: str | None = None
-        self._has_seen_data = False
+        self._failed_savepoint: str | None = None  # the name of the SAVEPOINT that has failed to begin it, if any
+        self._has_seen_data = False  # whether it has read; a PRAGMA that only sets the connection does not count
         self._deferral: list[str] = []  # its last PRAGMA defer_foreign_keys, if any
         # Names of the open savepoints, folded, oldest first. None stands for BEGIN, which no RELEASE can end.
         self._savepoints: list[str | None] = []

@@ -30,8 +30,8 @@ def dialer(
     otherwise.
 
     All certificates are read now, so that errors appear before the first connection. `passphrase` is called with the
-    name of an encrypted key. `http_hosts`: the names by which HTTPS servers know themselves, by the address that we
-    dial. `via`: where to dial members that are not reached at their own addresses. Raises ConfigurationError.
+    name of an encrypted key. `http_hosts` maps an address that we dial to the Host header that its HTTPS server
+    expects. `via` says where to dial members that are not reached at their own addresses. Raises ConfigurationError.
     """
     tls = tls or Tls()
     transport = transport or ("tls" if tls else "tcp")
@@ -42,7 +42,7 @@ def dialer(
     from .renewal import Renewing
     from .tls import Client
 
-    upgrade = None
+    upgrade = None  # for an application such as LXD: how to ask its HTTPS server to hand the connection over
     if transport != "tls":
         from ...applications import UPGRADES
 

@@ -85,7 +85,7 @@ class Certificate:
     @property
     def days_left(self) -> float:
         """Days until it expires; negative if it has expired."""
-        parts = [int(self.not_after[start : start + 2]) for start in range(4, 14, 2)]
+        parts = [int(self.not_after[start : start + 2]) for start in range(4, 14, 2)]  # from the month to the second
         return (calendar.timegm((int(self.not_after[:4]), *parts)) - time.time()) / 86400
 
     @property
@@ -140,7 +140,10 @@ def is_pem(pem: str) -> bool:
 
 
 def is_text(pem: str) -> bool:
-    """Whether this is PEM text, even damaged, rather than a path. It may be a private key, so it is never shown."""
+    """Whether this is PEM text rather than a path. Such a text may be a private key, so it must never be shown.
+
+    Unlike `is_pem`, this also recognizes damaged PEM, such as the base64 of a key without its BEGIN and END lines.
+    """
     if "-----" in pem or "\n" in pem:
         return True
     is_base64 = len(pem) >= _MIN_KEY_CHARACTERS and pem[0] not in "/.~" and not set(pem) - _BASE64
@@ -153,7 +156,11 @@ def where_from(pem: str) -> str:
 
 
 def described(pem: str) -> str:
-    """A path unchanged. For PEM text, its kind and the SHA-256 of its data, which is a certificate's fingerprint."""
+    """Describe a PEM file or text without showing a secret. A path is returned unchanged.
+
+    For PEM text, the result is its label, such as "private key", and the SHA-256 of its data. For a certificate, that
+    is the fingerprint.
+    """
     if not is_text(pem):
         return pem
     label, _, rest = pem.partition("-----BEGIN ")[2].partition("-----")

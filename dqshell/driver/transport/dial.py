@@ -32,6 +32,10 @@ HOW_TO_RENEW = (
 )
 
 
+# The next five classes serve as the `__cause__` of a NodeUnreachable. From the cause, callers can tell whether the node
+# may be running.
+
+
 class NotAccepted(OSError):
     """The cause of an error if a connection was neither accepted nor refused in time."""
 
@@ -62,9 +66,9 @@ class Tls:
     `pin` is a certificate's SHA-256 fingerprint, or a file with the certificate. The node must present exactly this
     one; its names and dates are ignored.
 
-    `server_name` is the name that the node's certificate must have. By default, that is the first name in `cert` if
-    only `cert` is given. With `ca`, it is the first name in `ca`, or else the host that is dialled, unless the node
-    presents `cert` itself. `insecure` trusts every server.
+    `server_name` is the name that the node's certificate must have. If only `cert` is given, the default is the first
+    name in `cert`. With `ca`, the default is to accept the first name in `ca`, or the host that is dialled. A node that
+    presents `cert` itself is then also accepted with the first name in `cert`. `insecure` trusts every server.
 
     This is plain data, so that filling it in does not import `ssl`.
     """
@@ -87,6 +91,7 @@ def is_same_endpoint(first: str, second: str) -> bool:
 
 
 def _endpoints(address: str) -> set[object]:
+    """The pairs of IP address and port to which an address resolves; none if it cannot be resolved."""
     try:
         host, port = split_address(address)
         return {entry[4][:2] for entry in socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)}

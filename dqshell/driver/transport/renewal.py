@@ -44,14 +44,14 @@ class Renewing:
         dial_with: Callable[[Client], Dial],
     ) -> None:
         given = {name: getattr(tls, name) for name in ("cert", "key", "ca", "pin")}
-        # The program may change its directory.
+        # The paths are made absolute, because the program may change its directory before the files are read again.
         self._files = {name: os.path.abspath(path) for name, path in given.items() if path and os.path.isfile(path)}
         self._tls = replace(tls, **self._files)
         self._new_client = new_client
         self._dial_with = dial_with
         self._context_class = ssl.SSLContext
-        self._version = None
-        with suppress(ConfigurationError):  # the client explains it better
+        self._version = None  # a hash of the files from which `_client` was made; None forces a renewal
+        with suppress(ConfigurationError):  # `new_client` below raises a better error for an unreadable file
             self._version = self._version_of_files()
         self._client = new_client(tls, passphrase)
         self._dial = dial_with(self._client)
@@ -78,7 +78,10 @@ class Renewing:
         return hash(tuple(map(text_of, self._files.values())))
 
     def _renew(self) -> str:
-        """Make a new client if the files have changed. Returns the advice if they are unusable; otherwise ""."""
+        """Replace `_client` and `_dial` if the files have changed.
+
+        Returns advice for the user if the new files are unusable, and "" in all other cases.
+        """
         self._client.was_rejected = False
         try:
             if (version := self._version_of_files()) == self._version:

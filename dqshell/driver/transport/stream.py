@@ -73,7 +73,7 @@ class Stream:
     """
 
     tcp: Tcp | None = None  # None for a unix socket, and after `close`
-    is_relayed = False  # it goes through a tunnel, which may still deliver what we have sent after it has ended
+    is_relayed = False  # the stream goes through a tunnel, which may deliver our data even after the stream has ended
     is_orphaned = False  # we have closed the stream, but the peer may not learn of that
     has_asked = False  # the last attempt to send may have succeeded, and nothing was received since
     last_wait = 0.0  # the monotonic time at which we last finished waiting for the peer
@@ -124,7 +124,8 @@ class Stream:
             self.has_asked = True
             return self._socket.send(data)
         except OSError as error:
-            # A socket that has really failed has no peer any more. Otherwise, a signal handler may have raised this.
+            # Nothing was sent if the call would have blocked, or if the socket has failed and so has lost its peer.
+            # Any other error may come from a signal handler that ran just after a successful send.
             if self._awaited(error, POLLOUT) or (is_from_network(error, self) and not self.peer_address):
                 self.has_asked = False
             raise
@@ -134,7 +135,7 @@ class Stream:
 
         After Ctrl-C, the wait goes on for `moment` more seconds, in which the answer to a COMMIT may still arrive.
         """
-        if self.has_asked:
+        if self.has_asked:  # this is the first read after a request
             self.has_asked = False
             if self._answers_later and not clock.wait(self._socket.fileno(), POLLIN, timeout, moment):
                 raise WaitExpired
@@ -166,7 +167,10 @@ class Stream:
         return events if isinstance(error, BlockingIOError) else 0
 
     def is_quiet(self) -> bool:
-        """Whether there is nothing to read: no data, no end, no error. Costs one poll."""
+        """Whether there is nothing to read: no data, no end, no error. Costs one poll.
+
+        Here this is the opposite of `has_news`. TlsStream overrides it, to ignore the messages of TLS itself.
+        """
         return not self.has_news()
 
     def has_news(self) -> bool:

@@ -68,10 +68,11 @@ class Tcp:
     def __init__(self, sock: socket.socket) -> None:
         self._socket = sock
         self._process = os.getpid()
-        self._discards = False
+        self._discards = False  # whether closing the socket resets the connection; see `discard_at_end`
         self._seen: TcpCounters | None = None  # the counters at the last `watch`; None unless a watch is going on
+        # When the present watch began, and when it last saw the peer acknowledge more bytes.
         self._silent_since = self._acknowledged_at = 0.0
-        self._is_probing = False
+        self._is_probing = False  # whether the watch has turned on frequent keepalive probes
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         self._keep_alive(*_IDLE_KEEPALIVE)
@@ -132,16 +133,18 @@ class Tcp:
         """
         before, now, time = self._seen, self.counters(), clock.monotonic()
         self._seen = now
-        if before is None:
+        if before is None:  # the watch begins
             self._silent_since = self._acknowledged_at = time
             return False
         if now.acknowledged != before.acknowledged:
             self._acknowledged_at = time
         if not self._is_probing and time - self._silent_since > 0.4:
             self._is_probing = True  # a connection with nothing to send shows its state only by probes
+            # Probe each second, or more slowly if the kernel would use up its probes before `patience` has passed.
             self._keep_alive(1, 1 + int(patience) // _MAX_KEEPALIVE_PROBES, _MAX_KEEPALIVE_PROBES)
         stalled = time - self._acknowledged_at
-        # The answer to a probe acknowledges no bytes, so it shows only in the kernel's `since_acknowledgement`.
+        # Without two retransmissions, only unanswered probes can prove a stall. The answer to a probe acknowledges no
+        # bytes, so the time since the last such answer must come from the kernel's `since_acknowledgement`.
         if now.retransmits < 2:
             stalled = min(stalled, now.since_acknowledgement / 1e3) if now.probes > 2 else 0.0
         if stalled >= patience + 4 * now.round_trip / 1e6:

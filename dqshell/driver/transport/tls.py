@@ -158,7 +158,8 @@ class Client:
             )
         self._via = via
         self._trusts_only_own = not tls.ca
-        self.was_rejected = False  # by a node, after the handshake
+        # TlsStream sets this when a node rejects our certificate after the handshake. renewal.py reads and resets it.
+        self.was_rejected = False
         self.passphrase = ""  # the one that the user has entered for the key, if any
         self._own_source = where_from(tls.cert or "")
         self.own = certificate.read(tls.cert)[0] if tls.cert else None  # the certificate that we show
@@ -239,10 +240,13 @@ class Client:
     def _load_trusted(self, tls: Tls) -> None:
         """Trust every certificate in `ca` directly, as Go does; it need not be an authority.
 
-        This also chooses the names that are accepted in a node's certificate. Without `ca`, the nodes share our
-        certificate, so its first name is expected. With `ca`, that file may be the nodes' certificate or an authority,
-        so its first name and the dialled host both count. `_own_name` is for a shared certificate that an authority has
-        signed.
+        This also chooses the names that are accepted in a node's certificate:
+
+        - Without `ca`, the nodes share our certificate, so the first name in our certificate is expected.
+        - With `ca`, that file may be the nodes' certificate or an authority. So both the first name in that file and
+          the dialled host are accepted.
+        - With `ca`, the nodes may also share our certificate, which the authority has signed. For that case, the first
+          name in our certificate is kept as `_own_name`, which `_connect` tries last.
         """
         pem = tls.ca or tls.cert or ""
         where = where_from(pem)
@@ -304,7 +308,8 @@ class Client:
                 f"{address}: a unix socket has no name to expect in the node's certificate",
                 advice="Use --server-name with a name in it, or --pin with the certificate.",
             )
-        # OpenSSL checks one name for each handshake. If none fits, the error for the first one is reported.
+        # OpenSSL checks only one name in a handshake, so each name gets a handshake of its own. If no name fits, the
+        # error for the first name is reported.
         first_failure: tuple[ssl.SSLCertVerificationError, str | None] | None = None
         attempts = list(names)
         if self._own_name:
@@ -341,10 +346,12 @@ class Client:
             raise
 
     def cause_of(self, error: OSError) -> OSError:
-        """The kind of answer that has ended a handshake, or the error itself if the peer has not answered.
+        """Classify the failure of a handshake. The result becomes the `__cause__` of the error that is raised.
 
-        If we have shown no certificate, a refusal is only `Answered`, because `Rejected` says that ours is not
-        accepted.
+        Rejected        the peer has refused our certificate
+        OtherProgram    the peer's answer is not TLS
+        Answered        any other failure of TLS, also a refusal because we have shown no certificate
+        `error` itself  the peer has not answered, or has only closed the connection
         """
         if _alert(error) in _REFUSALS:
             return Rejected() if self.own else Answered()
@@ -443,7 +450,7 @@ class Client:
             hints.append(f"Our certificate is {self.ours}.")
         reason = error.verify_message
         remedy = "If this is the right node, name its certificate (or its authority's) with --ca or --pin."
-        if self._trusts_only_own:  # --ca alone would only bring the next error, if the node does not accept ours
+        if self._trusts_only_own:  # with --ca alone, we would trust the node, but it might still reject us
             remedy = (
                 "If this is the right node, use the certificate and the key that the nodes share, or name its "
                 "certificate with --ca or --pin."
@@ -473,12 +480,12 @@ class Client:
 
 
 def _shown_by(address: str, peer: Certificate | None) -> str:
-    """A sentence and a blank; "" if the certificate cannot be read."""
+    """A sentence that names the node's certificate, followed by a space; "" if the certificate cannot be read."""
     return f"The certificate of {address} is {peer.name}. " if peer else ""
 
 
 def _is_mismatch(error: ssl.SSLCertVerificationError) -> bool:
-    """Whether the certificate is trusted, but lacks the expected name."""
+    """Whether the certificate is trusted, but lacks the expected name. This is unrelated to the class Mismatch."""
     return error.verify_message.startswith(("Hostname mismatch", "IP address mismatch"))
 
 

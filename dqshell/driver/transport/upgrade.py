@@ -50,8 +50,8 @@ _ADVICE = {
 class Upgrade:
     """Connects with `dial`, then requests the upgrade at the first path that the server knows.
 
-    `hosts`: the names by which servers know themselves, by the address that we dial. `checks_host`: they answer with
-    403 to anything but their own IP address and port.
+    `hosts` maps an address that we dial to the Host header that its server expects. `checks_host` means that the
+    servers answer with 403 unless that header is their own IP address and port.
     """
 
     def __init__(
@@ -89,7 +89,7 @@ class Upgrade:
                 stream.mismatch_if_ended = None
                 return stream
             stream.close()
-            if not paths or refusal[0] != _HTTP_NOT_FOUND:
+            if not paths or refusal[0] != _HTTP_NOT_FOUND:  # only the status 404 leads on to the next path
                 status, reason, body = refusal
                 checked_host = host if self._checks_host else ""
                 raise _refusal(status, reason, body, address, checked_host) from _kind_of_answer(status, body)

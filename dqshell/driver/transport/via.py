@@ -57,7 +57,8 @@ class Via:
     def as_members(self, addresses: Iterable[str]) -> list[str]:
         """These addresses, with the local end of each tunnel replaced by the address of its member.
 
-        An address that is also that of a member with a tunnel stays as it is, and means that member.
+        With the route 10.0.0.1:9001=127.0.0.1:19001, the address 127.0.0.1:19001 becomes 10.0.0.1:9001. An address that
+        is on the left of one route and on the right of another stays as it is, because it is taken as the member's.
         """
         members = {address: member for member, address in self.routes.items() if address not in self.routes}
         return list(dict.fromkeys(members.get(address, address) for address in addresses))
@@ -98,7 +99,8 @@ class Via:
     def advice(self, members: Sequence[str], answering: Iterable[str]) -> str:
         """The commands that give each of the `members` a tunnel; "" if there is no sign that tunnels are missing.
 
-        The sign is that some address is `answering`, but none of the members that are dialled directly.
+        `answering` has the addresses that have answered. Tunnels seem to be missing if at least one address has
+        answered, but all members that have no tunnel have failed to answer.
         """
         answering = list(answering)
         missing = [member for member in members if member not in self.routes and not member.startswith(("unix:", "@"))]

@@ -1,17 +1,19 @@
 """Classify a node that does not answer as down, busy, frozen or rejecting us, and give advice for each case.
 
-A machine accepts connections for its node even while that does nothing else. Such a node has its data and its vote, so
-it must be neither started nor left out by `recover`. The same holds for a node that answers, but not as we need it.
+The operating system accepts connections for a node even while the node is busy or frozen. Such a node still has its
+data and its vote, so we must not advise starting it, or leaving it out of a recovery. The same holds for a node whose
+answer we cannot use.
 
-    what happened                                the node is
-    the connection was refused, or closed        down
-    403, or an alert about our certificate       running, and rejects us
-    any other answer that we cannot use          not known to be down
-    it was accepted, and nothing came            busy or frozen
-    the same through a tunnel, or during TLS     that, or out of reach: a tunnel accepts every connection, and TLS needs
-                                                 large packets
-    we stopped waiting before a step had failed  not known to be down
-    connecting timed out                         probably down; but only 128 connections can wait for a busy node
+    what happened to our connection            class     the node is
+    it was refused, or closed                  down      down
+    connecting timed out                       down      probably down; but a busy node queues only 128 connections
+    the network lost the request or answer     down      out of reach, though it may be running
+    it was accepted, and nothing came          silent    busy or frozen
+    the same through a tunnel, or during TLS   silent    busy, frozen or out of reach: a tunnel accepts every
+                                                         connection, and TLS needs large packets
+    we stopped waiting before a step failed    silent    not known to be down
+    403, or an alert about our certificate     unusable  running, and rejects us
+    any other answer that we cannot use        unusable  not known to be down
 
 `health` and the error "no leader" get their sentences about such nodes from here.
 """
@@ -48,7 +50,7 @@ def answer_in(error: Error | None) -> Answered | None:
 
 
 def health_elsewhere(application: str = "") -> str:
-    """The command `health` for another member's machine. That has its own files, so only the cluster is named."""
+    """The command `health` for another member's machine. It names only the cluster, as paths may differ there."""
     name = application or writer().choices.options.get("cluster")
     return remote_command("dqshell", "health", *(["-C", name] if name else []))
 
@@ -59,16 +61,25 @@ def run_health_on(addresses: Sequence[str]) -> str:
 
 
 def _some(addresses: Sequence[str]) -> str:
-    """Advice names only the first of many nodes. The findings that it follows name each."""
+    """The addresses as text, cut short if there are many. The findings above the advice name every node."""
     return listed(addresses, MAX_LISTED_NODES)
 
 
 class Absent:
     """The nodes that do not answer, sorted by cause. `errors` has the error of each; None if it is still being asked.
 
-    Each is `down`, `silent` or `unusable`. Of the silent ones, `accepting` are known to have accepted the connection,
-    and for the `busy` ones, the network cannot be the cause. The unusable ones answer, but cannot be asked anything;
-    some of them are `rejecting` our certificate, and some are `other_programs`, which answer as no node does.
+    Each address is in exactly one of the lists `down`, `silent` and `unusable` (see the table above). The indented
+    lists hold a part of the list under which they stand:
+
+        down
+          refused_or_closed  the node's own machine, and no tunnel, has refused or closed the connection
+          _unreached         connecting timed out, or the network lost the request or its answer (ConnectionDropped)
+        silent
+          accepting          the connection was accepted
+            busy             neither a tunnel nor TLS can explain the silence, so the node is busy or frozen
+        unusable
+          rejecting          the node rejects our certificate
+          other_programs     the answer is one that no dqlite node gives
 
     The kind of failure is the `__cause__` of an error (see transport/dial.py). `via.routes` has the addresses that are
     reached through a tunnel. There, the tunnel may be what accepts or refuses a connection, so neither says anything
@@ -78,14 +89,14 @@ class Absent:
     def __init__(self, errors: Mapping[str, Error | None], via: Via) -> None:
         self._via = via
         self.down: list[str] = []
-        self.refused_or_closed: list[str] = []  # those of `down` whose machine has refused or closed the connection
+        self.refused_or_closed: list[str] = []
         self.silent: list[str] = []
         self.accepting: list[str] = []
         self.busy: list[str] = []
         self.unusable: list[str] = []
         self.rejecting: list[str] = []
         self.other_programs: list[str] = []
-        self._unreached: list[str] = []  # those of `down` to which the connection timed out or was dropped
+        self._unreached: list[str] = []
         for address, error in errors.items():
             cause = None if error is None else error.__cause__
             if answer := answer_in(error):
@@ -116,7 +127,8 @@ class Absent:
     def about_silence(self, is_one_cause: bool = False) -> str:
         """What the silent nodes are, and what helps, in whole sentences; "" if there is none.
 
-        `is_one_cause`: the text follows a condition, so it leaves out what is true in any case.
+        `is_one_cause`: the caller names the silence as one of several possible causes, after "If your settings are
+        right,". The text then says "is busy or frozen" instead of "accepts connections, but is busy or frozen".
         """
         if not self.silent:
             return ""
@@ -167,7 +179,7 @@ class Absent:
         return f"{self.about_answers()} {self.about_silence()}".strip()
 
     def about_leader(self, leader: str) -> tuple[str, str]:
-        """For an absent node that others name as their leader: what is wrong, to follow "but"; and what helps."""
+        """Two texts for an absent node that others name as their leader: its state, to follow "but", and the advice."""
         if leader in self.unusable:
             return "rejects this machine" if leader in self.rejecting else "cannot be asked", self.about_answers()
         if leader in self.accepting:
@@ -186,7 +198,10 @@ class Absent:
         return "this machine cannot reach it", advice
 
     def how_to_get_back(self, faulty: Collection[str]) -> str:
-        """The advice for all of them, without a capital and a full stop. `faulty` nodes cannot simply be started."""
+        """The advice for all absent nodes, without a capital and a full stop.
+
+        `faulty` has the nodes with a fault that must be mended before they can be started.
+        """
         if self.rejecting:
             # A recovery may have left out this member and those that are down. They must not form a majority again.
             return f"change nothing yet. {self.about_those_not_down()}".removesuffix(".")

@@ -63,7 +63,8 @@ def _may_be_current(address: str, lists: Lists) -> bool:
 def _contradicts(address: str, own: Sequence[ServerInfo], other: Sequence[ServerInfo]) -> bool:
     """Whether the `own` list of the node at `address` conflicts with an `other` list.
 
-    Other roles alone are no conflict: applications change them whenever a node stops, and elections settle that.
+    Lists that differ only in roles usually do not conflict: applications change roles whenever a node stops, and
+    elections settle that. The module docstring has the two cases that do conflict.
     """
     if keys(own).isdisjoint(keys(other)):
         return False  # an unrelated cluster

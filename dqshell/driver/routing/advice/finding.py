@@ -40,7 +40,8 @@ class Finding:
     node: str = ""
     fact: Fact = Fact.FAULT
     is_minor: bool = False
-    subject: str = ""  # in place of `node`, if its step is to be given beside any other for that node
+    # The node's address, given in place of `node` if this step must be shown even when the node has a more urgent one.
+    subject: str = ""
 
     def __str__(self) -> str:
         if not (self.text and self.step):

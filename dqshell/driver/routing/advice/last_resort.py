@@ -25,7 +25,8 @@ def how_to_recover(
 ) -> str:
     """The advice, without a capital and a full stop. The data of `spares` is used only if there is no other.
 
-    `application`: whose data it is, if the files tell. Otherwise, the settings of the chosen cluster do.
+    `remaining` has the addresses of the nodes that the recovery keeps. `application` is the one that owns the data, if
+    the caller knows that from the files. Otherwise, it is taken from the settings of the chosen cluster.
     """
     application = application or _chosen_application()
     sources = sorted(set(remaining).difference(spares) or remaining)
@@ -42,6 +43,7 @@ def how_to_recover(
 
 
 def _chosen_application() -> Application:
+    """The application that the settings or the option -C of the present command name; PLAIN if there is none."""
     chosen = writer().choices.settings
     if chosen is None:
         return by_name(writer().choices.options.get("cluster")) or PLAIN
@@ -64,6 +66,11 @@ def _with_own_tool(application: Application, kept: Sequence[str], sources: Seque
 
 
 def _with_dqshell(application: Application, kept: Sequence[str], sources: Sequence[str], options: Sequence[str]) -> str:
+    """The advice to run `dqshell recover`. It keeps the nodes `kept`, and chooses among the data of the `sources`.
+
+    With one source, the command runs on that node's machine. With several, their data is first copied to one machine.
+    If the application has a file `beside` the data directory, the folder around both must be copied.
+    """
     name = writer().choices.options.get("cluster")
     cluster = ["-C", name] if name else []  # it has the certificates with which `recover` asks the others
 

@@ -6,8 +6,8 @@ started, while another finds that it has lost its data, and must not start. Thes
 
 1. If there may be two clusters, nothing else is advised. Any other step would choose a side.
 2. A node gets the step of its most urgent fact. Several faults count as one, because all must be mended.
-3. Without a leader, the cluster comes first. Nothing is advised that needs a leader, and the way to one neither starts
-   a node that has lost data, nor recovers from it while another has the data.
+3. Without a leader, the cluster comes first, and steps that need a leader are left out. A node that has lost data is
+   never started to regain a leader. It is the source of a recovery only if no other node has the data.
 """
 
 from __future__ import annotations
@@ -46,6 +46,11 @@ def choose(findings: Sequence[Finding], outage: Outage | None = None) -> list[Fi
 
 
 def _step_in_outage(finding: Finding, findings: Sequence[Finding], outage: Outage) -> str:
+    """The step of this finding while there is no leader (rule 3 above); "" if it gets none.
+
+    The finding NO_LEADER gets the step for the whole cluster, which depends on what the other `findings` say of the
+    stopped nodes.
+    """
     if finding.fact in _NEED_A_LEADER:
         return ""
     if finding.fact is Fact.DATA_LOST and outage.has_other_data:
@@ -54,7 +59,7 @@ def _step_in_outage(finding: Finding, findings: Sequence[Finding], outage: Outag
         return finding.step
     lost = _nodes_with(findings, Fact.DATA_LOST) - _nodes_with(findings, Fact.FILE_HIDDEN)
     if lost and outage.lists and not outage.has_other_data:
-        return ""  # only spares answer, so the damaged node's own step has the last resort
+        return ""  # only spares answer, so the step of the node that has lost data says what to do
     faulty = _nodes_with(findings, Fact.FAULT, Fact.FILE_HIDDEN)
     return outage.way_back(lost, faulty, sound=_nodes_with(findings, Fact.STOPPED) - faulty)
 

@@ -67,7 +67,10 @@ class Outage:
 
     @property
     def _empty_voters(self) -> list[str]:
-        """The addresses of voters at which a node without any list answers."""
+        """The addresses of voters at which a node answers that lists no members, and so has no data.
+
+        Such an address is in neither `lists` nor `errors`, because the node there does not count as that voter.
+        """
         others = {*self.lists, *self.errors}
         return sorted(address for address in self.voters if address not in others and not self.strangers.get(address))
 
@@ -120,7 +123,7 @@ class Outage:
             return None
         first = min(found.values(), key=lambda one: one.is_guess)
         nodes = tuple(address for address, one in found.items() if (one.verbs, one.rest) == (first.verbs, first.rest))
-        # A guess needs most of the nodes. If it is a single node, and the members are known, it may only be crashing.
+        # A guess counts only if most nodes show it. One node of a known cluster is not enough: it may only be crashing.
         is_weak = 2 * len(nodes) <= len(self.errors) or (len(nodes) == 1 and self.members)
         if first.is_guess and is_weak:
             return None
@@ -159,7 +162,7 @@ class Outage:
         if not self.lists:
             return self._how_to_connect()
         absent = self.absent(address for address in self.voters or sorted(self.errors) if address not in lost)
-        if not self.voters:
+        if not self.voters:  # either all members were demoted, or only nodes without data answer
             if self.members and all(self.lists.get(member.address) for member in self.members):
                 return self._after_the_last_demotion()
             return self._beside_empty_nodes(absent, faulty)
@@ -168,18 +171,19 @@ class Outage:
         loss = "The last changes may be lost"
         if not self.has_other_data:
             loss = "A spare gets no changes, so a backup or an archive may have much newer data"
+        # The voters that have lost their data are not in `absent`. Without them, a majority may be impossible.
         if not (absent.possible_nodes or self.is_majority(len(self.present) + len(absent))):
             return (
                 "Too many voters have lost their data. Check whether their disks are mounted. If the data is really "
                 f"lost, form a new cluster: {self._how_to_recover()}. {loss}."
             )
         ready = [address for address in absent.down if address in sound]
-        if ready and not absent.rejecting:  # after a rejection, start nothing: a recovery may have left these out
+        if ready and not absent.rejecting:  # if we are rejected, a recovery may have left out the `ready` nodes
             return self._beside_ready_voters(ready, lost, faulty)
         step = absent.how_to_get_back(faulty)
         if absent.silent or absent.possible_nodes:  # these may be running, so no recovery is offered
             return step
-        if unheard := sorted(set(sound).difference(self.voters)):  # its data may be the newest
+        if unheard := sorted(set(sound).difference(self.voters)):  # these stopped non-voters may have the newest data
             return f"{step}. Before any recovery, also start {listed(unheard)}, and check again"
         they_are = plural(len(absent), "it is", "they are")
         return f"{step}. If {they_are} lost for good, {self._how_to_recover()}. {loss}"
@@ -235,8 +239,12 @@ class Outage:
     def _why_nobody_is_elected(self, absent: Absent, faulty: Collection[str]) -> str:
         """The step if a majority of the voters answers, and still elects nobody.
 
-        A node votes only if its own list has it as a voter, and only a leader updates that list. So the votes of the
-        `unaware` voters, whose lists do not, are missing.
+        A node votes only if its own list has it as a voter, and only a leader updates that list. The `unaware` nodes
+        are voters by our list but not by their own, so their votes are missing. There are three cases:
+
+        - The missing votes do not explain the outage, so the user must look for the cause.
+        - They explain it, and the absent voters can make up for them.
+        - They explain it, and only a recovery helps.
         """
         up = self.present
         unaware = [address for address in up if address not in voters_in(self.lists[address])]
@@ -244,7 +252,7 @@ class Outage:
         # If a list names further voters, then ours may be out of date, and those may only be down.
         named = {voter for address in up for voter in voters_in(self.lists[address])}
         if self.is_majority(len(up) - len(unaware)) or not named.issubset(self.voters):
-            if self.is_majority(len(up) - 1):  # a node may not start again unless the rest are a majority
+            if self.is_majority(len(up) - 1):  # a restart can fail, so the other voters must be a majority
                 others = " If that shows no fault, restart them one by one."
             return (
                 "The cluster has had no leader for longer than an election takes, and the voters' answers show no "

@@ -63,7 +63,7 @@ class Doubts:
         self._limits = link.limits
         self._listener = link.listener
         self._journal = journal
-        self._kept: list[Doubt] = []
+        self._kept: list[Doubt] = []  # the doubts that are not settled yet
         self._has_looked = journal is None  # whether the doubts of earlier sessions were read
 
     @property

@@ -116,6 +116,7 @@ class CommitToken:
         # The node that answered the claim can run this query even if it no longer leads.
         result = f"SELECT sequence, applied FROM main.{TABLE} WHERE id = '{self.session}'"
         rows = connection.query(result, reply_timeout=reply_timeout).fetchall()
+        # `rows[0][0]` is `sequence`, which a later transaction may have raised, and `rows[0][1]` is `applied`.
         if len(rows) != 1 or rows[0][0] != self.number or rows[0][1] is None:
             return Fate.UNTOLD
         return Fate.APPLIED if rows[0][1] else Fate.NOT_APPLIED

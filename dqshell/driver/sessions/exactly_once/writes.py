@@ -157,14 +157,15 @@ class ExactlyOnce:
         return self._commit(statement, committed, result)
 
     def _begin(self) -> str:
+        """The SQL that begins a transaction and writes the next token. Each call uses up a number."""
         return f"BEGIN IMMEDIATE; {self._next().advance}"
 
     def _commit_open(self, connection: Connection, statement: Statement, send: Send) -> Result:
         """Commit the user's transaction with a token. A failure of the token ends the transaction.
 
-        The exception is a token that fails with Busy. A transaction that has written holds the write lock, and cannot
-        meet another writer. So this one has written nothing, and is committed without a token. But if the token's
-        number is no longer free, the token is not what has failed, and the error is raised.
+        Busy is an exception. If writing the token gets Busy, another client has the write lock. So this transaction has
+        written nothing, and is committed without a token. But if the token's number is taken, the token was written,
+        and the Busy has come from the COMMIT. Then it is raised.
         """
         try:
             return self._commit(statement, partial(send, f"{self._next().advance}; "), Result(connection.address))
